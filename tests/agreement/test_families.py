@@ -20,7 +20,7 @@ from roamcheck.spec.properties import PROPERTIES
 # amended
 FAMILIES = [
     (3, 2, {"broker-moves": 2}, "atomic", 28, 15, 13),
-    pytest.param(4, 1, {"broker-moves": 2}, "atomic", 47, 18, 6, marks=pytest.mark.slow),
+    (4, 1, {"broker-moves": 2}, "atomic", 47, 18, 6),
     (3, 1, {"broker-moves": 1, "client-moves": 1}, "later", 14, 14, 0),
 ]
 
@@ -36,8 +36,6 @@ def fails(scenario, readings):
 @pytest.mark.parametrize(
     ("n", "subscribers", "free", "bounce", "scenarios", "printed", "amended"), FAMILIES
 )
-@pytest.mark.integration
-@pytest.mark.sample(1)
 def test_counts_of_failing_scenarios_match_the_independent_implementation(
     n, subscribers, free, bounce, scenarios, printed, amended
 ):
@@ -63,7 +61,6 @@ def with_ordered_publications(scenario: Scenario) -> Scenario:
     )
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("family", "states", "transitions"),
     [
@@ -73,18 +70,12 @@ def with_ordered_publications(scenario: Scenario) -> Scenario:
             4_676,
             11_134,
         ),
-        pytest.param(
+        (
             Family("cut", 4, free={"link-failures": 1, "merges": 1}, assume={"bounce": "later"}),
             20_167,
             39_765,
-            marks=pytest.mark.slow,
         ),
-        pytest.param(
-            Family("two", 4, subscribers=2, free={"broker-moves": 2}),
-            123_559,
-            309_099,
-            marks=pytest.mark.slow,
-        ),
+        (Family("two", 4, subscribers=2, free={"broker-moves": 2}), 123_559, 309_099),
     ],
     ids=lambda value: value.name if isinstance(value, Family) else None,
 )

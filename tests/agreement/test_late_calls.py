@@ -12,8 +12,6 @@ from roamcheck import ModelError, Network, Node, check
 from roamcheck.nodes.guards.purity import REPEATED_CALLS
 from roamcheck.nodes.guards.trial import FIRST_RECORDS
 
-pytestmark = pytest.mark.integration
-
 BASE = 16  # a client picks two digits, which keeps the model shallow enough for the audit
 CALLS_PER_NUMBER = 4  # at least: the second digit, the request, the timeout and the reply
 LAST = (BASE - 1, BASE - 1)
@@ -147,7 +145,6 @@ def summary(result):
     return stats.states, stats.transitions, stats.depth, stats.quiescent, lengths
 
 
-@pytest.mark.sample(4)
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("setting", SETTINGS)
 def test_the_default_engine_and_the_audit_agree_with_the_table(kind, setting):
@@ -158,7 +155,6 @@ def test_the_default_engine_and_the_audit_agree_with_the_table(kind, setting):
     assert (result.audit.steps, result.audit.disagreement) == (AUDITED_STEPS, None)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("setting", SETTINGS)
 def test_the_reference_explorer_agrees_with_the_table(kind, setting):

@@ -13,10 +13,7 @@ from roamcheck.checker.core.engines.memoized.partial_order import attempt
 from support.commands import roamcheck
 from support.random_networks import PLAIN, Style, random_network
 
-pytestmark = pytest.mark.sample(6)
-
 SEEDS = 30
-SMALL = (8, 4)
 STYLES = {
     "named_tuples": Style(named_tuples=True),
     "generators": Style(generators=True),
@@ -24,12 +21,6 @@ STYLES = {
     "unread_field": Style(unread_field=True),
 }
 WITNESSED = ("violated", "comes-about")  # the verdicts that one execution establishes
-
-
-def seeds(fast, total=SEEDS):
-    """Parametrize a test by seed; only `fast` of the small networks are in the fast tier."""
-    marks = [() if seed in SMALL[:fast] else pytest.mark.integration for seed in range(total)]
-    return pytest.mark.parametrize("seed", [pytest.param(n, marks=m) for n, m in enumerate(marks)])
 
 
 def statuses(result):
@@ -48,7 +39,6 @@ def witnessed(by_name):
     return {name for name, status in by_name.items() if status in WITNESSED}
 
 
-@pytest.mark.slow
 def test_random_networks_cover_both_verdicts_of_every_property_and_the_main_actions():
     outcomes, actions = defaultdict(set), set()
     for seed in range(SEEDS):
@@ -62,14 +52,13 @@ def test_random_networks_cover_both_verdicts_of_every_property_and_the_main_acti
     assert actions >= {"deliver", "timeout", "crash", "restart", "walk", "relink", "poke"}
 
 
-@seeds(fast=2, total=12)
+@pytest.mark.parametrize("seed", range(12))
 @pytest.mark.parametrize("style", STYLES)
 def test_equivalent_ways_to_write_a_node_give_the_same_verdicts(seed, style):
     assert verdicts(seed, STYLES[style]) == verdicts(seed)
 
 
-@pytest.mark.integration
-@seeds(fast=1, total=12)
+@pytest.mark.parametrize("seed", range(12))
 @pytest.mark.parametrize("order", ["fifo", "any"])
 @pytest.mark.parametrize("fault", ["losses", "duplicates"])
 def test_larger_fault_budget_never_removes_a_violation(seed, order, fault):
@@ -77,14 +66,14 @@ def test_larger_fault_budget_never_removes_a_violation(seed, order, fault):
     assert all(fewer <= more for fewer, more in pairwise(found)), found
 
 
-@seeds(fast=2)
+@pytest.mark.parametrize("seed", range(SEEDS))
 def test_exhaustive_check_finds_every_violation_that_random_search_finds(seed):
     strategy = ("random", "swarm", "hypothesis")[seed % 3]
     result = search(random_network(seed), strategy=strategy, examples=20, steps=30, seed=seed)
     assert witnessed(statuses(result)) <= witnessed(verdicts(seed))
 
 
-@seeds(fast=2)
+@pytest.mark.parametrize("seed", range(SEEDS))
 def test_exhaustive_check_finds_every_violation_that_simulation_finds(seed):
     network = random_network(seed)
     delay, loss = (0.001, 0.004), 0.2 if network.losses else 0.0
@@ -93,7 +82,7 @@ def test_exhaustive_check_finds_every_violation_that_simulation_finds(seed):
     assert {name for name in verdicts(seed) if result[name].runs} <= witnessed(verdicts(seed))
 
 
-@seeds(fast=0)
+@pytest.mark.parametrize("seed", range(SEEDS))
 def test_exhaustive_check_finds_every_violation_seen_in_tcp_runs(seed, tmp_path):
     (tmp_path / "generated.py").write_text(
         "from support.random_networks import random_network\n"
@@ -109,7 +98,8 @@ def test_exhaustive_check_finds_every_violation_seen_in_tcp_runs(seed, tmp_path)
         assert set(run["breaches"]) <= witnessed(verdicts(seed, world="real", early=ALL))
 
 
-@seeds(fast=0)
+@pytest.mark.oracle
+@pytest.mark.parametrize("seed", range(SEEDS))
 def test_reference_memoized_and_compiled_engines_agree(seed):
     network = random_network(seed)
     reference = check(network, engine="reference")
@@ -122,7 +112,7 @@ def test_reference_memoized_and_compiled_engines_agree(seed):
             assert getattr(result.stats, count) == getattr(reference.stats, count)
 
 
-@seeds(fast=0)
+@pytest.mark.parametrize("seed", range(SEEDS))
 def test_partial_order_reduction_changes_no_verdict(seed, monkeypatch):
     safety = {"at_last": (), "leads_to": (), "rests": False}
     expected = verdicts(seed, **safety)
@@ -131,7 +121,7 @@ def test_partial_order_reduction_changes_no_verdict(seed, monkeypatch):
     assert statuses(check(random_network(seed, **safety))) == expected
 
 
-@seeds(fast=1)
+@pytest.mark.parametrize("seed", range(SEEDS))
 def test_saved_traces_of_random_networks_replay(seed, tmp_path):
     for name, trace in check(random_network(seed)).traces.items():
         trace.save(tmp_path / "trace.jsonl")

@@ -17,15 +17,12 @@ from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scen
 from roamcheck.model.pubsub.build import build
 
 ROWS = json.loads(RESULTS.read_text(encoding="utf-8"))
-MAX_QUICK_STATES = 3_000
 
 
-def cases(*choices: str, max_states: float = inf) -> list[Any]:
-    """Return the rows whose keys end in one of `choices`; large ones are marked slow."""
+def cases(*choices: str, max_states: float = inf) -> list[str]:
+    """Return the rows whose keys end in one of `choices`."""
     return [
-        pytest.param(
-            key, marks=[] if row["states"] <= MAX_QUICK_STATES else [pytest.mark.slow], id=key
-        )
+        key
         for key, row in ROWS.items()
         if (not choices or key.endswith(choices)) and row["states"] <= max_states
     ]
@@ -42,8 +39,6 @@ def test_stored_results_cover_every_scenario_with_a_roaming_subscriber() -> None
 
 
 @pytest.mark.parametrize("key", cases())
-@pytest.mark.integration
-@pytest.mark.sample(20)
 def test_roaming_state_counts_and_trace_lengths_match_stored_results(key: str) -> None:
     assert row_of(key) == ROWS[key]
 
@@ -66,8 +61,6 @@ def quiescent_deliveries(key: str) -> set[Any]:
 
 
 @pytest.mark.parametrize("key", cases("wanted first-broker", max_states=50_000))
-@pytest.mark.integration
-@pytest.mark.sample(15)
 def test_final_deliveries_do_not_depend_on_which_brokers_match_events_to_filters(key: str) -> None:
     assert quiescent_deliveries(key) == quiescent_deliveries(
         key.replace("first-broker", "every-broker")

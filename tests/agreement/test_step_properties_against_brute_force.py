@@ -22,8 +22,6 @@ from roamcheck.nodes.snapshot import is_snapshot
 from support import random_networks, sparse_networks, symmetric_networks
 from support.local_cluster import PicklingCluster
 
-pytestmark = [pytest.mark.integration, pytest.mark.sample(1)]
-
 MAX_STATES = 400
 TOO_LARGE = "too large"
 FAMILIES = {
@@ -101,8 +99,9 @@ def require_agreement(plain, network, expected, **options):
         assert result.stats.states == without.stats.states
 
 
+@pytest.mark.oracle
 @pytest.mark.parametrize("family", FAMILIES)
-@pytest.mark.parametrize("first", [0, pytest.param(8, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("first", [0, 8])
 def test_local_engines(family, first, monkeypatch):
     found = [*cases(family, range(first, first + 8))]
     assert found
@@ -113,7 +112,6 @@ def test_local_engines(family, first, monkeypatch):
             require_agreement(*case, reduce=family == "symmetric")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("family", ["liveness", "symmetric"])
 def test_distributed_engine(family, monkeypatch):
     monkeypatch.setattr(spark, "open_cluster", lambda _: nullcontext(PicklingCluster(2)))
@@ -124,7 +122,6 @@ def test_distributed_engine(family, monkeypatch):
         require_agreement(*case, engine="spark", reduce=False)
 
 
-@pytest.mark.slow
 def test_partial_order_reduction():
     def is_violated(model):
         full = MemoizedSearch(model, None, None, False)

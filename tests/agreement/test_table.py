@@ -29,14 +29,13 @@ EXPECTED = json.loads((HERE / "expected.json").read_text())
 TABLE = {f"{world} {key}": row for world, table in TABLES.items() for key, row in table.items()}
 EXAMPLES = HERE.parents[1] / "examples"
 NETWORKS = json.loads((HERE / "networks.json").read_text())  # from `check --engine reference`
-FAST = {"plain": 3_000, "compiled": 3_000, "reference": 400}  # most states of a fast-tier row
+TINY = {"plain": 3_000, "compiled": 3_000, "reference": 400}  # most states of a row in `sample`
 PEERS = {
     "peers-b": (29_463, 106_194),
     "peers-c": (88_389, 377_508),
     "peers-d": (324_051, 1_528_939),
 }
-# states; the larger ones are marked slow
-QUICK = {"plain": 10_000, "compiled": 12_000, "reference": 700}
+SMALL = {"plain": 10_000, "compiled": 12_000, "reference": 700}  # states
 # The stored rows come from the reference explorer, which would take hours to repeat the largest.
 MAX_STATES = {"plain": 40_000, "compiled": inf, "reference": 2_000}
 COUNTS = ("states", "transitions", "depth", "quiescent", "unfair_cycles")
@@ -51,29 +50,24 @@ def distinct_rows():
 DISTINCT_ROWS = distinct_rows()
 
 
-def is_quick(key, row, engine):
-    """Return whether a row is in the integration tier: small, and not a repeat."""
+def is_small(key, row, engine):
+    """Return whether a row is small, and not a repeat."""
     if (key, engine) == ("ideal peers-b mft-pubsub printed", "compiled"):
         return True
-    return key in DISTINCT_ROWS and row["states"] <= QUICK[engine]
+    return key in DISTINCT_ROWS and row["states"] <= SMALL[engine]
 
 
 def cases(*engines, keys=DISTINCT_ROWS, min_states=0):
-    """Return the rows, grouped by world, scenario, engine and tier."""
+    """Return the rows, grouped by world, scenario, engine and size."""
     groups = {}
     for key, engine in product(sorted(keys), engines):
         row = TABLE[key]
         if min_states <= row["states"] <= MAX_STATES[engine]:
             world, name, *_ = key.split()
-            groups.setdefault((world, name, engine, is_quick(key, row, engine)), []).append(key)
+            groups.setdefault((world, name, engine, is_small(key, row, engine)), []).append(key)
     return [
-        pytest.param(
-            group,
-            engine,
-            marks=pytest.mark.integration if quick else pytest.mark.slow,
-            id=f"{world} {name} {engine}",
-        )
-        for (world, name, engine, quick), group in groups.items()
+        pytest.param(group, engine, id=f"{world} {name} {engine}")
+        for (world, name, engine, _), group in groups.items()
     ]
 
 
@@ -111,15 +105,15 @@ def engine(request, monkeypatch):
 
 
 def sample():
-    """Yield one small row per scenario, rotating engines and worlds: the fast tier's share."""
-    rotation = zip(cycle(FAST), cycle(WORLDS), bundled_scenarios())
+    """Yield one small row per scenario, rotating engines and worlds."""
+    rotation = zip(cycle(TINY), cycle(WORLDS), bundled_scenarios())
     for engine, world, name in rotation:
         keys = [key for key in sorted(DISTINCT_ROWS) if key.split()[1] == name]
-        small = [key for key in keys if TABLE[key]["states"] <= FAST[engine]]
+        small = [key for key in keys if TABLE[key]["states"] <= TINY[engine]]
         if not small:
             engine, small = (
                 "compiled",
-                [key for key in keys if is_quick(key, TABLE[key], "compiled")],
+                [key for key in keys if is_small(key, TABLE[key], "compiled")],
             )
         if small:
             key = max(
@@ -134,14 +128,12 @@ def sample():
 
 
 @pytest.mark.parametrize(("key", "engine"), list(sample()), indirect=["engine"])
-@pytest.mark.sample(30, fast=6)
 def test_one_configuration_per_scenario_gives_the_stored_state_counts(key, engine):
     assert_agreement([key], engine=engine, reduce=False)
 
 
-@pytest.mark.parametrize("engine", FAST, indirect=True)
+@pytest.mark.parametrize("engine", TINY, indirect=True)
 @pytest.mark.parametrize("example", NETWORKS)
-@pytest.mark.sample(fast=3)
 def test_example_network_gives_the_stored_state_counts_and_verdicts(example, engine):
     file, *params = example.split()
     options = [f"--set={param}" for param in params] + ["--engine", engine, "--no-reduction"]
@@ -151,12 +143,12 @@ def test_example_network_gives_the_stored_state_counts_and_verdicts(example, eng
     assert {**row, "properties": verdicts} == NETWORKS[example]
 
 
+@pytest.mark.oracle
 @pytest.mark.parametrize(
     ("keys", "engine"),
     [*cases("compiled", keys=TABLE), *cases("plain", "reference")],
     indirect=["engine"],
 )
-@pytest.mark.sample(12)
 def test_every_engine_gives_the_stored_state_counts_and_verdicts(keys, engine):
     assert_agreement(keys, engine=engine, reduce=False)
 
@@ -170,7 +162,6 @@ PARALLEL_CASES = [
 
 
 @pytest.mark.parametrize(("keys", "engine"), PARALLEL_CASES, indirect=["engine"])
-@pytest.mark.sample(3)
 def test_parallel_search_in_small_batches_gives_the_stored_state_counts(monkeypatch, keys, engine):
     monkeypatch.setattr(memory, "BATCH_ROWS", MULTI_BATCH_STATES // 8)
     monkeypatch.setattr(workers, "MIN_PARALLEL_ROWS", MULTI_BATCH_STATES // 32)  # split every batch
@@ -178,7 +169,6 @@ def test_parallel_search_in_small_batches_gives_the_stored_state_counts(monkeypa
 
 
 @pytest.mark.parametrize(("keys", "engine"), cases("compiled"), indirect=["engine"])
-@pytest.mark.sample(5)
 def test_reductions_keep_the_quiescent_states_and_every_verdict(monkeypatch, keys, engine):
     monkeypatch.setattr(reduced_search, "MAX_FULLY_EXPANDED_RATIO", 2)  # always reduce
     for key in keys:
@@ -197,9 +187,8 @@ def test_reductions_keep_the_quiescent_states_and_every_verdict(monkeypatch, key
             assert not (is_quiescent_only and prop in longer), (key, prop)
 
 
-@pytest.mark.integration
+@pytest.mark.oracle
 @pytest.mark.parametrize("key", sorted(EXPECTED))
-@pytest.mark.sample(30)
 def test_independent_implementation_has_the_same_verdicts_and_no_shorter_trace(key):
     result = check(load_row(f"ideal {key}"))
     for prop, shortest in EXPECTED[key]["violated"].items():

@@ -159,7 +159,6 @@ def test_early_timeouts_are_mentioned_if_a_node_has_timers():
 # ---- 80 columns ----------------------------------------------------------------------------------
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "arguments",
     [
@@ -191,7 +190,6 @@ def test_error_for_bad_input_stays_one_line(run, monkeypatch):
 # ---- violations before the end -------------------------------------------------------------------
 
 
-@pytest.mark.integration
 def test_violation_is_saved_and_reported_before_the_search_ends(
     run, impatient, engine, tmp_path, monkeypatch
 ):
@@ -213,7 +211,6 @@ def test_violation_is_saved_and_reported_before_the_search_ends(
     assert roamcheck("replay", "early.jsonl", "--model", "m.py", cwd=tmp_path).returncode == 0
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("options", [(), ("--workers", "2"), ("--max-memory", "4G")])
 def test_violation_is_reported_when_the_compiled_engine_takes_over(run, options, monkeypatch):
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 20)

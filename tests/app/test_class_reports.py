@@ -89,7 +89,6 @@ def test_first_stops_at_one_exception(model):
     assert (len(result.failures), result["small"].status) == (1, "unknown")
 
 
-@pytest.mark.integration
 def test_checkpoint_keeps_the_exception(model, tmp_path):
     for resume in (False, True):
         result = check(model, checkpoint=tmp_path, resume=resume)

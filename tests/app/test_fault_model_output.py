@@ -47,7 +47,6 @@ def test_unknown_verdict_names_the_capacity():
     assert reason == "no initial state is inside the bounds: capacity=1 (exceeded on a→b)"
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("name", "axis", "phrase"),
     [

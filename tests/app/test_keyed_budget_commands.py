@@ -10,8 +10,6 @@ from roamcheck.checker.spark import engine
 from support.commands import roamcheck
 from support.local_cluster import PicklingCluster, comparable_result
 
-pytestmark = pytest.mark.integration
-
 MODEL = """
 from roamcheck import Network, Node
 

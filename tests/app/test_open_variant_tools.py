@@ -99,7 +99,6 @@ def test_one_step_shows_the_new_fields_in_full(trace, replay):
 
 
 @pytest.mark.parametrize("form", ["html", "svg", "mermaid", "shiviz", "itf"])
-@pytest.mark.sample(5, fast=None)
 def test_every_export_names_the_new_messages(form, replay):
     text = replay("--to", form)
     assert "BOX" in text
@@ -214,7 +213,6 @@ def test_simulation_counts_the_violations_of_an_own_property(scenario_file):
     assert done.returncode == 1
 
 
-@pytest.mark.integration
 def test_enumeration_fails_by_an_own_property(tmp_path):
     bounds = ["--brokers", "2", "--moves", "1", "--events", "2", "--at-most", "3"]
     done = roamcheck("check", "--enumerate", *bounds, "--protocol", FILE, cwd=tmp_path)
@@ -223,7 +221,6 @@ def test_enumeration_fails_by_an_own_property(tmp_path):
     assert "few_receipts (not promised)" not in done.stdout
 
 
-@pytest.mark.integration
 def test_sweep_of_scenarios_selects_an_own_property(scenario_file):
     options = ["--protocol", FILE, "--master", "none", "--out", "out", "--property"]
     done = roamcheck("sweep", scenario_file, *options, "few_receipts", cwd=scenario_file.parent)
@@ -243,7 +240,6 @@ def test_sweep_of_scenarios_selects_an_own_property(scenario_file):
     ],
     ids=lambda command: command[0],
 )
-@pytest.mark.sample(3, fast=None)
 def test_proofs_and_sockets_refuse_new_types_in_one_line(command, tmp_path):
     done = roamcheck(*command, cwd=tmp_path)
     (line,) = done.stderr.splitlines()
@@ -254,7 +250,6 @@ def test_proofs_and_sockets_refuse_new_types_in_one_line(command, tmp_path):
 # ---- [expect] ------------------------------------------------------------------------------------
 
 
-@pytest.mark.integration
 def test_pytest_collects_the_expectations_of_a_variant_beside_the_scenario(tmp_path):
     folder = tmp_path / "design"
     folder.mkdir()

@@ -7,7 +7,6 @@ import pytest
 from roamcheck import check, load
 from support.commands import roamcheck
 
-pytestmark = pytest.mark.integration
 SINCE = ("--protocol", "phoenix", "--reading", "replay=since-timestamp")
 CORRECT = [("two-way-chat", "--protocol", "mft-pubsub-r"), ("unseen-at-hand-off", *SINCE)]
 

@@ -33,7 +33,6 @@ def test_graph_is_a_connected_literal_within_its_sizes(graph):
     assert nx.is_connected(nx.Graph(graph))
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("condition", "nodes", "links"),
     [
@@ -72,14 +71,12 @@ def test_scenario_has_only_moves_that_its_protocol_supports(scenario):
     load(scenario, protocol="phoenix")
 
 
-@pytest.mark.integration
 def test_scenarios_shrink_to_the_smallest():
     large = scenarios("2-16", subscribers="1-4", moves="1-6")
     found = smallest(large, lambda scenario: "migrate" in kinds_of(scenario))
     assert (len(found.brokers), len(found.subscribers), kinds_of(found)) == (3, 1, ["migrate"])
 
 
-@pytest.mark.integration
 def test_failing_test_shows_a_scenario_that_can_be_saved():
     @QUICK
     @given(scenarios("2-3", moves=1, kinds=["client-move"]))

@@ -58,7 +58,6 @@ def test_summary_and_json_agree_with_strict_mode(command, is_vacuous):
     assert {json.loads(line)["passes_strict"] for line in lines} == {not is_vacuous}
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("arguments", "printed"),
     [

@@ -78,7 +78,6 @@ def test_deprecated_options_that_disable_protocol_fixes_work_together_with_cover
     assert run("check", "merge-from-below", *readings, *options).returncode == 1
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("reading", ["reroot-is-nothing", "home-answers"])
 def test_disabling_a_protocol_fix_breaks_the_inductive_proof(reading):
     options = [
@@ -90,14 +89,12 @@ def test_disabling_a_protocol_fix_breaks_the_inductive_proof(reading):
     assert json.loads(run("prove", "mft-pubsub-r", *options).stdout)["verdict"] != "proved"
 
 
-@pytest.mark.integration
 def test_deprecated_without_partial_order_flag_explores_every_state():
     checked = run("check", "peers-b", "--world=ideal", "--without=partial-order", "--json=-")
     assert json.loads(checked.stdout)["states"] == 29_463
     assert "deprecated" in checked.stderr
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("strategy", ["hypothesis", "swarm"])
 def test_search_generate_flag_saves_a_violating_scenario(strategy, tmp_path):
     options = ["--brokers=3", "--subscribers=1", "--budget=1", "--examples=20", "--json=-"]
@@ -158,7 +155,6 @@ def adder(limit):
     )
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("engine", ["tabled", "reference", "search"])
 def test_deprecated_fixture_method_still_checks_a_low_level_model(roamcheck, engine):
     with pytest.deprecated_call():

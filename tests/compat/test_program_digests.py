@@ -64,7 +64,6 @@ def copy_with_other_names(folder):
     assert additions
 
 
-@pytest.mark.integration
 def test_traces_depend_on_neither_private_names_nor_the_working_folder(tmp_path, recorded):
     copy_with_other_names(tmp_path / "package")
     (working := tmp_path / "working").mkdir(mode=0o710)

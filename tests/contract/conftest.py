@@ -26,7 +26,7 @@ def stored(tmp_path_factory):
     return create
 
 
-@pytest.fixture(params=[pytest.param("scenario", marks=pytest.mark.integration), "network"])
+@pytest.fixture(params=["scenario", "network"])
 def kind(request):
     return request.param
 

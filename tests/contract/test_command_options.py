@@ -267,9 +267,7 @@ def test_cli_option_test_cases_cover_every_command():
     assert {*map(command_of, FORMS)} == {*top, *nested}
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(("form", "name", "param"), [*cases()])
-@pytest.mark.sample(50)
 def test_no_cli_option_is_silently_ignored(stored, form, name, param):
     assert name in VALUES, f"add an example of --{name} to VALUES"
     option = f" --{name} {(VALUES | examples(form.values))[name]}".rstrip()
@@ -358,7 +356,6 @@ def test_conflicting_cli_options_are_refused(stored, line, option):
     assert_refused(run(stored, "scenario", f"{line} {option}"), option.split()[0])
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("line", "option"),
     [

@@ -82,7 +82,6 @@ def assert_applied_or_refused(function, call, kind, name, error):
     )
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("function", "name"),
     [
@@ -92,7 +91,6 @@ def assert_applied_or_refused(function, call, kind, name, error):
         if f != "replay"  # it takes a trace; test_variants.py covers its `protocol`
     ],
 )
-@pytest.mark.sample(15)
 def test_no_api_keyword_argument_is_silently_ignored(kind, function, name):
     def call(**keywords):
         result = getattr(api, function)(MODELS[kind], **keywords)
@@ -169,7 +167,6 @@ def test_pytest_flag_is_applied_or_warned_about(item, monkeypatch, kind, flag):
             assert f"{flag} has no effect" in str(warning.message)
 
 
-@pytest.mark.integration
 def test_warnings_of_a_passing_test_are_shown():
     Path("test_a.py").write_text('def test_a(roamcheck): roamcheck("peers-b", max_states=5).result')
     command = [sys.executable, "-m", "pytest", "-Werror", "--roamcheck-seed=0"]

@@ -88,15 +88,7 @@ def test_run_validate_and_replay_give_the_same_json_keys_for_toml_and_python(sto
 
 
 @pytest.mark.parametrize("world", ["real", "ideal"])
-@pytest.mark.parametrize(
-    "line",
-    [
-        "check",
-        SEARCH,
-        SIMULATE,
-        pytest.param("check --checkpoint saved", marks=pytest.mark.integration),
-    ],
-)
+@pytest.mark.parametrize("line", ["check", SEARCH, SIMULATE, "check --checkpoint saved"])
 def test_traces_saved_by_each_command_replay(kind, world, line):
     lossy = [
         "--losses",
@@ -134,14 +126,7 @@ def test_trace_does_not_replay_after_the_model_is_repaired(stored, kind):
     assert roamcheck("replay", stored("trace", kind), "--model", model).returncode == 4
 
 
-@pytest.mark.integration
-@pytest.mark.parametrize(
-    "line",
-    [
-        "sweep --master none --out saved",
-        pytest.param("check --checkpoint saved", marks=pytest.mark.integration),
-    ],
-)
+@pytest.mark.parametrize("line", ["sweep --master none --out saved", "check --checkpoint saved"])
 def test_resume_refuses_other_options_and_an_edited_model(kind, line):
     model = Path(shutil.copy(MODELS[kind], "."))
     args = (*line.split(), model, "--resume")
@@ -174,7 +159,6 @@ def pairs():
 """
 
 
-@pytest.mark.integration
 def test_check_output_says_when_partial_order_reduction_was_used(kind):
     Path("pairs.py").write_text(INDEPENDENT)
     line = {"scenario": "check peers-b", "network": "check pairs.py"}[kind]

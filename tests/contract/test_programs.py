@@ -71,7 +71,6 @@ def test_the_api_refuses_too():
         simulate(echo())
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "options",
     [
@@ -85,7 +84,6 @@ def test_the_api_refuses_too():
         "--audit 100 --counts --pages",
     ],
 )
-@pytest.mark.sample(4)
 def test_check(options, monkeypatch):
     monkeypatch.setattr("webbrowser.open", lambda _: True)
     for gives_up, code in (("true", 1), ("false", 0)):
@@ -93,7 +91,6 @@ def test_check(options, monkeypatch):
         assert result.returncode == code, result.stdout + result.stderr
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("strategy", STRATEGIES)
 def test_search(strategy):
     result = search(echo(), strategy=strategy, examples=30)
@@ -101,7 +98,6 @@ def test_search(strategy):
     assert not search(echo(gives_up=False), strategy=strategy, examples=10).traces
 
 
-@pytest.mark.integration
 def test_replay_in_every_form_and_in_another_process():
     assert "the client gives up" in run("check MODEL").stderr  # under its step
     for options in ("", "--step 2", "--to mermaid", "--to itf", "--json -"):
@@ -114,7 +110,6 @@ def test_replay_in_every_form_and_in_another_process():
     assert "is_answered is violated" in done.stdout
 
 
-@pytest.mark.integration
 def test_explore_takes_steps_that_the_search_has_not():
     server, address = serve(check(echo(), max_states=2, reduce=False), 0)
     path = urlsplit(address).path
@@ -131,7 +126,6 @@ def test_explore_takes_steps_that_the_search_has_not():
     assert "After 3 steps" in page
 
 
-@pytest.mark.integration
 def test_sweep_and_its_report():
     result = run("sweep MODEL --set gives_up=true,false --master none --out out --json -")
     assert result.returncode == 1, result.stderr
@@ -140,7 +134,6 @@ def test_sweep_and_its_report():
     assert "is_answered" in run("report out --master none").stdout
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("engine", ["tabled", "search"])
 def test_the_fixture_inside_a_running_loop_leaves_that_loop_working(roamcheck, engine):
     async def answer(reader, writer):
@@ -167,7 +160,6 @@ def test_the_fixture_inside_a_running_loop_leaves_that_loop_working(roamcheck, e
     assert asyncio.run(test()) == b"real\n"
 
 
-@pytest.mark.integration
 def test_a_pytest_run_with_programs_between_asyncio_tests_has_no_warning(pytester):
     pytester.makepyfile(
         model=Path(MODEL).read_text(),
@@ -221,11 +213,7 @@ def model():
 """
 
 
-@pytest.mark.integration
-@pytest.mark.parametrize(
-    "command",
-    ["check", pytest.param("search --examples 10000000 --strategy random", marks=pytest.mark.slow)],
-)
+@pytest.mark.parametrize("command", ["check", "search --examples 10000000 --strategy random"])
 def test_ctrl_c_keeps_the_violation_found(command, tmp_path):
     (tmp_path / "counter.py").write_text(INTERRUPTED)
     arguments = [sys.executable, "-m", "roamcheck", *command.split(), "counter.py"]
@@ -243,7 +231,6 @@ def test_ctrl_c_keeps_the_violation_found(command, tmp_path):
     assert "Traceback" not in errors
 
 
-@pytest.mark.integration
 def test_a_model_without_programs_imports_neither_them_nor_asyncio():
     script = """
 import contextlib, sys

@@ -88,7 +88,6 @@ assert "--patience does not apply" in str(run("--brokers=2", "--patience=1").exc
 """
 
 
-@pytest.mark.integration
 def test_one_new_field_reaches_the_command_the_function_and_pytest(monkeypatch):
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     Path("test_it.py").write_text(
@@ -101,7 +100,6 @@ def test_one_new_field_reaches_the_command_the_function_and_pytest(monkeypatch):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("name", SMALLEST)
 def test_the_answer_reads_each_field_of_its_question(name, monkeypatch):
     verb, targets, options = SMALLEST[name]
@@ -139,7 +137,6 @@ def example(about):
 
 
 @pytest.mark.parametrize("entry", ENTRIES, ids="-".join)
-@pytest.mark.sample(fast=None)
 def test_the_option_of_another_kind_is_refused_or_warned_about(entry):
     for kind_name, kind in entry.kinds().items():
         _, targets, options = SMALLEST[kind_name]
@@ -219,7 +216,6 @@ def test_a_test_chooses_its_strategy(roamcheck):
     assert roamcheck(GRAPHS, nodes=2, examples=1, strategy="swarm").result.engine == "swarm"
 
 
-@pytest.mark.integration
 def test_python_compares_costs_as_the_command_does():
     result = api.search(cost=True, brokers=2, mutant=MUTANT, examples=2)
     done = command(
@@ -231,7 +227,6 @@ def test_python_compares_costs_as_the_command_does():
 
 
 @pytest.mark.parametrize("verb", VERBS)
-@pytest.mark.sample(fast=None)
 def test_help_fits_a_screen_and_help_all_has_the_rest(verb, monkeypatch):
     monkeypatch.setenv("COLUMNS", "80")
     lines = command(verb, "--help").stdout.splitlines()

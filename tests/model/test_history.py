@@ -130,9 +130,9 @@ def random_history(specification, rng):
     return notes
 
 
-@pytest.mark.parametrize("count", [12, pytest.param(80, marks=pytest.mark.integration)])
+@pytest.mark.oracle
+@pytest.mark.parametrize("count", [12, 80])
 @pytest.mark.parametrize("specification", OPERATIONS)
-@pytest.mark.sample(1)
 def test_random_histories_get_the_verdict_of_brute_force(specification, count):
     rng = random.Random(count)
     verdicts = set()
@@ -336,7 +336,6 @@ def service(caches=False, **options):
     return Network(nodes, always=[linearizable], **options)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(("caches", "status"), [(False, "holds"), (True, "violated")])
 class TestEnginesAndReductions:
     def test_each_engine_gives_the_verdict(self, caches, status, engine):

@@ -13,10 +13,7 @@ ROOT = Path(__file__).parents[2]
 BUILD_WHEEL = "from setuptools import build_meta; build_meta.build_wheel('dist')"
 REQUIREMENTS = "import setup; print(*setup.compiler_requirements())"
 
-pytestmark = [
-    pytest.mark.integration,
-    pytest.mark.skipif(shutil.which("cc") is None, reason="needs a C compiler"),
-]
+pytestmark = pytest.mark.skipif(shutil.which("cc") is None, reason="needs a C compiler")
 
 
 @pytest.fixture
@@ -54,7 +51,6 @@ def test_zig_is_requested_only_without_a_compiler(project):
     assert run(project, REQUIREMENTS, PATH=str(project), ROAMCHECK_EXTENSION="none").stdout == "\n"
 
 
-@pytest.mark.slow
 def test_a_build_is_reused_until_its_sources_change(project):
     assert ".so" in build_wheel(project)
     (library,) = project.glob("build/extension/*/*.so")

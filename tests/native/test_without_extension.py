@@ -16,8 +16,6 @@ MAIN = (
     "from roamcheck.app.cli import main; main()"
 )
 
-pytestmark = pytest.mark.integration
-
 
 def without_extension(folder, *arguments):
     command = [sys.executable, "-c", MAIN, *map(str, arguments)]

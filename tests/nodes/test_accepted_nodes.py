@@ -93,7 +93,6 @@ def mixed(a, b):
     return (a.next, b.next) != ("y", "x")
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("explore", [check, search])
 def test_orders_of_two_link_handlers_in_one_step_are_combined(explore):
     nodes = {"a": Failover(), "b": Failover()}

@@ -174,7 +174,6 @@ def command(*arguments, seed, folder):
     return subprocess.run(line, cwd=folder, env=environment, capture_output=True, text=True)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("kind", ["class", "frozen"])
 def test_a_trace_replays_under_any_hash_seed(kind, write, tmp_path):
     path = write(kind, ORDER.format("set('abcdef')"), "n.out != tuple('cdefab')")

@@ -267,16 +267,8 @@ def model(kind, body, members="xyz"):
     return f"{function(body)}{HAS_X}MEMBERS = {members!r}{MODELS[kind]}"
 
 
-def cases(bodies):
-    """Return each kind with each body. The fast tier runs every body once, on alternating kinds."""
-    return [
-        pytest.param(kind, body, marks=() if j % len(MODELS) == i else pytest.mark.integration)
-        for i, kind in enumerate(MODELS)
-        for j, body in enumerate(bodies)
-    ]
-
-
-@pytest.mark.parametrize(("kind", "body"), cases(EXPLORED))
+@pytest.mark.parametrize("body", EXPLORED)
+@pytest.mark.parametrize("kind", MODELS)
 def test_stored_set_is_explored_in_every_order(kind, body, check):
     if kind == "move":
         with pytest.raises(ModelError, match="move depends on the iteration order of a set"):
@@ -286,8 +278,8 @@ def test_stored_set_is_explored_in_every_order(kind, body, check):
         assert result["same"].failed
 
 
-@pytest.mark.parametrize(("kind", "body"), cases(WARNED))
-@pytest.mark.sample(80)
+@pytest.mark.parametrize("body", WARNED)
+@pytest.mark.parametrize("kind", MODELS)
 def test_order_of_a_built_set_is_explored_or_located(kind, body, check):
     result, file = check(model(kind, body))
     ends_with_result = body.endswith(("\nreturn n", "\nreturn x", "\nreturn inner()"))
@@ -304,9 +296,7 @@ def test_set_with_too_many_orders_is_located(kind, check):
     assert f"{file}:{len(function(body).splitlines())}, and only some of its orders" in warning
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(("kind", "members"), [*zip(MODELS, itertools.cycle(["xy", "uvwxyz"]))])
-@pytest.mark.sample(1)
 def test_use_that_is_free_of_order_gets_no_warning(kind, members, check):
     result, _ = check(model(kind, INNOCENT, members))
     assert (result.ok, [*result.warnings]) == (True, [])

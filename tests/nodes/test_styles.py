@@ -15,7 +15,6 @@ MODELS = sorted(Path(__file__).with_name("styles").glob("*/*.py"))
 WARNED = {"mixin_gossip"}
 
 
-@pytest.mark.sample(10)
 @pytest.mark.parametrize("path", MODELS, ids=lambda path: path.stem)
 def test_a_correct_model_passes_in_strict_mode(path):
     result = roamcheck("check", f"{path}:model", "--strict")

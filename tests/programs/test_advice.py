@@ -12,9 +12,6 @@ from roamcheck import Network, Program, check
 from roamcheck.checker.core.search import reference
 from roamcheck.programs.diagnosis import early_note
 
-pytestmark = pytest.mark.integration
-SLOW = pytest.mark.slow
-
 
 def with_line(kind, line):
     """Return the class as if the line had been pasted into it."""
@@ -94,10 +91,8 @@ def sensors(collector, max_states=20):
     ("kind", "holder", "ignored"),
     [
         (WithParser, "attribute parser of c", {"parser"}),
-        pytest.param(
-            WithSeveral, "attribute parser of c", {"log", "parser", "_streams"}, marks=SLOW
-        ),
-        pytest.param(WithMethod, "attribute feed of c", {"feed"}, marks=SLOW),
+        (WithSeveral, "attribute parser of c", {"log", "parser", "_streams"}),
+        (WithMethod, "attribute feed of c", {"feed"}),
     ],
 )
 def test_the_holder_of_an_unreadable_object_is_named_with_its_cure(kind, holder, ignored):
@@ -118,7 +113,6 @@ def test_a_running_search_names_the_holder_early(monkeypatch, caplog):
     assert 'ignore = ("parser",)' in caplog.text
 
 
-@SLOW
 def test_no_line_is_offered_for_a_variable():
     why, advice = sensors(WithVariable).diagnosis.advice
     assert "the variable parser of main() in c holds" in why
@@ -231,7 +225,6 @@ def timers(kind, holds, max_states=10):
         (Reporting, lambda b: b.leader != b"king", "clock_limit = 7"),
     ],
 )
-@pytest.mark.sample(2)
 def test_timers_that_a_property_depends_on_are_not_silenced(kind, holds, line):
     cycle = timers(kind, holds).stats.diagnosis.cycle
     assert cycle.fixes == (line,)
@@ -239,7 +232,6 @@ def test_timers_that_a_property_depends_on_are_not_silenced(kind, holds, line):
     assert timers(with_line(kind, line), holds, max_states=1_000).stats.complete
 
 
-@SLOW
 def test_the_proposed_limit_leaves_the_violation():
     def never_leads(a):
         return a.role != "leader"

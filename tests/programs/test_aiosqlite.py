@@ -6,7 +6,6 @@ from roamcheck import check
 from support.one_program import OneProgram
 
 pytest.importorskip("aiosqlite")
-pytestmark = pytest.mark.integration
 
 TEMPLATE = """
 import asyncio, aiosqlite
@@ -44,9 +43,9 @@ MANY = "b.executemany('INSERT INTO t VALUES (?)', iter([[2], [3]]))"
     [
         (INSERT, "a.commit()", 5, 3),
         (INSERT, "asyncio.sleep(0)", 5, "locked"),
-        pytest.param(INSERT, "asyncio.sleep(0)", 0, "locked", marks=pytest.mark.slow),
-        pytest.param(INSERT, "a.close()", 5, 2, marks=pytest.mark.slow),
-        pytest.param(MANY, "a.commit()", 5, 6, marks=pytest.mark.slow),
+        (INSERT, "asyncio.sleep(0)", 0, "locked"),
+        (INSERT, "a.close()", 5, 2),
+        (MANY, "a.commit()", 5, 6),
     ],
 )
 def test_a_statement_waits_for_a_lock_until_its_timeout(

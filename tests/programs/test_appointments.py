@@ -12,8 +12,6 @@ from roamcheck.programs.live.ending import EXECUTION, QUIET
 from roamcheck.programs.live.planned import execution
 from roamcheck.programs.searches.deviations import epilogue
 
-pytestmark = pytest.mark.integration
-
 
 @pytest.fixture(autouse=True)
 def short_executions(monkeypatch):

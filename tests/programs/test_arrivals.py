@@ -142,7 +142,6 @@ def test_a_pause_in_the_first_step_refuses_no_dial():
     assert check(stream(Writer(b""), SlowReader())).ok
 
 
-@pytest.mark.integration
 def test_search_finds_both():
     network = stream(Writer(), always=[never_reads("a_bc")])
     assert search(network, seed=1, first=True)["a_bc"].status == "violated"

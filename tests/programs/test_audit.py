@@ -11,7 +11,6 @@ from roamcheck import Network, Program, check
 from roamcheck.checker.core.live.live_nodes import LiveState
 from roamcheck.programs.plugin import ALL_READERS as READERS
 
-pytestmark = pytest.mark.integration
 WORD = contextvars.ContextVar("word")
 
 

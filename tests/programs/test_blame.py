@@ -9,8 +9,6 @@ import pytest
 
 from roamcheck import Network, Program, check
 
-pytestmark = pytest.mark.integration
-
 
 class Scripted(Program):
     overlaps = 0

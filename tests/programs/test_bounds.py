@@ -7,8 +7,6 @@ import pytest
 
 from roamcheck import ModelError, Network, Program, check, search
 
-pytestmark = pytest.mark.integration
-
 
 async def nap(seconds):
     await asyncio.sleep(seconds)

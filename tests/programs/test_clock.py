@@ -26,7 +26,6 @@ TYPE_TESTS = [
     *("table", "mapped", "class", "match", "attribute", "fallback"),
 ]
 AGES = ["difference", "deadline", "cutoff", "remaining", "scaled", "min", "rounded"]
-pytestmark = pytest.mark.integration
 
 
 @pytest.fixture(autouse=True)
@@ -48,7 +47,6 @@ def warning(result, words):
 
 
 @pytest.mark.parametrize("use", ABSOLUTE_USES)
-@pytest.mark.sample(6)
 def test_a_reading_that_shows_its_value_makes_the_absolute_time_count(use):
     result = checked("stamps_once", use=use)
     assert statuses(result) == {"is_called": "holds"}
@@ -56,7 +54,6 @@ def test_a_reading_that_shows_its_value_makes_the_absolute_time_count(use):
 
 
 @pytest.mark.parametrize("use", TYPE_TESTS)
-@pytest.mark.sample(6)
 def test_code_cannot_tell_a_reading_from_a_float(use):
     assert statuses(checked("tells_apart", use=use)) == {"is_never_true": "violated"}
 
@@ -119,7 +116,6 @@ def test_the_horizon_stops_an_idle_clock_whose_absolute_time_counts():
     assert warning(result, "set clock_limit instead")
 
 
-@pytest.mark.integration
 def test_a_clock_limit_stops_an_idle_clock_without_a_warning():
     result = checked("stamps_once", use="int", tick=1, clock_limit=2)
     assert result.ok
@@ -137,7 +133,6 @@ def test_an_idle_clock_does_not_lengthen_a_history_forever():
 
 @pytest.mark.parametrize("tick", [None, 1])
 @pytest.mark.parametrize("use", AGES)
-@pytest.mark.sample(4)
 def test_an_old_reading_is_remembered_as_long_as_it_matters(use, tick):
     result = checked("ages", use=use, tick=tick)
     expected = {"is_true": "reachable", "is_false": "reachable", "is_called": "holds"}
@@ -203,7 +198,6 @@ def test_the_order_of_two_timers(settings, status, warns):
     ("patient", "early", "status"),
     [(False, 0, "violated"), (True, 0, "holds"), (True, 1, "violated")],
 )
-@pytest.mark.sample(1)
 def test_a_patient_timer_waits_for_dials_messages_and_paused_loops(patient, early, status):
     assert statuses(checked("patience", patient=patient, early=early)) == {"is_on_time": status}
 
@@ -273,7 +267,6 @@ def run(body, folder, **parts):
 
 @pytest.mark.parametrize("options", ["", "latency=1,"])
 @pytest.mark.parametrize("clock", FIVE_SECONDS)
-@pytest.mark.sample(5)
 def test_a_timer_is_late_and_readings_differ(clock, options, tmp_path):
     body = f"""
         read, limit = {clock}, {FIVE_SECONDS[clock]}
@@ -296,7 +289,6 @@ PERIODIC = {
 
 
 @pytest.mark.parametrize("use", PERIODIC)
-@pytest.mark.sample(3)
 def test_a_periodic_program_has_few_states(use, tmp_path):
     body = f"n, last = 0, time.monotonic()\nwhile True: await asyncio.sleep(1); {PERIODIC[use]}"
     assert run(body, tmp_path).passes_strict
@@ -365,7 +357,6 @@ USES = {
 
 @pytest.mark.parametrize("is_absolute", [False, True])
 @pytest.mark.parametrize("use", USES)
-@pytest.mark.sample(4)
 def test_only_a_use_that_can_notice_gets_the_warning_about_tick(use, is_absolute, tmp_path):
     body = f"""
         start = time.monotonic()

@@ -15,7 +15,6 @@ from roamcheck.nodes.learned import COMMON_CLOCK, COMMON_TIME, Learned
 from tests.programs.models.common_clocks import Bell, Sleeper
 
 MODELS = Path(__file__).parent / "models"
-pytestmark = pytest.mark.integration
 
 
 def run(nodes, steps, learned=COMMON_CLOCK, **options):

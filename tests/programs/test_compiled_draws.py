@@ -10,7 +10,6 @@ from roamcheck import ModelError
 from support.one_program import OneProgram
 
 pytest.importorskip("cryptography")  # the newest Python is tested without the extras
-pytestmark = pytest.mark.integration
 
 PRIMITIVES = "cryptography.hazmat.primitives"
 IMPORTS = f"""\

@@ -8,8 +8,6 @@ import pytest
 
 from roamcheck import Network, Program, check
 
-pytestmark = pytest.mark.integration
-
 
 def by_negation(made, now):
     return -made.timestamp() + now.timestamp() > 5

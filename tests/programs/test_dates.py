@@ -5,7 +5,6 @@ import pytest
 from roamcheck import check
 from support.one_program import OneProgram
 
-pytestmark = pytest.mark.integration
 MODULE = """
 import collections, re
 import dataclasses, email.utils, gzip, heapq, json, operator, sqlite3, struct
@@ -105,7 +104,6 @@ def checked(statements, folder, receiver="pass", **parts):
 
 
 @pytest.mark.parametrize("use", STORED)
-@pytest.mark.sample(4)
 def test_a_date_that_is_only_stored_is_an_assumption(use, tmp_path):
     _, result = checked(f"self.result = {use}", tmp_path)
     assert not result.warnings
@@ -113,7 +111,6 @@ def test_a_date_that_is_only_stored_is_an_assumption(use, tmp_path):
 
 
 @pytest.mark.parametrize("use", DECIDED)
-@pytest.mark.sample(8)
 def test_a_decision_by_a_date_needs_a_tick(use, tmp_path):
     _, result = checked(f"self.result = {use}", tmp_path)
     assert any("set tick" in text for text in result.warnings)

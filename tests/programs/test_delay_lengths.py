@@ -10,8 +10,6 @@ import pytest
 
 from roamcheck import Network, Program, check, load, replay
 
-pytestmark = pytest.mark.integration
-
 CLOCKS = {
     "monotonic": lambda: time.monotonic(),
     "whole seconds": lambda: int(time.time()),
@@ -104,7 +102,6 @@ def test_a_level_has_its_longest_delay(early, level):
     ],
     ids=str,
 )
-@pytest.mark.sample(4)
 def test_a_window_between_timers_is_found(settings):
     assert fails(1, **settings)
 

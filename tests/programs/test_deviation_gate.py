@@ -28,7 +28,6 @@ from .models.gated import (
     network,
 )
 
-pytestmark = pytest.mark.integration
 MODEL = f"{Path(__file__).parent / 'models' / 'gated.py'}:collector"
 
 
@@ -106,7 +105,6 @@ def test_a_premise_that_never_holds_fails_strict_mode():
     assert check(model, deviations=1).passes_strict
 
 
-@pytest.mark.slow
 def test_termination_needs_executions_that_come_to_rest():
     assert check(network(terminates=True), deviations=0).ok
     assert check(network(Server(beats=True), terminates=True), deviations=0).exit_code == 3

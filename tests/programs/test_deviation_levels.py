@@ -12,8 +12,6 @@ from roamcheck.programs.live.ending import EXECUTION, QUIET
 from roamcheck.programs.searches.deviations import epilogue
 from roamcheck.programs.searches.deviations.levels import DeviationSearch
 
-pytestmark = pytest.mark.integration
-
 
 @pytest.fixture(autouse=True)
 def short_executions(monkeypatch):
@@ -119,7 +117,6 @@ async def fail_after(self, seconds, period):
 
 
 @pytest.mark.parametrize("period", [1, 40])
-@pytest.mark.sample(1)
 def test_a_distant_deadline_is_reached_after_a_deviation(period):
     async def work(self):
         await fail_after(self, random.choice([10**6, 40]), period)
@@ -135,7 +132,6 @@ def test_a_long_delay_counts_as_several(timeout, level):
     assert_needs(level, {"a": Script(ask, timeout), "b": Script(serve)})
 
 
-@pytest.mark.slow
 def test_a_late_round_that_first_sends_costs_no_more():
     async def flush(self):
         while True:
@@ -147,7 +143,6 @@ def test_a_late_round_that_first_sends_costs_no_more():
 
 
 @pytest.mark.parametrize(("rounds", "level"), [(1, 1), (5, 2), (9, 2)])
-@pytest.mark.sample(1)
 def test_a_higher_level_reaches_later_rounds_of_an_endless_loop(rounds, level):
     class Counting(Program):
         overlaps = 0

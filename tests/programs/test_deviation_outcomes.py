@@ -12,10 +12,7 @@ from roamcheck import check
 
 from .models.exchanges import FAMILIES, Scripted, draw_network, jobs
 
-pytestmark = pytest.mark.integration
 LEVELS = range(2, 9)  # each includes those below it
-CI_SEED = 2
-SEEDS = [n if n == CI_SEED else pytest.param(n, marks=pytest.mark.slow) for n in range(1, 3)]
 SEEN = set()
 
 
@@ -36,9 +33,9 @@ def outcomes(family, seed, allowed=None, **options):
     return frozenset(SEEN)
 
 
+@pytest.mark.oracle
 @pytest.mark.parametrize("family", FAMILIES)
-@pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.sample(4)
+@pytest.mark.parametrize("seed", [1, 2])
 def test_the_levels_reach_exactly_the_outcomes_of_an_exhaustive_check(family, seed, monkeypatch):
     expected = outcomes(family, seed, audit=0)
     assert expected

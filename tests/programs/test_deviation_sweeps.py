@@ -114,9 +114,7 @@ def test_an_option_that_does_not_apply_is_refused(option):
     assert not Path("out").exists()
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("name", ["violated", "raising", "logged", "crashing", "refused"])
-@pytest.mark.sample(1)
 def test_the_verdict_is_that_of_check(name):
     target = f"model.py:{name}", "--deviations=1"
     checked = roamcheck("check", *target, "--workers=1")
@@ -127,7 +125,6 @@ def test_the_verdict_is_that_of_check(name):
         assert trace in roamcheck("report", "out").stdout
 
 
-@pytest.mark.slow
 def test_a_resumed_sweep_runs_only_the_missing_jobs_of_the_same_model(monkeypatch):
     monkeypatch.setattr(cluster, "JOB_SECONDS", 0)  # so that each job leaves its subtree open
     first = roamcheck("sweep", *TOSSING, *HERE, "--set=tosses=5")
@@ -145,7 +142,6 @@ def test_a_resumed_sweep_runs_only_the_missing_jobs_of_the_same_model(monkeypatc
     assert "model has changed" in edited.stderr
 
 
-@pytest.mark.integration
 def test_the_outcomes_of_an_executor_with_a_copy_of_the_files_are_used(monkeypatch):
     call = cluster.PlanJobs.__call__
 
@@ -158,7 +154,6 @@ def test_the_outcomes_of_an_executor_with_a_copy_of_the_files_are_used(monkeypat
     assert "supplied 9 executions, and left 0" in " ".join(done.stderr.split())
 
 
-@pytest.mark.integration
 def test_a_job_that_dies_is_an_error_until_it_is_resumed(monkeypatch):
     command = "sweep", *TOSSING, *HERE, "--set=tosses=2"
     with monkeypatch.context() as patch:
@@ -182,7 +177,6 @@ class TestFromPython:
         assert "all 2 executions" in roamcheck("report", "out", "--master=none").stdout
 
 
-@pytest.mark.slow
 class TestOnSpark:
     pytestmark = CLUSTER_MARKS
 

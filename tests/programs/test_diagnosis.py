@@ -15,8 +15,6 @@ from roamcheck.checker.core.diagnosis.explain import quick_cycle
 from roamcheck.checker.core.search import reference
 from roamcheck.programs.diagnosis import early_note
 
-pytestmark = pytest.mark.integration
-
 
 class Periodic(Program):
     overlaps = 0
@@ -121,7 +119,6 @@ class ThroughHelper(InVariable):
         await asyncio.sleep(1)
 
 
-@pytest.mark.slow
 def test_each_proposed_bound_ends_the_search():
     dormant, limit, _ = diagnosis_of(a=ThroughHelper()).cycle.fixes
     assert dormant.endswith('.ThroughHelper.main",)')

@@ -27,7 +27,6 @@ raise KeyError
 """
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("body", [CLEANS_UP, RAISES], ids=["cleans up", "raises"])
 @pytest.mark.parametrize("is_full", [False, True])
 def test_no_coroutine_of_a_copy_is_reported_as_never_awaited(body, is_full, tmp_path):
@@ -38,7 +37,6 @@ def test_no_coroutine_of_a_copy_is_reported_as_never_awaited(body, is_full, tmp_
     assert [str(each.message) for each in caught if each.category is RuntimeWarning] == []
 
 
-@pytest.mark.slow
 def test_unclosed_streams_do_not_warn():
     pytest.importorskip("redis")
     COPIES.collect()  # what earlier tests have left must not count

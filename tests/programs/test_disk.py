@@ -90,11 +90,9 @@ def file_steps(draw):
     yield "c['f'].close(), c['g'].close()"
 
 
-@pytest.mark.integration
+@pytest.mark.oracle
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
-@pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 6))]
-)
+@pytest.mark.parametrize("seed", range(6))
 def test_random_operations_have_the_results_of_real_ones(seed, real_folder, tmp_path, monkeypatch):
     steps = [*file_steps(random.Random(seed))]
     runner = RUNNER.replace("STEPS", ", ".join(f"lambda: ({step})" for step in steps))
@@ -192,12 +190,9 @@ USES = {
         assert copy.execute("select sum(x) from t").fetchone() == (row["x"] * 2,)
     """,
 }
-FAST_USES = ("formats", "temporary files", "shelve", "jobs", "sqlite")
 
 
-@pytest.mark.parametrize(
-    "use", [use if use in FAST_USES else pytest.param(use, marks=pytest.mark.slow) for use in USES]
-)
+@pytest.mark.parametrize("use", USES)
 def test_the_standard_library_works_on_it(use, tmp_path):
     subject = program(USES[use], module="class Own(sqlite3.Connection): pass")
     code, text = report(subject, tmp_path, "--strict")
@@ -220,7 +215,6 @@ def test_sql_reads_the_clock_of_the_program(tmp_path):
 # ---- crashes and states --------------------------------------------------------------------------
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("model", ["saved_counter", "transfer"])
 @pytest.mark.parametrize("is_atomic", [False, True])
 def test_a_crash_exposes_a_change_that_is_not_atomic(model, is_atomic):
@@ -251,7 +245,6 @@ def test_an_exit_writes_what_is_still_in_a_buffer(tmp_path):
     assert subject.check(tmp_path).ok
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "step",
     [
@@ -288,7 +281,7 @@ def test_a_program_that_writes_for_ever_returns_to_a_state(step, tmp_path):
         ),
     ],
 )
-@pytest.mark.parametrize("bad", [pytest.param("1", marks=pytest.mark.slow), "2"])
+@pytest.mark.parametrize("bad", ["1", "2"])
 def test_states_that_differ_only_on_the_disk_are_kept_apart(change, read, bad, tmp_path):
     body = f"""
         file, db = open("a", "r+"), sqlite3.connect("db")
@@ -360,7 +353,6 @@ def test_a_property_can_query_the_connection_of_a_program(tmp_path):
     assert program(body, expected).check(tmp_path).ok
 
 
-@pytest.mark.integration
 def test_a_trace_shows_what_a_step_does_to_files(tmp_path):
     body = """
         for change in (lambda: Path("a").write_text("1"), lambda: os.rename("a", "b")):

@@ -112,7 +112,6 @@ def test_the_real_functions_are_back_after_a_step():
     assert datetime.now().year > 2024
 
 
-@pytest.mark.integration
 def test_identifiers_differ_also_after_a_restart(tmp_path):
     ordered = "uuid.uuid7()" if sys.version_info >= (3, 14) else "uuid.uuid1()"
     body = f"self.seen = (*self.seen, uuid.uuid4(), uuid.uuid1(), {ordered})"
@@ -121,7 +120,6 @@ def test_identifiers_differ_also_after_a_restart(tmp_path):
     assert OneProgram(body, expected, members=members, options="crashes=1,").check(tmp_path).ok
 
 
-@pytest.mark.integration
 def test_functions_that_an_import_has_kept_are_served(tmp_path):
     module = """
         from dataclasses import dataclass, field
@@ -151,7 +149,6 @@ def test_functions_that_an_import_has_kept_are_served(tmp_path):
     assert result.passes_strict
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("delay", ["1 + random.random()", "random.expovariate(1)"])
 def test_jitter_closes_its_cycle_and_the_verdict_names_its_line(delay, tmp_path):
     program = OneProgram(f"while True: await asyncio.sleep({delay})")
@@ -186,7 +183,6 @@ def test_the_error_names_a_stub_that_makes_a_step_unrepeatable(tmp_path):
         OneProgram("self.result = os.urandom(4)", members=members).check(tmp_path)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("use", ["", "RNG.random()"])
 def test_a_generator_of_a_module_is_unseeded_until_the_program_seeds_it(use, tmp_path):
     body = """

@@ -81,7 +81,6 @@ def test_a_detached_finalizer_is_another_state(tmp_path):
     assert not OneProgram(body, "subject.result", "class Resource: pass").check(tmp_path).ok
 
 
-@pytest.mark.integration
 def test_logs_are_shown_once_and_a_trace_with_a_process_id_replays(tmp_path):
     body = """
         self.pid = os.getpid()
@@ -98,7 +97,6 @@ def test_logs_are_shown_once_and_a_trace_with_a_process_id_replays(tmp_path):
     assert "error" not in replayed.stderr
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("setup", ["", "logging.basicConfig(level=logging.INFO)"])
 def test_logs_and_warnings_are_shown_as_the_program_has_configured(setup, tmp_path):
     body = """

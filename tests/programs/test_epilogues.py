@@ -11,8 +11,6 @@ from roamcheck.programs.live import timers
 from roamcheck.programs.live.ending import EXECUTION, QUIET
 from roamcheck.programs.searches.deviations import epilogue
 
-pytestmark = pytest.mark.integration
-
 
 @pytest.fixture(autouse=True)
 def short_executions(monkeypatch):

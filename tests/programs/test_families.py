@@ -8,7 +8,6 @@ import pytest
 
 from roamcheck import Network, Program, check, replay, search
 
-pytestmark = pytest.mark.integration
 DUAL = "dual stack"
 
 

@@ -9,7 +9,6 @@ import pytest
 from roamcheck import check, replay
 from roamcheck.programs import wait_orders
 
-pytestmark = pytest.mark.integration
 TEMPLATE = """
 import asyncio, ssl, threading
 from concurrent.futures import ThreadPoolExecutor
@@ -60,12 +59,6 @@ def assert_exactly(path, **options):
     assert result.ok, result
     assert not result.warnings, result
     return result
-
-
-def cases(table, always):
-    return [
-        name if name in always else pytest.param(name, marks=pytest.mark.slow) for name in table
-    ]
 
 
 # ---- closing TLS ---------------------------------------------------------------------------------
@@ -121,13 +114,13 @@ def closing(folder, case, context="context(ssl.PROTOCOL_TLS_SERVER)", results=No
     return written(folder, module, CLOSE.format(before=before), results or real)
 
 
-@pytest.mark.parametrize("case", cases(CLOSES, ["late data", "paused peer"]))
+@pytest.mark.parametrize("case", CLOSES)
 def test_a_close_of_tls_ends_as_a_real_one(case, tmp_path):
     assert_exactly(closing(tmp_path, case))
 
 
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
-@pytest.mark.parametrize("case", cases(CLOSES, ["late data"]))
+@pytest.mark.parametrize("case", CLOSES)
 def test_those_are_the_results_on_loopback(case, tmp_path, monkeypatch):
     monkeypatch.setattr(asyncio.constants, "SSL_SHUTDOWN_TIMEOUT", 1)
     model = runpy.run_path(str(closing(tmp_path, case)))["run"].__globals__
@@ -148,7 +141,6 @@ def test_a_plain_server_answers_the_close_however_late(tmp_path):
     assert_exactly(closing(tmp_path, "quiet", context=None), deviations=1)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("before", "results"), [("await stream.receive()", ["closed"]), ("", ["SSLError"])]
 )
@@ -205,7 +197,7 @@ ORDERS = {
 
 
 @pytest.mark.parametrize("deviations", [None, 1])
-@pytest.mark.parametrize("case", cases(ORDERS, ["pop", "one order"]))
+@pytest.mark.parametrize("case", ORDERS)
 def test_each_order_of_a_wait_is_tried(case, deviations, tmp_path):
     assert_exactly(written(tmp_path, WAIT, *ORDERS[case]), deviations=deviations)
 
@@ -226,7 +218,6 @@ return "done"
     assert of_set == of_list
 
 
-@pytest.mark.slow
 def test_too_many_orders_in_a_step_are_warned_of(tmp_path):
     body = "for _ in 'ab':\n    text((await waited('abcd'))[1])\nreturn 'done'"
     (warning,) = check(written(tmp_path, WAIT, body, ["done"])).warnings
@@ -299,14 +290,13 @@ THREADS = {
 
 
 @pytest.mark.parametrize("deviations", [None, 1])
-@pytest.mark.parametrize("case", cases(THREADS, ["two jobs", "subclass"]))
+@pytest.mark.parametrize("case", THREADS)
 def test_a_job_has_the_values_of_its_thread(case, deviations, tmp_path):
     path = written(tmp_path, LOCALS, *THREADS[case])
     assert_exactly(path, deviations=deviations)
     assert asyncio.run(runpy.run_path(str(path))["run"]("")) in THREADS[case][1]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("url", "result"), [("sqlite://", "0"), ("sqlite:///app.db", "1")])
 def test_only_an_engine_in_memory_has_a_database_for_each_thread(url, result, tmp_path):
     pytest.importorskip("sqlalchemy")
@@ -368,14 +358,13 @@ OWN_LISTENERS = {
 }
 
 
-@pytest.mark.parametrize("case", cases(OWN_LISTENERS, ["engine"]))
+@pytest.mark.parametrize("case", OWN_LISTENERS)
 def test_a_listener_hears_only_its_own_program(case, tmp_path):
     pytest.importorskip("sqlalchemy")
     module = LISTENERS.format(other=LISTENS.get(case, ENGINE))
     assert_exactly(written(tmp_path, module, *OWN_LISTENERS[case]))
 
 
-@pytest.mark.slow
 def test_a_listener_of_another_program_is_not_called_by_deviations(tmp_path):
     pytest.importorskip("sqlalchemy")
     path = written(tmp_path, LISTENERS.format(other=ENGINE), "return await use()", ["0"])

@@ -6,8 +6,6 @@ import re
 import sys
 from dataclasses import replace
 
-import pytest
-
 from roamcheck import Network, Program, check
 
 
@@ -65,7 +63,6 @@ def requests(trace):
     return re.findall(r"store receives b'(.*)\\n' from (\w)", str(trace))
 
 
-@pytest.mark.integration
 def test_stale_reads_far_from_the_end_are_shown():
     def one_buyer(a, b):
         return not (a.is_done and b.is_done)
@@ -201,7 +198,6 @@ class Service(Program):
 """
 
 
-@pytest.mark.integration
 def test_the_internals_of_libraries_are_hidden_but_not_their_data(tmp_path, monkeypatch):
     (tmp_path / "site-packages").mkdir()
     (tmp_path / "site-packages" / "folded_library.py").write_text(LIBRARY)

@@ -157,7 +157,6 @@ def test_a_lone_program_gets_only_the_assumptions_that_it_touches(run, expected)
     assert assumptions({"client": Client(run)}) == expected
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("run", "is_named"),
     [
@@ -171,33 +170,28 @@ def test_a_task_is_named_if_the_collector_could_destroy_it(run, is_named):
     assert (COLLECTED in assumptions({"client": Client(run), "server": Server()})) == is_named
 
 
-@pytest.mark.integration
 def test_the_order_of_starting_is_named_unless_a_refusal_was_explored():
     nodes = {"client": Client(tries_to_dial), "server": Server()}
     assert assumptions(nodes) == [OVERLAPS, START]
     assert START not in assumptions({"client": Client(tries_to_dial), "server": LateServer()})
 
 
-@pytest.mark.integration
 def test_a_crash_refuses_the_dial_only_in_its_own_network():
     nodes = {"client": Client(tries_to_dial), "server": Server()}
     assert START not in assumptions(nodes, crashes={"server": 1})
     assert START in assumptions(nodes)
 
 
-@pytest.mark.integration
 def test_a_hang_up_is_named_where_one_was_excused():
     assert HANG_UP in assumptions({"client": Client(hangs_up), "server": Server()})
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(("run", "is_named"), [(tries_to_dial, True), (ignores_a_signal, False)])
 def test_a_power_cut_is_named_if_a_peer_has_noticed_a_crash(run, is_named):
     assumed = assumptions({"client": Client(run), "server": Server()}, crashes={"server": 1})
     assert any("peers learn of every crash of server" in each for each in assumed) == is_named
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(("target", "is_named"), [("drafts/new", False), ("new", True)])
 def test_one_file_system_is_named_for_a_rename_between_folders(target, is_named):
     async def renames(node):
@@ -208,7 +202,6 @@ def test_one_file_system_is_named_for_a_rename_between_folders(target, is_named)
     assert any("one file system" in each for each in assumed) == is_named
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("is_late", [False, True])
 def test_the_start_of_a_receiver_is_named_unless_a_datagram_came_too_early(is_late):
     async def announces(node):

@@ -12,8 +12,6 @@ from roamcheck import ModelError, check
 from roamcheck.programs.runtime.discarded import COPIES
 from support.commands import roamcheck
 
-pytestmark = pytest.mark.integration
-
 TEMPLATE = """\
 import asyncio, collections, dataclasses, enum, functools, itertools, os, threading, weakref
 from roamcheck import Network, Program
@@ -43,9 +41,7 @@ def write(folder, module, body, properties="def prop(a): return True", options="
 
 
 def row(name, *values):
-    """A few rows stand for the rest in CI."""
-    is_quick = name in ("variable", "lru_cache", "dict", "captures")
-    return pytest.param(*values, id=name, marks=() if is_quick else pytest.mark.slow)
+    return pytest.param(*values, id=name)
 
 
 # A definition, a statement that changes it, and an expression that counts the changes.

@@ -9,7 +9,6 @@ import pytest
 
 from roamcheck import ReplayMismatch, check, replay
 
-pytestmark = pytest.mark.integration
 MODEL = """
 from roamcheck import Network, Program
 

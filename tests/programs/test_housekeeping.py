@@ -10,8 +10,6 @@ import pytest
 from roamcheck import Network, Program, check
 from roamcheck.programs.live.ending import EXECUTION, QUIET
 
-pytestmark = pytest.mark.integration
-
 LIBRARY = """
 import asyncio
 

@@ -113,7 +113,6 @@ def kinds_of(result):
     return [str(each.kind) for each in result.findings[0].trace.deviations]
 
 
-@pytest.mark.integration
 def test_a_bug_that_needs_five_nodes_and_one_delay(monkeypatch):
     monkeypatch.setattr(searches, "SHRINKING_TRIES", 4)
     monkeypatch.setattr(searches, "GRAPHS_PER_SIZE", 1)
@@ -121,14 +120,12 @@ def test_a_bug_that_needs_five_nodes_and_one_delay(monkeypatch):
     assert (len(result.findings[0].graph), kinds_of(result)) == (5, ["delay"])
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("budget", ["losses", "crashes"])
 def test_declared_faults_are_made(budget):
     result = hunt(Greeter, {"when_quiescent": [has_heard], budget: 1}, first=True)
     assert kinds_of(result) == ["fault"]
 
 
-@pytest.mark.integration
 def test_a_given_graph_is_shrunk_to_a_part_of_it():
     line = nx.path_graph(["oslo", "bern", "rome"])
     [finding] = api.hunt(greeters, graph=line, examples=20, first=True, strategy="random").findings
@@ -149,7 +146,6 @@ def test_an_exception_is_found(kind, error):
 
 
 @pytest.mark.parametrize("kind", [Greeter, Beacon])
-@pytest.mark.integration
 def test_correct_programs_are_judged_whether_or_not_they_end(kind):
     keywords = {
         "eventually_always": [has_heard],
@@ -177,7 +173,6 @@ def test_what_no_run_judges_gets_a_caveat(kind, keywords):
     assert isinstance(result.warnings[0], Caveat)
 
 
-@pytest.mark.integration
 def test_a_run_does_not_list_every_way_to_start():
     class Early(Greeter):
         async def main(self):
@@ -195,14 +190,12 @@ def test_a_deadline_is_said_not_to_be_judged():
     assert "converges_within is not judged" in hunt(Greeter, keywords, examples=1).warnings[0]
 
 
-@pytest.mark.integration
 def test_workers_make_the_same_runs():
     one, two = (api.hunt(greeters, nodes=2, examples=4, workers=count) for count in (1, 2))
     assert one.stats.transitions == two.stats.transitions
     assert one.findings[0].origin() == two.findings[0].origin()
 
 
-@pytest.mark.integration
 def test_the_trace_of_a_sweep_replays(tmp_path):
     target = f"{__file__}:greeters"
     command("sweep", target, "--nodes=2", "--seeds=4", "--master=none", "--out", tmp_path / "out")

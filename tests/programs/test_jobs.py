@@ -168,14 +168,6 @@ await asyncio.sleep(0)
     ),
     "dial with a timeout": (DIALS.format([1], 5), ["hi", "TimeoutError"]),
 }
-ALWAYS_RUN = (
-    "own pool",
-    "cancelled",
-    "calls the loop",
-    "lookup",
-    "second dial",
-    "several connections",
-)
 
 
 def checked(folder, body, results, patient=False, options="", **bounds):
@@ -185,17 +177,13 @@ def checked(folder, body, results, patient=False, options="", **bounds):
     return check(path, **bounds)
 
 
-@pytest.mark.integration
-@pytest.mark.parametrize(
-    "case", [c if c in ALWAYS_RUN else pytest.param(c, marks=pytest.mark.slow) for c in CASES]
-)
+@pytest.mark.parametrize("case", CASES)
 def test_jobs_give_exactly_the_results_that_threads_can(case, tmp_path):
     result = checked(tmp_path, *CASES[case])
     assert result.ok, result
     assert ("runs in one piece" in str(result)) == (case != "lookup")
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("settings", [{"patient": True}, {"options": "latency=(0, 1)"}])
 def test_a_job_takes_no_time_where_durations_decide(settings, tmp_path):
     result = checked(tmp_path, SLEEPS.format(1), ["done"], **settings)
@@ -231,7 +219,6 @@ await asyncio.to_thread(dial)
         checked(tmp_path, body, [""])
 
 
-@pytest.mark.integration
 def test_a_job_whose_dial_depends_on_a_later_change_is_refused(tmp_path):
     body = """
 def dial():
@@ -244,7 +231,6 @@ await asyncio.gather(asyncio.to_thread(dial), asyncio.to_thread(log.append, "x")
         checked(tmp_path, body, ["x"])
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("body", "results", "deviations"),
     [

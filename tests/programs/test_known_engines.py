@@ -9,7 +9,6 @@ from roamcheck.programs.live.ending import EXECUTION, SETTLING
 
 sqlalchemy = pytest.importorskip("sqlalchemy")
 orm = pytest.importorskip("sqlalchemy.orm")
-pytestmark = pytest.mark.slow
 ENGINE = sqlalchemy.create_engine("sqlite:///known.db")
 
 

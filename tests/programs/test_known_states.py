@@ -19,7 +19,6 @@ from support.small_services import STORE, draw_service
 
 from .models.exchanges import FAMILIES, draw_network
 
-pytestmark = pytest.mark.integration
 ROUNDS = [0]
 
 
@@ -170,7 +169,6 @@ def test_a_loop_that_only_waits_ends_when_its_state_repeats(monkeypatch):
         count_on_the_disk,
     ],
 )
-@pytest.mark.sample(4)
 def test_a_loop_that_learns_the_time_or_counts_has_no_cycle(work, monkeypatch):
     assert not is_foreseen(work, monkeypatch)
 
@@ -252,7 +250,7 @@ def service(remember, **options):
     return Network(nodes, transport="tcp", always=[is_content])
 
 
-@pytest.mark.parametrize("reads_clock", [False, pytest.param(True, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("reads_clock", [False, True])
 def test_a_forgotten_deviation_ends_early(reads_clock, monkeypatch):
     quick, plain = compare(lambda: service(forget, reads_clock=reads_clock), monkeypatch)
     assert quick.ok
@@ -264,7 +262,6 @@ def test_a_deviation_that_leaves_a_trace_is_followed(remember):
     assert check(service(remember), deviations=1, first=True).properties["is_content"].failed
 
 
-@pytest.mark.slow
 def test_the_steps_do_not_depend_on_the_workers():
     alone = check(service(forget), deviations=1)
     together = check(service(forget), deviations=1, workers=2)
@@ -306,7 +303,6 @@ def has_short_logs(net):
     return all(len(node.log) < 4 for node in net.nodes.values())
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_drawn_services_get_the_same_result(seed, monkeypatch):
     drawn = draw_service(seed)
@@ -324,7 +320,6 @@ def test_drawn_services_get_the_same_result(seed, monkeypatch):
     compare(network, monkeypatch)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("family", FAMILIES)
 def test_drawn_exchanges_get_the_same_result_at_level_two(family, monkeypatch):
     compare(lambda: draw_network(family, seed=0), monkeypatch, level=2)
@@ -352,9 +347,7 @@ async def relapsing(program):
             await asyncio.sleep(1)
 
 
-@pytest.mark.parametrize(
-    "work", [idling, relapsing, pytest.param(giving_up, marks=pytest.mark.slow)]
-)
+@pytest.mark.parametrize("work", [idling, relapsing, giving_up])
 def test_a_cycle_with_an_unmet_goal_is_a_violation(work):
     result = check(Network({"node": Looping(work)}, eventually_always=[is_done]), deviations=0)
     prop = result.properties["is_done"]
@@ -369,7 +362,6 @@ def test_a_stored_lasso_replays(tmp_path):
     assert replay(tmp_path / "lasso.jsonl", network).loop_start == trace.loop_start
 
 
-@pytest.mark.slow
 def test_a_loop_that_reads_its_clock_is_only_suspected():
     async def watching(program):
         while time.time():

@@ -20,8 +20,6 @@ from support.commands import press_ctrl_c
 from .models import sampled
 from .models.sampled import NETWORKS, Pinger, Store, grows, pings
 
-QUICK = ("crash", "tcp")
-
 pytestmark = pytest.mark.usefixtures("only_random_runs")
 
 
@@ -45,10 +43,7 @@ def repeats(monkeypatch):
     return counts
 
 
-@pytest.mark.integration
-@pytest.mark.parametrize(
-    "name", [n if n in QUICK else pytest.param(n, marks=pytest.mark.slow) for n in NETWORKS]
-)
+@pytest.mark.parametrize("name", NETWORKS)
 def test_every_sampled_state_is_one_of_the_guarded_model(name, monkeypatch, repeats):
     followed = []
 
@@ -59,14 +54,13 @@ def test_every_sampled_state_is_one_of_the_guarded_model(name, monkeypatch, repe
         return []
 
     monkeypatch.setattr(RandomLeads, "leads_of", follow)
-    examples = 3 if name in QUICK else 6
+    examples = 3 if name in ("crash", "tcp") else 6
     result = sample(NETWORKS[name](), examples=examples, steps=40, strategy="swarm")
     assert result.stats.live_examples == len(followed) == examples
     assert sum(followed) > 3 * examples
     assert name in ("every_step", "constraint") or not any(repeats)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("options", [{}, {"every_step": [grows]}, {"constraint": sampled.few}])
 def test_a_long_run_repeats_few_inputs(options, repeats):
     network = pings(pinger={"pings": 10**6, "overlaps": 0}, **options)
@@ -88,7 +82,6 @@ class Breaker(Pinger):
         transport.sendto(b"boom")
 
 
-@pytest.mark.integration
 def test_an_exception_does_not_end_the_hunt():
     nodes = {"store": Fragile(), "pinger": Pinger(3, overlaps=0), "other": Breaker()}
     result = sample(Network(nodes, always=[lambda store: store.count < 3]), examples=50)
@@ -108,14 +101,12 @@ class Late(Program):
         subprocess.run(["touch", self.path], check=False)
 
 
-@pytest.mark.integration
 def test_a_refusal_late_in_a_run_ends_the_search(tmp_path):
     with pytest.raises(ModelError, match="subprocesses are not modelled"):
         sample(Network({"a": Late(str(tmp_path / "touched"))}))
     assert not (tmp_path / "touched").exists()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("strategy", STRATEGIES)
 def test_a_seed_gives_the_same_result_under_any_hash_seed(strategy, tmp_path):
     model = tmp_path / "model.py"
@@ -137,7 +128,6 @@ def test_a_seed_gives_the_same_result_under_any_hash_seed(strategy, tmp_path):
     assert results[0] == results[1]
 
 
-@pytest.mark.integration
 def test_an_interrupt_ends_a_run_at_its_next_step(monkeypatch):
     steps = []
     advance = live_runs.LiveRuns.advance

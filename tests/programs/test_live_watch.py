@@ -13,8 +13,7 @@ from roamcheck.programs.globals.live_watch import LiveWatch
 from roamcheck.programs.globals.variables import Container
 from roamcheck.programs.runtime.discarded import COPIES
 
-pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("only_random_runs")]
-slow = pytest.mark.slow
+pytestmark = pytest.mark.usefixtures("only_random_runs")
 
 # The guarded model takes the first steps of some runs, so the body begins after those.
 TEMPLATE = """\
@@ -82,12 +81,10 @@ def sample(path, examples=3):
             "shelf.ITEMS.append(1)\nawait asyncio.sleep(1)\n"
             "self.result = shelf.ITEMS == [1]\nshelf.ITEMS.pop()",
             id="undone before the end",
-            marks=slow,
         ),
         pytest.param(
             "__import__('_'.join(['late', 'item']))\nself.result = shelf.ITEMS == ['late']",
             id="import",
-            marks=slow,
         ),
     ],
 )
@@ -102,10 +99,10 @@ def test_a_late_change_leaks_to_no_other_program_or_run(body, model, shelf):
     ("module", "call", "text"),
     [
         ("", "time.process_time()", "process_time"),
-        pytest.param("from os import times as now", "now()", "os.times", marks=slow),
-        pytest.param("", "threading.Thread().start()", "threads are not", marks=slow),
-        pytest.param("from socket import socket as real", "real()", "real socket", marks=slow),
-        pytest.param("IDS = (n for n in range(999))", "next(IDS)", "workers.IDS", marks=slow),
+        ("from os import times as now", "now()", "os.times"),
+        ("", "threading.Thread().start()", "threads are not"),
+        ("from socket import socket as real", "real()", "real socket"),
+        ("IDS = (n for n in range(999))", "next(IDS)", "workers.IDS"),
     ],
 )
 def test_what_check_refuses_is_refused_late_in_a_run(module, call, text, model):
@@ -122,7 +119,6 @@ def test_a_long_first_run_is_watched_only_at_first(model, monkeypatch):
     assert 5 <= len(watched) < 25
 
 
-@slow
 def test_the_unwatched_end_of_a_first_run_is_isolated(model, shelf, monkeypatch):
     monkeypatch.setattr(live_watch, "MIN_WATCHED_STEPS", 5)
     result = sample(
@@ -133,7 +129,6 @@ def test_the_unwatched_end_of_a_first_run_is_isolated(model, shelf, monkeypatch)
         sample(model("time.process_time()"), examples=1)
 
 
-@slow
 def test_a_search_states_the_assumptions_of_a_check(model):
     body = """
         async def orphan(): await asyncio.Event().wait()
@@ -147,7 +142,6 @@ def test_a_search_states_the_assumptions_of_a_check(model):
     assert sampled.partition("assumes:")[2] == checked.partition("assumes:")[2]
 
 
-@slow
 def test_an_interrupted_swap_leaves_the_modules_as_they_were(model, shelf, monkeypatch):
     swap_out = Container.swap_out
 
@@ -162,7 +156,6 @@ def test_an_interrupted_swap_leaves_the_modules_as_they_were(model, shelf, monke
     assert (shelf.count, shelf.ITEMS) == (0, [])
 
 
-@slow
 def test_finished_runs_are_freed_unnoticed(model, shelf, tmp_path, capsys):
     body = f"""
         try:

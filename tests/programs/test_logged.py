@@ -10,7 +10,6 @@ import pytest
 
 from roamcheck import ModelError, Network, Program, check, search
 
-pytestmark = pytest.mark.integration
 LOG = logging.getLogger(__name__)
 
 

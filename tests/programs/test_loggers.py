@@ -8,7 +8,6 @@ import pytest
 
 from roamcheck import Crash, Network, Program, check, replay
 
-pytestmark = pytest.mark.integration
 LOG = logging.getLogger("test_loggers")
 SEARCHES = pytest.mark.parametrize("search", [{}, {"deviations": 1}], ids=["all", "deviations"])
 
@@ -67,7 +66,6 @@ def test_a_setting_is_part_of_the_state(setting):
 
 @SEARCHES
 @pytest.mark.parametrize("wrong_if", [False, True])
-@pytest.mark.sample(2)
 def test_both_paths_are_checked_and_replay(wrong_if, search, tmp_path):
     network = Network({"node": Deciding(*SETTINGS["level"], wrong_if)}, always=[is_right])
     path = tmp_path / "trace.jsonl"

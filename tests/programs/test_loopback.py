@@ -22,10 +22,9 @@ from .models.conversations import (
     serve,
 )
 
-pytestmark = [
-    pytest.mark.integration,
-    pytest.mark.skipif(sys.platform != "linux", reason="the virtual sockets are those of Linux"),
-]
+pytestmark = pytest.mark.skipif(
+    sys.platform != "linux", reason="the virtual sockets are those of Linux"
+)
 FOUND = "comes-about"
 RUNS = 12  # of each conversation on real sockets, with different sleeps
 SEEDS = range(int(os.environ.get("ROAMCHECK_LOOPBACK_SEEDS", "12")))
@@ -85,13 +84,12 @@ SCRIPTS = {
 
 @pytest.mark.parametrize("style", STYLES)
 @pytest.mark.parametrize("name", SCRIPTS)
-@pytest.mark.sample(3)
 def test_scripted_conversation(name, style):
     assert_explored(style, *SCRIPTS[name])
 
 
+@pytest.mark.oracle
 @pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.sample(4)
 def test_random_conversation(seed):
     rng = random.Random(seed)
     scripts = ["".join(rng.choices("wwwrrrzzzelp", k=rng.randint(1, 5))) for _ in range(2)]

@@ -75,7 +75,6 @@ def served(server):
     return server.served == 1
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("caller", [Caller("listener"), Frozen()], ids=["class", "frozen"])
 def test_ordinary_nodes_talk_to_each_other_beside_programs(caller):
     nodes = {"server": Server(), "client": Client(), "caller": caller, "listener": Listener()}
@@ -88,7 +87,6 @@ def test_a_program_can_inform_a_monitor(transport):
     check(Network(nodes, transport=transport, eventually_always=[heard])).assert_holds()
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("transport", ["link", "tcp"])
 @pytest.mark.parametrize(
     ("nodes", "moves", "text"),
@@ -102,7 +100,6 @@ def test_a_program_can_inform_a_monitor(transport):
         ({"program": Acting("set_timer", "t")}, [], "use asyncio's timers"),
     ],
 )
-@pytest.mark.sample(6)
 def test_messages_and_sockets_do_not_mix(transport, nodes, moves, text):
     nodes = {"server": Server(), "listener": Listener(), **nodes}
     with pytest.raises(ModelError, match=text) as caught:
@@ -119,7 +116,6 @@ def few_served(server):
     return server.served <= 3
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("limit", "is_bounded"), [({}, False), ({"connections": 3}, False), ({"connections": 2}, True)]
 )

@@ -8,7 +8,6 @@ import pytest
 from roamcheck import check, load
 
 MODELS = Path(__file__).parent / "models"
-pytestmark = pytest.mark.integration
 
 
 def violated(model, **parameters):
@@ -23,10 +22,10 @@ def violated(model, **parameters):
     ("parameters", "expected"),
     [
         ({}, []),
-        pytest.param({"clients": 3}, [], marks=pytest.mark.slow),
-        pytest.param({"overlaps": 1}, [], marks=pytest.mark.slow),
+        ({"clients": 3}, []),
+        ({"overlaps": 1}, []),
         ({"bug": "leak"}, ["unlocked"]),
-        pytest.param({"bug": "release", "clients": 3}, ["exclusive"], marks=pytest.mark.slow),
+        ({"bug": "release", "clients": 3}, ["exclusive"]),
     ],
     ids=str,
 )
@@ -44,7 +43,6 @@ def test_only_an_overlap_shows_that_wait_for_swallows_a_cancellation():
     assert violated("swallowed_cancel", overlaps=0) == []
 
 
-@pytest.mark.slow
 def test_redis_gives_a_cancelled_request_s_reply_to_the_next():
     redis = pytest.importorskip("redis")
     if redis.VERSION[:2] != (4, 5) or redis.VERSION == (4, 5, 4):

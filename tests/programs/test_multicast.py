@@ -20,8 +20,6 @@ from .models import multicast, shared_ports
 from .models.multicast import GROUP, PORT, Announcer, Member, announcement, join, udp
 from .test_sockets import assert_outcomes, log, result
 
-pytestmark = pytest.mark.integration
-
 
 def counts_at_rest(sender, a, b, **options):
     """Return how many datagrams the two members may have heard in the end."""
@@ -41,7 +39,6 @@ def counts_at_rest(sender, a, b, **options):
     return {counts for counts, status in statuses.items() if status == "violated"}
 
 
-@pytest.mark.sample(4)
 @pytest.mark.parametrize(
     ("options", "expected"),
     [

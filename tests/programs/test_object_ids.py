@@ -4,7 +4,6 @@ import pytest
 
 from support.one_program import OneProgram
 
-pytestmark = pytest.mark.integration
 THING = "class Thing: pass"
 STUB = '"builtins.id": Program.stable_id'
 MEMBERS = f"stubs = {{{STUB}}}"

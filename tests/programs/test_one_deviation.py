@@ -92,7 +92,6 @@ def test_a_late_reply_meets_its_timer_in_a_busy_loop():
     assert {client[1:] for _, client in outcomes} == expected
 
 
-@pytest.mark.integration
 def test_a_delay_brings_two_replies_together():
     service = draw_service(first_seed(race, None))
     both = ("client", "empty", "race")
@@ -100,7 +99,6 @@ def test_a_delay_brings_two_replies_together():
     assert any(both in outcome for outcome in compare(service))
 
 
-@pytest.mark.integration
 def test_a_crash_ends_a_read_in_both_ways_and_outlasts_any_number_of_retries():
     service = draw_service(first_seed(retry, "crash"))
     logs = [client[1:] for _, client in compare(service)]
@@ -109,15 +107,13 @@ def test_a_crash_ends_a_read_in_both_ways_and_outlasts_any_number_of_retries():
     assert {log.count("refused") for log in logs} == {*range(attempts + 1)}
 
 
-@pytest.mark.integration
-@pytest.mark.sample(2)
+@pytest.mark.oracle
 @pytest.mark.parametrize("seed", range(15))
 def test_level_1_reaches_every_outcome_of_the_oracle(seed):
     compare(draw_service(seed))
 
 
-@pytest.mark.integration
-@pytest.mark.sample(4)
+@pytest.mark.oracle
 @pytest.mark.parametrize("seed", range(100))
 def test_level_1_reaches_every_outcome_near_the_limit_of_an_endless_loop(seed, monkeypatch):
     # Shorter executions are faster, and can only reach fewer outcomes.
@@ -127,7 +123,6 @@ def test_level_1_reaches_every_outcome_near_the_limit_of_an_endless_loop(seed, m
     compare(draw_endless_service(seed))
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("seed", range(0, len(KINDS), 7))
 def test_level_0_is_the_natural_run(seed):
     service = draw_service(seed)

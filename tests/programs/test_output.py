@@ -6,8 +6,6 @@ import re
 import sys
 import warnings
 
-import pytest
-
 from roamcheck import Network, Program, check
 from roamcheck.checker.core.audit.rerun import output_of
 from roamcheck.checker.core.search import reference
@@ -100,7 +98,6 @@ def test_the_violating_step_is_not_folded():
     assert "from client\n        server: serve waits" in str(trace_of(Secretive, is_idle))
 
 
-@pytest.mark.integration
 def test_output_appears_only_for_the_steps_of_a_trace(capsys, monkeypatch):
     monkeypatch.setattr(LOG, "handlers", [logging.StreamHandler(sys.stderr)])
 
@@ -134,7 +131,6 @@ def test_a_logging_handler_of_the_model_still_runs(monkeypatch):
     assert trace_of(Failing).property == "no_exception"
 
 
-@pytest.mark.integration
 def test_a_memory_limit_keeps_the_search_of_programs_in_python(monkeypatch):
     assert check(network(), max_memory=1 << 40, audit=0).stats.complete
     monkeypatch.setattr(reference, "resident", lambda: 2 << 30)

@@ -52,7 +52,6 @@ async def fail():
 # ---- settings ------------------------------------------------------------------------------------
 
 
-@pytest.mark.integration
 def test_only_programs_import_asyncio_and_they_patch_nothing():
     code = (
         "import sys, roamcheck\n"
@@ -327,7 +326,6 @@ def kept():
     return alone(Script(kept_later))
 
 
-@pytest.mark.integration
 def test_the_trace_of_a_kept_task_replays(tmp_path):
     path = tmp_path / "kept.jsonl"
     check(f"{__file__}:kept")["no_exception"].trace.save(path)
@@ -370,7 +368,6 @@ def test_a_crash_keeps_durable_attributes_and_runs_no_finally_block():
     assert possible_logs(Durable(live), crashes=1, among=logs) == logs[:1]
 
 
-@pytest.mark.integration
 def test_discarded_copies_are_freed_and_nobody_notices(tmp_path, capsys, recwarn):
     file = tmp_path / "precious"
     file.touch()

@@ -99,7 +99,6 @@ def test_no_real_socket_is_opened(call, listener, tmp_path):
         listener.accept()
 
 
-@pytest.mark.integration
 def test_a_discarded_copy_opens_no_real_socket(listener, tmp_path):
     body = f"""
         try: await asyncio.Event().wait()

@@ -10,7 +10,6 @@ from roamcheck.nodes.errors import ModelError
 
 LEASES = Path(__file__).parent / "models" / "leases.py"
 CLOCKS = ["time", "alias", "reference", "nanoseconds", "datetime", "bound", "gmtime", "loop"]
-pytestmark = pytest.mark.integration
 
 
 def checked(model, **parameters):
@@ -65,7 +64,6 @@ def test_an_unknown_time_is_refused(name, advice):
 @pytest.mark.parametrize(
     ("name", "clock"), [("lasts", "time"), ("lasts", "datetime"), ("avoids_a_second", "time")]
 )
-@pytest.mark.sample(1)
 def test_a_violation_between_timers_gets_advice_that_works(name, clock):
     [warning] = checked("asleep", name=name, clock=clock).warnings
     assert "set tick" in warning

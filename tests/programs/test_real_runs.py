@@ -21,17 +21,15 @@ import pytest
 from roamcheck import ALL, Network, Program, check
 from support.random_programs import draw_nodes
 
-pytestmark = [
-    pytest.mark.integration,
-    pytest.mark.skipif(sys.platform != "linux", reason="the virtual sockets are those of Linux"),
-]
+pytestmark = pytest.mark.skipif(
+    sys.platform != "linux", reason="the virtual sockets are those of Linux"
+)
 RUNS = 24  # of each program; in every other one, time also passes while there is work
 INSTANT = 1e-6  # between two readings of the clock
 LATE_SEGMENT_SECONDS = 0.05  # loopback delivers within the call, unless the kernel defers that
 WORDING = {"overlaps": "than overlaps allows", "tick": "(no tick)"}
 LIFTED = {"overlaps": ALL, "tick": 1}
 MAX_LIFTED_STATES = 500  # without their bounds, some programs would take minutes
-CI_SEEDS = (0, 3, 6, 7)
 
 
 class SteppedLoop(asyncio.SelectorEventLoop):
@@ -155,9 +153,8 @@ def check_denials(nodes, outcomes, max_states=None, **settings):
     return statuses, [bound for bound, words in WORDING.items() if words in assumed]
 
 
-@pytest.mark.parametrize(
-    "seed", [n if n in CI_SEEDS else pytest.param(n, marks=pytest.mark.slow) for n in range(20)]
-)
+@pytest.mark.oracle
+@pytest.mark.parametrize("seed", range(20))
 def test_each_real_outcome_is_reached_or_its_bound_is_named(seed):
     nodes = draw_nodes(seed)
     outcomes = sorted({real_outcome(nodes, run) for run in range(RUNS)})

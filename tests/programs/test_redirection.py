@@ -6,8 +6,6 @@ import threading
 import time
 from functools import partial
 
-import pytest
-
 from roamcheck.programs import redirection
 from roamcheck.programs.redirection import Redirections, native_change, unredirected
 from support.one_program import OneProgram
@@ -29,7 +27,6 @@ def test_another_layout_is_noticed_before_anything_is_written(monkeypatch):
     assert not redirection.has_known_layout()
 
 
-@pytest.mark.integration
 def test_another_thread_keeps_the_real_clock_randomness_and_files(tmp_path):
     path = tmp_path / "real"
     path.write_text("real")

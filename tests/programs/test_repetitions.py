@@ -11,8 +11,6 @@ from roamcheck import Network, Program, check
 from roamcheck.programs.live.ending import EXECUTION, QUIET
 from roamcheck.programs.searches.deviations.repetitions import Repetitions
 
-pytestmark = pytest.mark.integration
-
 
 @pytest.fixture(autouse=True)
 def short_executions(monkeypatch):
@@ -138,18 +136,15 @@ def polling(wait, rounds=None):
     return Network(nodes, transport="tcp", always=[is_fine])
 
 
-@pytest.mark.slow
 def test_more_idle_rounds_add_no_executions():
     assert executions(polling(wait=21)) == executions(polling(wait=29))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("rounds", [0, 3, 8])
 def test_a_delay_is_tried_in_the_one_idle_round_from_which_its_effect_reaches_the_job(rounds):
     assert is_found(polling(wait=31, rounds=rounds))
 
 
-@pytest.mark.slow
 def test_workers_leave_out_the_same_plans():
     assert executions(polling(wait=25), workers=2) == executions(polling(wait=25))
 

@@ -26,7 +26,6 @@ def path(tmp_path):
     return OneProgram(GARBAGE, "not subject.result", "class Ring: pass").write(tmp_path)
 
 
-@pytest.mark.integration
 def test_no_collection_cuts_the_output_short(path, monkeypatch):
     trace = check(path).traces["as_expected"]
     monkeypatch.setattr(discarded, "COPIES_PER_COLLECTION", 0)
@@ -35,7 +34,6 @@ def test_no_collection_cuts_the_output_short(path, monkeypatch):
     assert "not available" not in output
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("form", ["text", "steps"])
 def test_a_replay_is_wrapped(form, path, tmp_path, monkeypatch):
     check(path).traces["as_expected"].save(tmp_path / "trace.jsonl")

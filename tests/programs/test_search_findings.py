@@ -17,7 +17,7 @@ from roamcheck.programs.searches import random_leads
 from roamcheck.programs.searches import random_runs as runs
 from support.commands import press_ctrl_c
 
-pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("only_random_runs")]
+pytestmark = pytest.mark.usefixtures("only_random_runs")
 STARTS = []
 
 
@@ -111,7 +111,6 @@ class Client(Program):
         self.writer.write(b"go\n")
 
 
-@pytest.mark.slow
 def test_a_finding_keeps_the_overlap_that_it_needs():
     def alone(server):
         return server.most < 2
@@ -319,7 +318,6 @@ class Polling(Counting):
             self.beats += 1
 
 
-@pytest.mark.slow
 def test_the_phase_outlasts_the_rounds_of_a_slow_timer(monkeypatch):
     def gives_up(c):
         return c.beats > 15
@@ -342,7 +340,6 @@ def test_a_suspicion_fails_a_test(roamcheck):
         roamcheck(network, engine="search", examples=1, steps=5).holds()
 
 
-@pytest.mark.slow
 def test_a_slow_property_that_flickers_is_not_suspected():
     def settles(c):
         return c.rounds > 250 or c.rounds % 20 > 9
@@ -381,7 +378,6 @@ def test_timers_fire_in_the_order_of_one_clock(kind, options):
     assert (result.exit_code, result.traces) == (3, {})
 
 
-@pytest.mark.slow
 def test_endless_traffic_does_not_hold_a_timer_back():
     class Echoing(Peer):
         is_done = False

@@ -7,7 +7,6 @@ import pytest
 from roamcheck import check, search
 from support.one_program import OneProgram
 
-pytestmark = pytest.mark.integration
 sees_copies = pytest.mark.skipif(sys.version_info >= (3, 13), reason="list(s) bypasses the watch")
 MODULE = """
 log = logging.LoggerAdapter(logging.getLogger("subject"), {})

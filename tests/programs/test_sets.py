@@ -10,7 +10,6 @@ import pytest
 
 from roamcheck import ModelError, Network, Program, check
 
-pytestmark = pytest.mark.integration
 SUBCLASSES = []
 
 

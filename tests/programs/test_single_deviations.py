@@ -9,8 +9,6 @@ import pytest
 from roamcheck import Network, Program, check
 from roamcheck.programs.live.ending import EXECUTION, QUIET
 
-pytestmark = pytest.mark.integration
-
 
 @pytest.fixture(autouse=True)
 def short_executions(monkeypatch):
@@ -103,7 +101,7 @@ def test_an_outage_ends_between_attempts_that_do_not_pause():
     assert_one_deviation(nodes, ["refused", "refused", "connected"], crashes={"b": 1})
 
 
-@pytest.mark.parametrize("requests", [1, pytest.param(10**9, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("requests", [1, 10**9])
 def test_a_delay_ends_in_any_round_of_a_retry_loop(requests):
     async def ask(log):
         reader, writer = await asyncio.open_connection("b", 80)
@@ -119,7 +117,7 @@ def test_a_delay_ends_in_any_round_of_a_retry_loop(requests):
     assert_one_deviation({"a": Script(ask), "b": Script(echo)}, [3])
 
 
-@pytest.mark.parametrize("is_numbered", [False, pytest.param(True, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("is_numbered", [False, True])
 def test_new_work_in_a_late_round_is_delayed(is_numbered):
     async def poll(log):
         reader, writer = await asyncio.open_connection("b", 80)
@@ -172,7 +170,7 @@ def test_a_late_reply_reaches_a_loop_that_is_busy_with_a_timer():
     assert "and arrives while a is still busy with a's 2 s timer" in " ".join(str(trace).split())
 
 
-@pytest.mark.parametrize("order", ["xy", pytest.param("yx", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("order", ["xy", "yx"])
 def test_a_delay_brings_two_replies_together(order):
     async def ask(log):
         await request(log, "x")

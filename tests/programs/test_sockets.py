@@ -10,8 +10,6 @@ import pytest
 from roamcheck import ALL, Inject, LinkDown, Network, Partition, Program, check
 from roamcheck.nodes.errors import ModelError
 
-pytestmark = pytest.mark.integration
-
 
 class Scripted(Program):
     """Runs a function of this module. Its result, or the name of its error, becomes `result`."""
@@ -625,7 +623,6 @@ def test_a_datagram_for_a_closed_port_may_be_reported():
         ("192.0.2.8", {}, "OSError"),
     ],
 )
-@pytest.mark.sample(4)
 def test_a_host_is_resolved(host, hosts, expected):
     async def peer(node):
         _, node.writer = await asyncio.open_connection(host, 80)

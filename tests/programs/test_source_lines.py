@@ -109,7 +109,6 @@ def test_lines_are_shown_but_not_stored(stored):
     assert "test_source_lines.py:" not in stored.dumps().split("\n", 1)[1]
 
 
-@pytest.mark.integration
 def test_the_page_has_the_source_as_text(tmp_path, monkeypatch):
     monkeypatch.setattr(NetworkPagePresenter, "critical_step", lambda _: None)  # a long search
     model = f"{__file__}:storing"
@@ -211,7 +210,6 @@ def finishes(subscriber):
     return subscriber.is_done
 
 
-@pytest.mark.integration
 def test_a_suspicion_reaches_the_hang_and_ends_a_search_for_the_first(monkeypatch):
     monkeypatch.setattr(SETTLING, "steps", 200)
     monkeypatch.setattr(SETTLING, "least_steps", 150)

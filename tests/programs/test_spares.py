@@ -236,10 +236,8 @@ def test_a_spare_is_not_used_after_a_collection_even_if_it_looks_the_same(no_col
     assert not program.is_released
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("threshold", [0, 1])
 @pytest.mark.parametrize("copies", [1, 3, 1000])
-@pytest.mark.sample(2)
 def test_the_result_does_not_depend_on_when_garbage_is_collected(threshold, copies, monkeypatch):
     monkeypatch.setattr(discarded, "COPIES_PER_COLLECTION", copies)
     network = Network({"p": Sharing()}, crashes=1, always=[is_untouched, is_not_littered])

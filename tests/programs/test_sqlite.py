@@ -40,11 +40,9 @@ def checked(tmp_path):
     )
 
 
-@pytest.mark.integration
+@pytest.mark.oracle
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
-@pytest.mark.parametrize(
-    "batch", [0, *(pytest.param(batch, marks=pytest.mark.slow) for batch in range(1, 4))]
-)
+@pytest.mark.parametrize("batch", range(4))
 def test_statements_have_the_results_of_real_ones(batch, tmp_path, monkeypatch):
     module = runpy.run_path(str(STATEMENTS))
     scripted = [*module["scripted_runs"]()]

@@ -91,9 +91,7 @@ def reactions_by_two_histories(monkeypatch, network):
             yield [[*map(result_key, table.react(each, call))] for each in (state, twin)]
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("model", ["lock_service", "reconnecting_client", "swallowed_cancel"])
-@pytest.mark.sample(1)
 def test_states_that_two_histories_reach_react_alike(monkeypatch, model):
     network = load(MODELS / f"{model}.py")
     pairs = [*reactions_by_two_histories(monkeypatch, network)]
@@ -101,7 +99,6 @@ def test_states_that_two_histories_reach_react_alike(monkeypatch, model):
     assert all(first == second for first, second in pairs)
 
 
-@pytest.mark.integration
 def test_that_audit_notices_a_reader_that_omits_state(monkeypatch):
     monkeypatch.setattr("roamcheck.programs.restoring.history_digest", lambda *_, **__: "")
     network = Network({"packer": Packer()}, always=[has_one_stream])

@@ -10,7 +10,6 @@ import pytest
 from roamcheck import ModelError, Network, Program, check
 from support.one_program import OneProgram
 
-pytestmark = pytest.mark.integration
 RESPONSE = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 NO_TIMERS = {"ping_interval": None, "open_timeout": None, "close_timeout": None}
 
@@ -151,14 +150,13 @@ def exchange(client, server, **options):
     [
         ("asyncio", "asyncio"),
         ("start_tls", "start_tls"),
-        pytest.param("anyio", "anyio", marks=pytest.mark.slow),  # httpx uses its client too
+        ("anyio", "anyio"),
         ("httpx", "plain"),
         ("aiohttp", "plain"),
-        pytest.param("aiohttp", "aiohttp", marks=pytest.mark.slow),
+        ("aiohttp", "aiohttp"),
         ("websockets", "websockets"),
     ],
 )
-@pytest.mark.sample(2)
 def test_a_request_is_answered_under_a_stated_assumption(client, server):
     if client != "start_tls":
         pytest.importorskip(client)  # the newest Python is tested without the extras
@@ -168,7 +166,6 @@ def test_a_request_is_answered_under_a_stated_assumption(client, server):
     assert f"TLS in {owners} is plain bytes" in str(result)
 
 
-@pytest.mark.sample(1)
 @pytest.mark.parametrize("deviations", [None, 1])
 def test_a_disconnect_reaches_the_program(deviations):
     result = check(exchange("asyncio", "asyncio", disconnects=1), deviations=deviations)
@@ -193,7 +190,6 @@ def asking(question, before="", **parts):
     return OneProgram(CONNECTED.format(question=question, before=before), **parts)
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     "question",
     [

@@ -148,7 +148,6 @@ class TwoWays(Quiet):
             loop.call_later(1 + 2, self.ring)
 
 
-@pytest.mark.integration
 def test_a_timer_has_the_line_that_set_it_in_this_trace():
     found = check(alone(TwoWays(), sometimes=[finishes])).traces["finishes"]
     model = found.model
@@ -279,7 +278,6 @@ def exchange():
     return check(Network({"a": Receiver(), "b": Sender()}, transport="tcp", at_last=[finishes]))
 
 
-@pytest.mark.integration
 def test_a_build_during_the_search_does_not_hide_what_the_search_finds():
     network = echo(gives_up=False)
     searching = ProgramNodes(network, merges_dicts=False)
@@ -379,12 +377,9 @@ class Talker(Program):
         await self.ask(1)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "faults", [{"disconnects": 1, "crashes": 1}, {"partitions": 1}, {"latency": 1}], ids=str
 )
-@pytest.mark.sample(1)
-@pytest.mark.slow
 def test_every_kind_of_step_has_its_words_and_every_connection_its_name(faults, tmp_path):
     rng = Random(1)
     network = Network({"a": Talker("b"), "b": Talker("a")}, transport="tcp", **faults)
@@ -406,7 +401,6 @@ def test_the_explorer_words_the_next_steps(stuck):
     assert "waits for the event self.ready" in page
 
 
-@pytest.mark.integration
 def test_a_trace_replays_in_another_process(tmp_path):
     model = MODELS / "lock_service.py"
     command = [sys.executable, "-m", "roamcheck"]

@@ -14,7 +14,7 @@ from roamcheck.programs.live.replays import LiveShrinker
 from support.commands import press_ctrl_c
 from support.commands import roamcheck as command
 
-pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("only_random_runs")]
+pytestmark = pytest.mark.usefixtures("only_random_runs")
 MODEL = """
 import asyncio
 from roamcheck import Network, Program

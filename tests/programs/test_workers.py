@@ -27,7 +27,6 @@ from .models.gated import (
     network,
 )
 
-pytestmark = pytest.mark.integration
 MODEL = f"{Path(__file__).parent / 'models' / 'gated.py'}:collector"
 REVERSALS = []
 
@@ -103,7 +102,6 @@ def own_plans(monkeypatch):
 
 
 @pytest.mark.parametrize("name", NETWORKS)
-@pytest.mark.sample(2)
 def test_the_result_does_not_depend_on_the_workers(name):
     alone, shared = (check(NETWORKS[name](), deviations=1, workers=n) for n in (1, 3))
     assert described(alone) == described(shared)
@@ -159,7 +157,6 @@ def test_workers_serve_a_check_in_another_thread():
     ("options", "patience", "forks"),
     [([], 0, True), ([], 600, False), (["--workers", "1"], 0, False)],
 )
-@pytest.mark.sample(1)
 def test_the_command_takes_all_cores_if_it_lasts(options, patience, forks, monkeypatch, tmp_path):
     started = []
     begin = workers.ForkedWorker.begin

@@ -52,8 +52,7 @@ publish = 1
 """
 
 
-@pytest.mark.integration
-@pytest.mark.sample(4)
+@pytest.mark.oracle
 @pytest.mark.parametrize(("protocol", "kind"), ROWS)
 def test_the_judge_agrees_with_scenarios(protocol, kind, tmp_path):
     rng = Random(f"{protocol} {kind}")

@@ -10,7 +10,6 @@ from support.commands import roamcheck as command
 MODELS = Path(__file__).with_name("pubsub_protocols.py")
 SMALL = {"brokers": 2, "moves": 1, "events": 1, "topics": "a"}
 NO_SERVICE = {"no_loss", "service_resumes"}
-pytestmark = pytest.mark.integration
 
 
 @pytest.mark.parametrize(

@@ -57,7 +57,6 @@ def words(trace):
     return " ".join(str(trace).split())
 
 
-@pytest.mark.integration
 def test_no_view_of_a_duplicate_shows_the_judge_or_a_relay():
     trace = trace_of(pubsub.model(Spraying, Reader, direct=True), "no_duplicate")
     assert re.search(r"s1 gets event e1:a@b\d twice, in steps \d+ and \d+", words(trace))
@@ -77,7 +76,6 @@ def test_a_reordering_within_a_move_names_both_events():
     assert "s1 gets event e1:a@b1 out of order. The later e2:a@b1 overtakes it" in words(trace)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("latency", [None, (0.1, 0.2)])
 def test_a_loss_says_who_still_has_the_event(latency):
     trace = trace_of(pubsub.model(Local, Hoarder, latency=latency), "no_loss", brokers=1, moves=0)
@@ -86,7 +84,6 @@ def test_a_loss_says_who_still_has_the_event(latency):
     assert view_of(trace).missing_event == ("s1", "e1:a@b1")
 
 
-@pytest.mark.integration
 def test_a_users_property_and_attributes_stay_in_view():
     def stays(b1):
         return not hasattr(b1, "filters")
@@ -96,20 +93,17 @@ def test_a_users_property_and_attributes_stay_in_view():
     assert "b1: + filters = 'b2' (at" in words(trace)
 
 
-@pytest.mark.integration
 def test_only_the_users_lines_are_unreached():
     result = check(pubsub.model(Local, Reader)(**SMALL | {"brokers": 1, "moves": 0}))
     assert re.findall(r"\S+ never ran", str(result)) == ["Local.on_migrate never ran"]
 
 
-@pytest.mark.integration
 def test_a_bundled_protocol_has_the_notation_of_the_papers():
     trace = trace_of(pubsub.bundled("phoenix"), "no_loss", brokers=1, kinds="crash-volatile")
     assert "b1: R + (a, s1, s1)" in words(trace)
     assert moves_of(trace) == ["crash-volatile"]
 
 
-@pytest.mark.integration
 def test_the_example_is_short_and_has_one_bug(tmp_path):
     run("init", "--example", "pubsub", cwd=tmp_path)
     assert len((tmp_path / "pubsub.py").read_text(encoding="utf-8").splitlines()) < 60

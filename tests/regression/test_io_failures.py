@@ -36,7 +36,6 @@ def run(*args, cwd, **keywords):
 
 
 @pytest.mark.parametrize("channel", [os.pipe, os.openpty])
-@pytest.mark.integration
 def test_json_file_is_written_after_stdout_closes(channel, tmp_path):
     """As with `| head -1`, or a closed terminal."""
     reader, output = channel()
@@ -58,7 +57,6 @@ def test_json_file_is_written_after_stdout_closes(channel, tmp_path):
         (["check", "free-star", "--checkpoint="], "--checkpoint="),
     ],
 )
-@pytest.mark.integration
 def test_mistyped_option_creates_no_files(args, message, tmp_path):
     process = run(*args, cwd=tmp_path)
     assert (process.returncode, len(process.stderr.splitlines())) == (2, 1)
@@ -66,7 +64,6 @@ def test_mistyped_option_creates_no_files(args, message, tmp_path):
     assert not list(tmp_path.iterdir())
 
 
-@pytest.mark.integration
 def test_checkpoint_with_a_missing_file_is_not_resumed(tmp_path):
     args = ["check", "client-migration", "--json", "result.json", "--checkpoint", "kept"]
     assert run(*args, cwd=tmp_path).returncode == 0
@@ -104,7 +101,6 @@ def test_scratch_folder_of_a_killed_process_is_removed(tmp_path):
     [(resource.RLIMIT_FSIZE, 4096), (resource.RLIMIT_NOFILE, 16)],
     ids=["file-size", "open-files"],
 )
-@pytest.mark.integration
 def test_small_search_works_under_tight_os_file_limits(limit, tmp_path):
     """The partitions of the visited set must not open files until they spill."""
     args = ["check", "peers-b", "--debug", "--max-states", "200", "--json", "-"]
@@ -161,7 +157,6 @@ def test_python_engines_return_partial_results_when_out_of_memory(engine, monkey
         (["check", "--enumerate", "--brokers", "99"], "--brokers 99: too many"),
     ],
 )
-@pytest.mark.integration
 def test_oversized_input_is_refused_before_the_search(args, message, tmp_path):
     """A 44 KB scenario could otherwise use up all memory."""
     brokers = [f"b{number}" for number in range(3000)]
@@ -175,7 +170,6 @@ def test_oversized_input_is_refused_before_the_search(args, message, tmp_path):
     assert message in process.stderr
 
 
-@pytest.mark.slow
 def test_killed_jvm_gives_one_warning_and_a_resumable_checkpoint(tmp_path):
     args = [
         "check",

@@ -52,7 +52,6 @@ def run_and_kill(search: Callable[[Path], Any], folder: Path, after: float) -> b
     return child.exitcode != 0
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("search", [tabled, distributed, sweep])
 def test_randomly_killed_and_resumed_search_gives_the_same_result(search, tmp_path):
     expected = search(tmp_path / "first")  # also loads the kernels for the forked children

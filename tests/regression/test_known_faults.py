@@ -33,7 +33,6 @@ CASES = [
 ]
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(("scenario", "protocol", "readings", "prop", "limit"), CASES)
 def test_known_protocol_bug_is_found_within_its_recorded_trace_length(
     roamcheck, scenario, protocol, readings, prop, limit

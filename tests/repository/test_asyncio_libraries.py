@@ -16,11 +16,6 @@ ROOT = Path(__file__).parents[2]
 EXAMPLES = ROOT / "examples" / "programs"
 MODELS = ROOT / "benchmarks" / "programs"
 SCRIPTS = ROOT / "docs" / "findings" / "scripts"
-pytestmark = pytest.mark.integration
-
-
-def slow(*row):
-    return pytest.param(*row, marks=pytest.mark.slow)
 
 
 def require(release):
@@ -43,7 +38,6 @@ def test_the_streams_example_charges_twice_with_a_replayable_trace(tmp_path):
     assert replay(tmp_path / "trace.jsonl", model).length == trace.length
 
 
-@pytest.mark.slow
 def test_the_web_service_charges_twice_and_another_process_replays_that(tmp_path):
     model = EXAMPLES / "checkout.py"
     command = [sys.executable, "-m", "roamcheck"]
@@ -52,7 +46,6 @@ def test_the_web_service_charges_twice_and_another_process_replays_that(tmp_path
     assert replay(tmp_path / "checkout.charged_once.jsonl", model).violation
 
 
-@pytest.mark.slow
 def test_the_fixed_web_service_passes_a_strict_gate():
     assert check(load(EXAMPLES / "checkout.py", params={"version": 2})).passes_strict
 
@@ -97,8 +90,8 @@ def test_the_redis_example_gets_the_wrong_reply():
 @pytest.mark.parametrize(
     ("release", "model", "params", "violated"),
     [
-        slow("aiohttp==3.14.5", "aiohttp_pool", {}, "finishes"),
-        slow("aiohttp==3.14.5", "aiohttp_pool", {"repaired": True}, None),
+        ("aiohttp==3.14.5", "aiohttp_pool", {}, "finishes"),
+        ("aiohttp==3.14.5", "aiohttp_pool", {"repaired": True}, None),
         ("aiomysql==0.3.2", "aiomysql_pool", {}, "finishes"),
         ("aiomcache==0.8.2", "aiomcache_cancel", {}, "own_reply"),
         ("aiosmtplib==5.1.3", "aiosmtplib_cancel", {}, "own_reply"),
@@ -106,9 +99,9 @@ def test_the_redis_example_gets_the_wrong_reply():
         ("async-lru==2.5.0", "async_lru_cancel", {}, None),
         ("aiolimiter==1.3.0", "aiolimiter_cancel", {}, None),
         ("nats-py==2.17.0", "nats_reconnect", {}, None),
-        slow("anyio==4.16.0", "anyio_streams", {}, None),
-        slow("anyio==4.16.0", "anyio_streams", {"native": True}, "delivered"),
-        slow("httpx==0.29.0", "httpx_pool", {}, "no_exception"),
+        ("anyio==4.16.0", "anyio_streams", {}, None),
+        ("anyio==4.16.0", "anyio_streams", {"native": True}, "delivered"),
+        ("httpx==0.29.0", "httpx_pool", {}, "no_exception"),
     ],
     ids=str,
 )
@@ -137,7 +130,6 @@ def test_a_script_fails_only_with_its_cancellation(release, script, right, wrong
     assert last_words(script) == [right, wrong]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("release", "model"),
     [
@@ -157,7 +149,6 @@ def test_a_distributed_system_can_be_searched(release, model, tmp_path):
     assert done.returncode == 3
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("release", "script", "outcomes"),
     [

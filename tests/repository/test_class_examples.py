@@ -8,7 +8,6 @@ from classes import paxos, raft
 from roamcheck import ALL, Harness, check, load, replay
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
-integration = pytest.mark.integration
 
 
 def check_example(name, **params):
@@ -29,8 +28,8 @@ def summary(result):
         ("retry", {}),
         ("retry", {"durable": True}),
         ("two_phase_commit", {}),
-        pytest.param("cafe_repaired", {"losses": ALL}, marks=integration),
-        pytest.param("lamport_mutex", {}, marks=integration),
+        ("cafe_repaired", {"losses": ALL}),
+        ("lamport_mutex", {}),
     ],
 )
 def test_class_version_has_the_verdicts_and_counts_of_the_frozen_version(name, params):
@@ -41,9 +40,9 @@ def test_class_version_has_the_verdicts_and_counts_of_the_frozen_version(name, p
 @pytest.mark.parametrize(
     ("name", "params", "states"),
     [
-        pytest.param("two_phase_commit", {"workers": 6}, 50_816, marks=integration),
-        pytest.param("paxos", {}, 16_668, marks=integration),
-        pytest.param("lamport_mutex", {"latest": 6}, 724_274, marks=pytest.mark.slow),
+        ("two_phase_commit", {"workers": 6}, 50_816),
+        ("paxos", {}, 16_668),
+        ("lamport_mutex", {"latest": 6}, 724_274),
     ],
 )
 def test_class_version_has_the_published_state_count(name, params, states):
@@ -70,26 +69,22 @@ def test_class_version_has_the_published_state_count(name, params, states):
         ("deaf_leader", {"fixed": True}, None),
     ],
 )
-@integration
 def test_fault_model_example_has_the_documented_verdict(name, params, violated):
     result = check_example(f"classes/{name}", **params)
     failed = {prop: result[prop].status for prop in result if result[prop].status != "holds"}
     assert failed == ({violated: "violated"} if violated else {})
 
 
-@integration
 def test_roaming_needs_reliable_wires():
     system = load(EXAMPLES / "classes/roaming.py", params={"packets": 1}, losses=1)
     check(system).assert_violated("all_played")
 
 
-@integration
 def test_kv_store_is_linearizable():
     result = check_example("classes/kv_store")
     assert (result.strict().ok, result.stats.states) == (True, 39_354)
 
 
-@integration
 def test_kv_store_with_local_reads_shows_the_stale_read(tmp_path):
     system = load(EXAMPLES / "classes/kv_store.py", params={"local_reads": True})
     result = check(system, first=True)["linearizable"]
@@ -103,13 +98,11 @@ def test_kv_store_with_local_reads_shows_the_stale_read(tmp_path):
         ]
 
 
-@integration
 def test_repaired_cafe_needs_deduplication():
     result = check_example("classes/cafe_repaired", deduplicate=False)
     result.assert_violated("once").assert_holds("arrives")
 
 
-@integration
 def test_lamport_mutex_needs_fifo_links():
     check_example("classes/lamport_mutex", n=2, latest=2, order="any").assert_violated("alone")
 
@@ -129,15 +122,9 @@ def test_paxos_history_accepts_only_a_read_of_the_latest_write(value, is_lineari
         ("volatile_vote", {"candidates": "ab", "reboot": True}, "election_safety"),
         ("stale_vote", {}, "election_safety"),
         ("stale_log", {"candidates": "a,b"}, "state_machine_safety"),
-        pytest.param(
-            "old_term_commit",
-            {"candidates": "a,b,a,b"},
-            "leader_completeness",
-            marks=pytest.mark.slow,
-        ),
+        ("old_term_commit", {"candidates": "a,b,a,b"}, "leader_completeness"),
     ],
 )
-@integration
 def test_raft_is_safe_unless_a_bug_is_planted(bug, params, prop):
     assert check(raft.raft(**params)).ok
     check(raft.raft(bug=bug, **params), properties=prop, first=True).assert_violated(prop)

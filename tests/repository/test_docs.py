@@ -43,7 +43,6 @@ def run_in_shell(command: str, cwd: Path) -> subprocess.CompletedProcess[str]:
     )
 
 
-@pytest.mark.slow
 def test_generated_documentation_sections_are_up_to_date():
     process = subprocess.run(
         [sys.executable, str(ROOT / "benchmarks" / "update_docs.py"), "--check"], check=False
@@ -62,7 +61,7 @@ def test_generated_documentation_sections_are_up_to_date():
     ],
 )
 def test_numbers_in_the_docs_match_the_stored_benchmark_results(name: str) -> None:
-    run_commands = {"$", "fault", "odds"}  # these parts are in the slow tier
+    run_commands = {"$", "fault", "odds"}  # another test regenerates these parts
     prefixes = tuple(update_docs.GENERATORS.keys() - run_commands)
     assert update_docs.regenerate(PAGES[name], prefixes) == PAGES[name]
 
@@ -115,14 +114,15 @@ def test_the_guide_to_hunts_quotes_its_example():
     assert blocks_of("docs/guides/hunts.md", "python")[0] in source
 
 
+HUNTS = pytest.mark.unfit_for_ci("another version of Hypothesis may plan other runs")
+
+
 def quoted_sessions() -> Iterator[object]:
     """Yield the blocks in which excerpts of the output follow each `$ command`."""
     for page in ("README.md", "docs/guides/hunts.md"):
         for number, block in enumerate(blocks_of(page, "text")):
-            # Another version of Hypothesis may plan other runs, and a scope takes seconds.
-            is_slow = "--brokers" in block or "roamcheck hunt" in block
-            mark = pytest.mark.slow if is_slow else pytest.mark.integration
-            yield pytest.param(block, id=f"{page}-{number}", marks=mark)
+            marks = HUNTS if "roamcheck hunt" in block else ()
+            yield pytest.param(block, id=f"{page}-{number}", marks=marks)
 
 
 @pytest.fixture
@@ -138,7 +138,6 @@ def test_commands_print_what_is_quoted(block, folder_with_variant):
         assert_prints(command, shown, folder_with_variant)
 
 
-@pytest.mark.slow
 def test_the_readmes_variant_fixes_its_scenario_but_fails_on_small_networks(folder_with_variant):
     check_mine = "roamcheck check --protocol mine.py"
     assert_prints(f"{check_mine} broker-migration-far", "PASSED", folder_with_variant)
@@ -156,11 +155,9 @@ def design_transcripts() -> Iterator[object]:
     """Yield each block of commands with their output, and the text of the guide before it."""
     for block in FENCED.finditer(DESIGN):
         if block[2].startswith("$ "):
-            # The others hunt, and another version of Hypothesis may plan other runs.
-            is_check = block[2].startswith("$ roamcheck check ")
-            tier = pytest.mark.integration if is_check else pytest.mark.slow
+            marks = () if block[2].startswith("$ roamcheck check ") else HUNTS
             command = block[2].splitlines()[0].removeprefix("$ ")
-            yield pytest.param(DESIGN[: block.start()], block[2], marks=tier, id=command)
+            yield pytest.param(DESIGN[: block.start()], block[2], id=command, marks=marks)
 
 
 def follow_guide(text: str, folder: Path) -> None:
@@ -186,7 +183,6 @@ def test_the_guide_to_variants_quotes_its_output(before, transcript, tmp_path):
         assert_prints(command, excerpt, tmp_path)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(("is_corrected", "outcome"), [(False, "1 failed"), (True, "1 passed")])
 def test_the_gate_of_the_guide_to_variants_needs_its_correction(is_corrected, outcome, tmp_path):
     follow_guide(DESIGN if is_corrected else asyncio_tutorial.EDIT.sub("", DESIGN), tmp_path)
@@ -195,7 +191,6 @@ def test_the_gate_of_the_guide_to_variants_needs_its_correction(is_corrected, ou
     assert ("a counterexample" in process.stdout) != is_corrected
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
     ["--protocol mft-pubsub --world ideal", "--protocol mine.py --world real"],
@@ -207,12 +202,7 @@ def test_the_failures_that_the_guide_to_variants_only_mentions_exist(options, tm
 
 
 @pytest.mark.parametrize(
-    "command",
-    [
-        pytest.param("roamcheck check", marks=pytest.mark.slow),
-        pytest.param("roamcheck hunt", marks=pytest.mark.slow),
-        pytest.param("pytest", marks=pytest.mark.integration),
-    ],
+    "command", ["roamcheck check", pytest.param("roamcheck hunt", marks=HUNTS), "pytest"]
 )
 def test_the_guide_to_pubsub_quotes_its_output(command, tmp_path):
     guide = PAGES["docs/guides/pubsub.md"]
@@ -304,12 +294,10 @@ def run_all(lines: list[str], folder: Path) -> None:
 
 
 @pytest.mark.parametrize("block", BLOCKS)
-@pytest.mark.integration
 def test_documented_commands_run_in_order(block, folder):
     run_all([line for line in BLOCKS[block] if not line.startswith(SLOW_PREFIXES)], folder)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "block",
     [
@@ -328,7 +316,6 @@ def test_retry_example_violates_at_most_once_unless_its_state_is_durable() -> No
     assert check(load(model, params={"durable": True})).ok
 
 
-@pytest.mark.integration
 def test_the_documented_scenario_is_valid(tmp_path):
     page = FENCED.findall(PAGES["docs/guides/scenarios.md"])
     (example,) = [text for kind, text in page if kind == "toml" and text.startswith("format")]
@@ -348,8 +335,6 @@ def test_the_documented_scenario_is_valid(tmp_path):
         ("docs/reference/nodes.md", 1),
     ],
 )
-@pytest.mark.integration
-@pytest.mark.sample(1)
 def test_documented_pytest_examples_pass(page, passed, tmp_path):
     blocks = [text for kind, text in FENCED.findall(PAGES[page]) if kind == "python"]
     tests = [text for text in blocks if "def test_" in text]
@@ -367,9 +352,7 @@ def test_documented_pytest_examples_pass(page, passed, tmp_path):
     assert (process.returncode, f"{passed} passed" in process.stdout) == (0, True), process.stdout
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(("edits", "outcome"), [(0, "2 failed"), (2, "2 passed")])
-@pytest.mark.sample(1)
 def test_the_gate_of_the_asyncio_tutorial_passes_only_with_the_fix(edits, outcome, tmp_path):
     asyncio_tutorial.write_example(tmp_path, edits)
     blocks = FENCED.findall(PAGES["docs/tutorial-asyncio.md"])

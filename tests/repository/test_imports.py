@@ -261,7 +261,6 @@ def sources() -> dict[str, ast.AST]:
 
 @pytest.mark.xdist_group("sources")
 @pytest.mark.parametrize("rule", RULES)
-@pytest.mark.sample(fast=None)
 def test_source_files_follow_each_architecture_rule(
     rule: Callable[[str, ast.AST], Iterator[str]],
 ) -> None:
@@ -295,7 +294,6 @@ def test_importing_the_hooks_of_a_layer_imports_nothing_of_that_layer(file: str)
 
 @pytest.mark.parametrize("library", IMPORTED_IN)
 @pytest.mark.xdist_group("sources")
-@pytest.mark.sample(fast=None)
 def test_third_party_library_is_imported_only_by_its_designated_packages(library: str) -> None:
     importers = [
         file
@@ -447,7 +445,6 @@ def test_machine_path_pattern_matches_paths_but_not_urls(folder: str) -> None:
     assert not MACHINE_PATH.search(f"https://example.org/{folder}/here")
 
 
-@pytest.mark.integration
 def test_a_passing_check_imports_nothing_that_only_failures_need(tmp_path) -> None:
     unneeded = {"decimal", "numpy", "roamcheck.checker.core.diagnosis.cycles"}
     script = (

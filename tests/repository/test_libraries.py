@@ -23,7 +23,6 @@ def test_h2_reproducers_raise_the_documented_errors_without_roamcheck():
     assert result.failed == 0
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("params", "error"),
     [
@@ -39,7 +38,6 @@ def test_http2_example_finds_each_h2_failure_with_a_replayable_trace(params, err
     assert replay(tmp_path / "trace.jsonl", HTTP2).length == failure.trace.length
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("params", [{}, {"client": "nopush", "server": "push"}])
 def test_http2_example_holds_without_the_failing_actions(params):
     check(load(HTTP2, params=params)).assert_holds()
@@ -50,7 +48,6 @@ def test_http2_example_rejects_an_unknown_action():
         load(HTTP2, params={"client": "rest"})
 
 
-@pytest.mark.integration
 def test_websocket_closing_leads_to_closed():
     result = check(load(WEBSOCKET, params={"frames": 1})).assert_holds()
     assert "vacuous" not in result["closing leads to closed"].to_json()

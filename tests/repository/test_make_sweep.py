@@ -66,7 +66,6 @@ def test_a_variant_takes_the_place_of_the_repair(tmp_path):
         assert call[call.index("--model") + 1] == "my variant.py"
 
 
-@pytest.mark.integration
 def test_the_commands_plan_every_kind_of_move_and_write_the_report(tmp_path):
     _, (enumeration, sweep, hunt, comparison, report) = make_sweep(tmp_path)
     assert roamcheck(*enumeration, cwd=tmp_path).returncode == 0

@@ -35,7 +35,6 @@ def test_stored_pub_and_rep_counts_come_from_the_runs_of_the_stored_evaluation()
         assert published["pub"] + published["rep"] == pytest.approx(received, abs=0.1)
 
 
-@pytest.mark.integration
 def test_simulator_still_gives_the_stored_pub_and_rep_counts() -> None:
     cells = load_results("published_data")["replays"]
     stored = next(c["simulated"] for c in cells if (c["configuration"], c["speed"]) == ("C4", "2"))

@@ -23,7 +23,6 @@ ROOT = Path(__file__).parents[2]
 EXAMPLES = ROOT / "examples" / "programs"
 FEATURES = ROOT / "tests" / "programs" / "models" / "redis_features.py"
 SKIPPED = os.environ.get("ROAMCHECK_SKIP", "").replace(",", " ").split()
-pytestmark = pytest.mark.integration
 
 # Each step is a client's name and its commands, which it sends in one write. `wait` lets 60 ms or
 # more pass. Each short duration ends within the waits that follow it.
@@ -183,9 +182,9 @@ def normalized(data):
     return re.sub(rb"(?m)^(-[A-Z]+) [^\r]*", rb"\1", data).replace(b"*-1\r\n", b"$-1\r\n")
 
 
+@pytest.mark.oracle
 @pytest.mark.parametrize("protocol", [2, 3])
 @pytest.mark.parametrize("name", SCRIPTS)
-@pytest.mark.sample(30)
 def test_the_replies_are_those_of_a_real_server(example, real_port, name, protocol):
     async def simulated():
         session = partial(example.Session, example.Server())
@@ -221,7 +220,6 @@ def test_a_faulty_initial_command_is_refused(example):
         asyncio.run(start())
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("options", "code"), [([], 0), (["--set", "watch=false"], 1)])
 def test_the_written_example_oversells_only_without_watch(example, tmp_path, options, code):
     written = roamcheck("init", "--example", "redis", cwd=tmp_path)

@@ -18,8 +18,6 @@ FILE = Path(__file__).parents[2] / "examples" / "variants" / "repair.py"
 BUNDLED = "mft-pubsub-r"
 MAX_STATES = 6_000  # a larger scenario is compared on its first states, in breadth-first order
 
-pytestmark = pytest.mark.integration
-
 
 @cache
 def example():
@@ -47,13 +45,12 @@ def test_example_does_not_use_the_bundled_repair():
     assert example().base == "mft-pubsub"
 
 
-@pytest.mark.sample(6)
 @pytest.mark.parametrize("name", [*filter(applies, bundled_scenarios())])
 def test_same_states_transitions_and_verdicts(name):
     assert outcome(name, example()) == outcome(name, BUNDLED)
 
 
-@pytest.mark.parametrize("seeds", [30, pytest.param(500, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("seeds", [30, 500])
 def test_same_runs_in_a_hunt(seeds):
     def runs(protocol):
         hunter = Hunter(load_hunt(protocol=protocol, brokers="2-32").hunt)

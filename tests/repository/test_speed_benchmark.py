@@ -17,7 +17,6 @@ from roamcheck import check
 SMALL = Case(WINDOW, "size=1 items=2", 13, naive=True)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("file", "name", "value"),
     [
@@ -51,7 +50,6 @@ def test_searches_are_compared_per_step():
     assert cells == ["search-swarm", "3,000", "1.00", "3,000", "500", "6.00×"]
 
 
-@pytest.mark.integration
 def test_wrong_count_fails_the_benchmark_and_keeps_other_rows(monkeypatch, tmp_path, capsys):
     monkeypatch.setitem(CASES, "test-wrong", replace(SMALL, states=14))
     monkeypatch.setitem(CASES, "test-right", SMALL)

@@ -28,7 +28,6 @@ def test_stored_trace_replays_and_round_trips_byte_for_byte(path):
     assert dumps(trace) == text
 
 
-@pytest.mark.integration
 def test_stored_traces_cover_each_paper_figure_and_each_shortest_violation():
     shortest: dict[str, int] = {}
     for key, row in TABLE.items():

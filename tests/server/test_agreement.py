@@ -98,9 +98,8 @@ def test_logs_of_tcp_runs_pass_validation_against_the_model(name, tmp_path):
         assert result.ok, result
 
 
-@pytest.mark.integration
+@pytest.mark.oracle
 @pytest.mark.parametrize("seed", range(40))
-@pytest.mark.sample(10)
 def test_logs_of_lossy_tcp_runs_of_random_networks_conform_to_the_model(seed, tmp_path):
     network = random_network(seed, early=ALL)
     for ran, result in run(network, tmp_path, time_limit=0.1, loss=0.2 * bool(network.losses)):
@@ -119,7 +118,6 @@ def test_log_validation_backtracks_over_an_unlogged_nondeterministic_choice(tmp_
     assert validate(tmp_path, Network({"a": Coin(), "reader": Reader()}, moves=[Tell("a", 1)])).ok
 
 
-@pytest.mark.integration
 def test_values_sent_over_tcp_arrive_with_their_exact_types(tmp_path):
     @dataclass(frozen=True)
     class Doubled:
@@ -234,7 +232,7 @@ def test_log_validation_rejects_a_step_that_raises_in_the_model(tmp_path):
     assert "the model raises TypeError" in str(result)
 
 
-@pytest.mark.parametrize("length", [60, pytest.param(21_000, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("length", [60, 21_000])
 def test_validate_checks_every_state_of_a_long_log(length, tmp_path, monkeypatch):
     def never_30(a):
         return a.last != 30

@@ -190,7 +190,6 @@ class Nonce(Node):
         self.send("store", os.urandom(16))
 
 
-@pytest.mark.integration
 def test_run_calls_the_real_function_and_validation_names_the_stub(tmp_path):
     (result,) = run(Network({"store": Store(), "a": Nonce()}), tmp_path, 1, Conformance.NONE)
     assert "os.urandom" in str(result)
@@ -231,7 +230,6 @@ def test_setting_a_running_timer_restarts_it_in_a_simulation(latency, expired):
     assert result["no_exception"].runs == expired
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("example", "flags", "verdict"),
     [
@@ -240,7 +238,6 @@ def test_setting_a_running_timer_restarts_it_in_a_simulation(latency, expired):
         ("websocket_close", [], Conformance.NONE),
     ],
 )
-@pytest.mark.sample(1)
 def test_library_examples_run_over_tcp(example, flags, verdict, tmp_path):
     model = str(EXAMPLES / f"{example}.py")
     small = "extras=0" if example == "http2" else "frames=1"

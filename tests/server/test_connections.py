@@ -75,7 +75,6 @@ def pool(limit):
     return Network(nodes, [], transport="tcp", connections=limit)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("fixed", [False, True])
 def test_crossing_dials_lose_both_connections_unless_fixed(fixed, tmp_path):
     runs = run(CROSSING, tmp_path, 20 if fixed else 60, fixed=fixed)
@@ -83,7 +82,6 @@ def test_crossing_dials_lose_both_connections_unless_fixed(fixed, tmp_path):
     assert any("connected" in result.violations for _, result in runs) != fixed
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("limit", [1, 2, ALL])
 def test_each_reply_and_close_takes_its_own_socket(limit, tmp_path):
     size = min(limit, 3)
@@ -93,7 +91,6 @@ def test_each_reply_and_close_takes_its_own_socket(limit, tmp_path):
         assert sorted(messages(record.logs["client"])) == [(n, n) for n in range(size)]
 
 
-@pytest.mark.integration
 def test_logs_of_too_many_connections_name_the_limit_that_fits(tmp_path):
     class Greedy(Node):
         def start(self):
@@ -108,7 +105,6 @@ def test_logs_of_too_many_connections_name_the_limit_that_fits(tmp_path):
     assert (result.verdict, result.alternative) == (Conformance.NONE, "connections = 2")
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("sends", [[1], [1, 0, 0], [1, 2]])
 def test_wrong_sends_on_several_connections_are_rejected(sends, tmp_path):
     ((record, _),) = run(pool(2), tmp_path / "runs")
@@ -152,9 +148,7 @@ class Erratic:
         return self.react(("link_down", connection))
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("seed", range(8))
-@pytest.mark.sample(1)
 def test_logs_of_random_dials_closes_and_faults_match_the_model(seed, tmp_path, monkeypatch):
     monkeypatch.setattr(validation, "BASE_TIMEOUT", 300)  # whatever the machine's load
     rng = Random(seed)

@@ -72,7 +72,6 @@ class Beacon(Node):
             self.send(IN_RANGE, "relayed")
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("transport", ["link", "tcp"])
 def test_a_send_to_those_in_range_follows_the_links(transport, tmp_path):
     nodes = {name: Beacon() for name in "abc"}
@@ -108,7 +107,6 @@ class Announcer(Node):
         self.send(sender or self.name, f"{message} {connection}")
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("fixed", [False, True])
 def test_takeover_bug_shows_on_sockets_and_its_log_validates(fixed, tmp_path):
     options = "--set", f"fixed={fixed}", "--tasks", "--times", 25, "--logs", tmp_path
@@ -135,9 +133,7 @@ def test_budgets_are_spent_and_followed_by_their_recoveries(transport, tmp_path)
         assert "crash(a)" not in record.moves
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("seed", range(20))
-@pytest.mark.sample(6)
 def test_logs_of_random_networks_with_faults_match_the_model(seed, tmp_path):
     network = random_network(seed)
     nodes = {  # without the features that keep a run going
@@ -175,7 +171,6 @@ def test_one_way_partition_drops_one_direction(tmp_path):
     assert (logged(record, "a"), logged(record, "b")) == ([1, 2], [2])
 
 
-@pytest.mark.integration
 def test_tcp_holds_messages_in_a_partition_unless_the_connection_times_out(tmp_path):
     moves = [[Partition("a", "b"), Tell("a", 1), Heal()]]
     network = Network({"a": Relay(), "b": Reader()}, moves=moves, transport="tcp")
@@ -207,7 +202,6 @@ def test_close_delivers_everything_although_the_closer_has_unread_input(tmp_path
     assert logged(record, "b", "do") == ["take", "take", "left", "end"]
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("moves", [[Crash("a")], [LinkDown("a", "reader"), LinkUp("a", "reader")]])
 def test_broken_connection_delivers_a_prefix(moves, tmp_path):
     network = Network({"a": Sender((1, 2)), "reader": Reader()}, moves=[moves], transport="tcp")

@@ -51,7 +51,6 @@ def roamcheck(*args: object, **options: Any) -> subprocess.Popen[str]:
 
 
 @pytest.mark.parametrize("protocol", ["mft-pubsub", "mft-pubsub-r"])
-@pytest.mark.integration
 def test_tcp_runs_of_bundled_scenarios_conform_to_the_model(protocol: str, tmp_path: Path) -> None:
     for name in WITHOUT_FREE_MOVES[::4]:
         if "peers" not in name:
@@ -80,7 +79,6 @@ def test_log_validation_blames_the_node_that_runs_mutated_code(tmp_path: Path) -
     assert {validation.alternative for validation in rejected} == {None}
 
 
-@pytest.mark.integration
 def test_acknowledged_links_retransmit_lost_messages(tmp_path: Path) -> None:
     readings = {"acknowledged-links": "on"}
     options = {"protocol": "mft-pubsub-r", "reading": readings}
@@ -100,7 +98,6 @@ def test_tcp_run_is_cut_off_at_its_time_limit(tmp_path: Path) -> None:
 # ---- Commands ------------------------------------------------------------------------------------
 
 
-@pytest.mark.integration
 def test_run_command_summary_includes_the_model_checking_verdicts(tmp_path: Path) -> None:
     command = roamcheck("run", "client-then-broker", "--times", 2, "--logs", tmp_path / "runs.d")
     output, _ = command.communicate(timeout=60)
@@ -124,7 +121,6 @@ def test_run_command_summary_includes_the_model_checking_verdicts(tmp_path: Path
         ),
     ],
 )
-@pytest.mark.integration
 def test_run_command_reports_bad_input_in_one_line_and_exits_2(
     args: list[str], message: str
 ) -> None:
@@ -134,7 +130,6 @@ def test_run_command_reports_bad_input_in_one_line_and_exits_2(
     assert message in output
 
 
-@pytest.mark.integration
 def test_node_processes_exit_when_the_command_is_killed() -> None:
     command = roamcheck("run", "broker-migration", "--times", 1_000_000, stdout=subprocess.DEVNULL)
     children: list[str] = []
@@ -164,7 +159,6 @@ def write_deployment(folder: Path) -> tuple[Path, Path, dict[str, int]]:
     return scenario, peers, ports
 
 
-@pytest.mark.integration
 def test_run_command_drives_nodes_started_by_the_serve_command(tmp_path: Path) -> None:
     scenario, peers, ports = write_deployment(tmp_path)
     nodes = [roamcheck("serve", scenario, name, "--peers", peers) for name in ports]
@@ -179,7 +173,6 @@ def test_run_command_drives_nodes_started_by_the_serve_command(tmp_path: Path) -
     assert (command.returncode, "s1: e1" in output) == (0, True), output
 
 
-@pytest.mark.integration
 def test_served_broker_accepts_plain_socket_clients(tmp_path: Path) -> None:
     scenario, peers, ports = write_deployment(tmp_path)
     address = "127.0.0.1", ports["b1"]

@@ -60,7 +60,6 @@ def deployment(tmp_path, monkeypatch):
         yield deployment
 
 
-@pytest.mark.integration
 def test_delivery_and_log_continue_after_a_broker_restarts(deployment):
     _, broker, _ = map(deployment.start, NODES[:3])
     subscriber, deadline = deployment.client("s2", "b3"), time.monotonic() + 300
@@ -81,7 +80,6 @@ def test_delivery_and_log_continue_after_a_broker_restarts(deployment):
     assert events.index("end") == len(events) - 1
 
 
-@pytest.mark.integration
 def test_driver_needs_the_secret_and_served_nodes_log_its_runs(deployment, tmp_path, monkeypatch):
     secret, key = "correct horse battery", tmp_path / "key"
     key.write_text(secret)
@@ -99,7 +97,6 @@ def test_driver_needs_the_secret_and_served_nodes_log_its_runs(deployment, tmp_p
     assert not any(secret in path.read_text() for path in tmp_path.rglob("*.ndjson"))
 
 
-@pytest.mark.integration
 def test_node_stops_if_its_log_cannot_be_written(deployment):
     broker = deployment.start("b2")
     (deployment.logs / "b2.ndjson").unlink()
@@ -111,7 +108,6 @@ def test_node_stops_if_its_log_cannot_be_written(deployment):
     assert "cannot write the log" in errors.splitlines()[-1]
 
 
-@pytest.mark.integration
 def test_each_run_command_gives_its_nodes_a_fresh_secret(monkeypatch):
     secrets, start = set(), run.start_tasks
     monkeypatch.setattr(

@@ -160,7 +160,6 @@ def test_capacity_is_validated_but_not_applied(tmp_path):
         simulate(Network({"a": Reader()}, capacity=0))
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("name", "fix"), [("mqtt_takeover", "fixed=true"), ("lease", "margin=1.5")]
 )
@@ -177,14 +176,8 @@ def random_timing(net):
     return Timing(latency, notice=(0, 2), moves=3, loss=0.2 if net.losses else 0, most=8)
 
 
-def seeds(integration, slow):
-    marks = pytest.mark.integration, pytest.mark.slow
-    params = [pytest.param(seed, marks=marks[seed >= integration]) for seed in range(slow)]
-    return pytest.mark.parametrize("seed", params)
-
-
-@seeds(integration=15, slow=30)
-@pytest.mark.sample(1)
+@pytest.mark.oracle
+@pytest.mark.parametrize("seed", range(30))
 def test_check_finds_every_simulated_violation(seed):
     net = replace(random_network(seed), capacity=ALL)
     exhaustive = check(net, max_states=2000)
@@ -196,8 +189,7 @@ def test_check_finds_every_simulated_violation(seed):
             assert result.trace_of(seen.path, name).property == name  # replays the run
 
 
-@seeds(integration=20, slow=150)
-@pytest.mark.sample(6)
+@pytest.mark.parametrize("seed", range(150))
 def test_simulated_time_never_passes_a_tick_for_which_the_model_waits(seed, monkeypatch):
     choose = Scheduler.choose
 

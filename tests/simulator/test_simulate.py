@@ -113,8 +113,6 @@ def test_simulated_environment_events_happen_within_the_configured_time() -> Non
 
 
 @pytest.mark.parametrize("protocol", ["mft-pubsub", "mft-pubsub-r"])
-@pytest.mark.integration
-@pytest.mark.sample(1)
 def test_every_simulated_violation_is_in_the_stored_model_checking_results(protocol: str) -> None:
     """The moves are close together, so that they race."""
     seen = set()
@@ -130,7 +128,6 @@ def test_every_simulated_violation_is_in_the_stored_model_checking_results(proto
     assert len(seen) > 3
 
 
-@pytest.mark.integration
 def test_simulating_with_the_same_seed_gives_the_same_output_and_replayable_traces(
     tmp_path: Path,
 ) -> None:

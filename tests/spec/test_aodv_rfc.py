@@ -108,7 +108,6 @@ def has_loop(kind, careful, seed):
     return False
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("raises", [True, False])
 @pytest.mark.parametrize("kind", [Router, RfcRouter])
 def test_random_runs_loop_only_if_expiry_keeps_the_sequence_number(kind, raises):

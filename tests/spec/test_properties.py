@@ -608,7 +608,6 @@ def verdict(scenario: str, name: str, **options: Any) -> Any:
     return check(load(scenario, world="ideal", **options)).verdicts[name]
 
 
-@pytest.mark.integration
 def test_eventual_quiescence_detects_circulating_events():
     assert isinstance(
         verdict("child-above-parent", "eventual-quiescence", readings="printed"), Violated

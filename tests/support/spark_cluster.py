@@ -56,7 +56,7 @@ EXECUTOR_PROPERTIES = {
 SMALL_EXECUTORS = tuple(
     part for key, value in EXECUTOR_PROPERTIES.items() for part in ("--conf", f"{key}={value}")
 )
-CLUSTER_MARKS = [pytest.mark.integration, pytest.mark.xdist_group("spark-cluster")]
+CLUSTER_MARKS = [pytest.mark.xdist_group("spark-cluster")]
 
 
 @dataclass(frozen=True)

@@ -12,7 +12,6 @@ import pytest
 
 from support.commands import roamcheck
 
-pytestmark = pytest.mark.integration
 PROGRAM = """
 import asyncio, time
 from roamcheck import Network, Program
@@ -123,7 +122,6 @@ def test_stepping_stays_in_the_users_code_and_passes_an_await(program):
 
 
 @pytest.mark.parametrize("commands", [["q", "p 6 * 7"], []])
-@pytest.mark.sample(1)
 def test_quitting_or_the_end_of_the_input_ends_cleanly(program, commands):
     output = debugged(program, *commands)
     assert output.count("-> seen") == 1
@@ -132,7 +130,6 @@ def test_quitting_or_the_end_of_the_input_ends_cleanly(program, commands):
     assert sys.breakpointhook is sys.__breakpointhook__
 
 
-@pytest.mark.slow
 def test_pythonbreakpoint_is_honoured(program, monkeypatch):
     monkeypatch.setenv("PYTHONBREAKPOINT", "0")
     assert "(Pdb)" not in debugged(program)

@@ -29,7 +29,6 @@ def test_the_function_passes_where_search_stays_undecided():
     assert search(GRAPHS, **SMALL).exit_code == 3
 
 
-@pytest.mark.integration
 def test_a_failing_run_fails_the_hunt():
     result = hunt(GRAPHS, params={"forgets": True}, nodes=4, first=True)
     assert result.exit_code == 1

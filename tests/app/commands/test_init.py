@@ -40,7 +40,6 @@ def test_init_refuses_a_bad_file_name_and_changes_nothing(file, message, tmp_pat
     assert (tmp_path / "mine.py").read_text() == "mine"
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("name", ["cafe_repaired", "frozen/cafe_repaired"])
 def test_example_is_written_with_its_imports_and_can_be_checked(name, tmp_path):
     written = roamcheck("init", "--example", name, cwd=tmp_path)
@@ -57,7 +56,6 @@ def test_asyncio_example_is_written_with_its_service(model, service, tmp_path):
     assert "unknown example" in roamcheck("init", "--example", service, cwd=tmp_path).stderr
 
 
-@pytest.mark.integration
 def test_help_leads_to_a_counterexample_in_an_asyncio_service(tmp_path):
     text = " ".join(roamcheck("--help").stdout.split())
     assert "asyncio" in text
@@ -67,12 +65,7 @@ def test_help_leads_to_a_counterexample_in_an_asyncio_service(tmp_path):
 
 
 @pytest.mark.parametrize(
-    "args",
-    [
-        "--example home_agent",
-        "--variant alg6",
-        pytest.param("--example frozen/raft", marks=pytest.mark.slow),
-    ],
+    "args", ["--example home_agent", "--variant alg6", "--example frozen/raft"]
 )
 def test_suggested_check_is_strict_and_passes(args, tmp_path):
     command = roamcheck("init", *args.split(), cwd=tmp_path).stdout.splitlines()[1].split()
@@ -104,7 +97,6 @@ def test_refused_example_writes_nothing(args, message, tmp_path):
     assert [path.read_text() for path in tmp_path.iterdir()] == ["mine"]
 
 
-@pytest.mark.integration
 def test_routing_example_has_a_bug_that_its_commands_find_and_fix(tmp_path):
     written = roamcheck("init", "--example", "routing", cwd=tmp_path)
     assert len((tmp_path / "routing.py").read_text().splitlines()) < 80
@@ -117,7 +109,6 @@ def test_routing_example_has_a_bug_that_its_commands_find_and_fix(tmp_path):
     assert roamcheck(*check[1:], cwd=tmp_path).returncode == 1
 
 
-@pytest.mark.integration
 def test_babel_example_starves_only_without_requests(tmp_path):
     written = roamcheck("init", "--example", "babel", cwd=tmp_path)
     find, fix = (shlex.split(line)[1:] for line in written.stdout.splitlines()[1:])

@@ -103,7 +103,6 @@ def test_interactive_replay_prints_help_reports_unknown_commands_and_quits() -> 
         max_size=6,
     )
 )
-@pytest.mark.integration
 def test_interactive_replay_responds_to_every_input_line(lines: list[str]) -> None:
     session = Session(SYSTEM, lasso())
     for line in lines:
@@ -134,7 +133,6 @@ def run_replay(path: Path, *options: str, typed: bytes = b"") -> tuple[int, str,
 @pytest.mark.parametrize(
     "typed", [b"n\nw deliver(b4, b1)\nq\n", b"n\nw deliver(b4, b1)\n", b"n\n\xff\xfe\n"]
 )
-@pytest.mark.integration
 def test_interactive_replay_reads_piped_input_to_the_end(trace_file: Path, typed: bytes) -> None:
     code, out, err = run_replay(trace_file, "--interactive", typed=typed)
     assert (code, err) == (0, "")
@@ -143,7 +141,6 @@ def test_interactive_replay_reads_piped_input_to_the_end(trace_file: Path, typed
         assert "deliver(b4, b1) can fire" in out
 
 
-@pytest.mark.integration
 def test_interactive_replay_honours_step_flag_and_rejects_json_flag(trace_file: Path) -> None:
     assert "[3/9] " in run_replay(trace_file, "--interactive", "--step", "3")[1]
     code, out, err = run_replay(trace_file, "--interactive", "--json", "-", typed=b"n\n")
@@ -151,7 +148,6 @@ def test_interactive_replay_honours_step_flag_and_rejects_json_flag(trace_file: 
     assert "leave out --interactive" in err
 
 
-@pytest.mark.integration
 def test_replay_step_flag_warns_when_exporting_and_must_be_in_range(trace_file: Path) -> None:
     code, out, err = run_replay(trace_file, "--step", "3", "--to", "itf")
     assert (code, out) == run_replay(trace_file, "--to", "itf")[:2]

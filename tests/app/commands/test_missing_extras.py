@@ -74,14 +74,12 @@ def run_without(packages, folder, *arguments):
     )
 
 
-@pytest.mark.integration
 def test_every_command_loads_without_any_extra(tmp_path):
     script = "; ".join(f"import roamcheck.app.commands.{entry[0]}" for entry in COMMANDS.values())
     result = run_without((*ONLY_IN_SPARK_EXTRA, *IN_OTHER_EXTRAS), tmp_path, "-c", script)
     assert result.returncode == 0, result.stderr
 
 
-@pytest.mark.integration
 def test_the_small_extra_runs_a_hunt_its_report_and_an_evaluation(tmp_path):
     for command, code in [
         (f"{SWEEP} hunt.d --seeds 4", 2),

@@ -28,7 +28,6 @@ def run(*args: str, cwd: Path) -> subprocess.CompletedProcess[str]:
     )
 
 
-@pytest.mark.integration
 def test_counterexample_is_printed_saved_and_replayed(tmp_path: Path) -> None:
     checked = run("check", CAFE, "--traces", "kept", cwd=tmp_path)
     assert checked.returncode == 1
@@ -50,7 +49,6 @@ def test_set_flag_overrides_a_model_parameter_and_is_listed_in_json(tmp_path: Pa
     assert output["properties"]["agree"]["verdict"] == "holds"
 
 
-@pytest.mark.integration
 def test_sweep_checks_each_combination_once_and_resumes_a_truncated_file(tmp_path: Path) -> None:
     args = ("sweep", str(EXAMPLES / "lossy_link.py"), "--set", "losses=0..2", "--out", "grid")
     full_args = (*args, "--set", "bit=True,False", "--master", "none", "--json", "-")
@@ -66,7 +64,6 @@ def test_sweep_checks_each_combination_once_and_resumes_a_truncated_file(tmp_pat
     ]
 
 
-@pytest.mark.integration
 def test_killed_search_resumes_from_its_checkpoint(tmp_path: Path) -> None:
     args = ("check", COMMIT, "--set", "workers=6", "--checkpoint", "kept", "--json", "-")
     with subprocess.Popen(
@@ -94,7 +91,6 @@ def test_killed_search_resumes_from_its_checkpoint(tmp_path: Path) -> None:
         (None, ("--protocol", "modular"), "--protocol applies only to TOML scenarios"),
     ],
 )
-@pytest.mark.integration
 def test_bad_model_or_option_exits_2_without_traceback(
     tmp_path: Path, text: str | None, args: tuple[str, ...], message: str
 ) -> None:
@@ -118,7 +114,6 @@ def test_counts_flag_lists_transitions_by_action_and_moves_never_taken(tmp_path:
 @pytest.mark.parametrize(
     ("disabled_rule", "length"), [("keeps", 10), ("raises", 10), ("remembers", 11), (None, None)]
 )
-@pytest.mark.integration
 def test_aodv_has_a_routing_loop_only_if_a_sequence_number_rule_is_disabled(
     disabled_rule: str | None, length: int | None
 ) -> None:
@@ -131,20 +126,13 @@ def test_aodv_has_a_routing_loop_only_if_a_sequence_number_rule_is_disabled(
     assert result.stats.complete
 
 
-@pytest.mark.integration
 def test_aodv_that_assigns_sequence_numbers_loops_in_a_triangle() -> None:
     params = {"compares": False, "triangle": True, "crash": False}
     result = check(load(EXAMPLES / "aodv.py", params=params), max_states=300_000)
     assert result["no_loop"].trace.length == 14
 
 
-@pytest.mark.parametrize(
-    "params",
-    [
-        pytest.param({"compares": False}, marks=pytest.mark.integration),
-        pytest.param({"triangle": True, "crash": False}, marks=pytest.mark.slow),
-    ],
-)
+@pytest.mark.parametrize("params", [{"compares": False}, {"triangle": True, "crash": False}])
 def test_aodv_has_no_loop_with_only_the_assignment_or_only_the_triangle(params: dict) -> None:
     result = check(load(EXAMPLES / "aodv.py", params=params))
     assert result["no_loop"].trace is None
@@ -154,9 +142,10 @@ def test_aodv_has_no_loop_with_only_the_assignment_or_only_the_triangle(params: 
 @pytest.mark.parametrize(
     ("bug", "nodes"),
     [
-        pytest.param("keeps", "3-5", marks=pytest.mark.integration),
+        ("keeps", "3-5"),
         # As in docs/findings/radio.md.
-        *(pytest.param(bug, "2-32", marks=pytest.mark.slow) for bug in ("raises", "remembers")),
+        ("raises", "2-32"),
+        ("remembers", "2-32"),
     ],
 )
 def test_hunt_finds_a_loop_of_aodv(bug: str, nodes: str) -> None:

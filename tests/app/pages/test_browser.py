@@ -22,10 +22,7 @@ from support.fault_traces import eventful_trace
 
 CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "chrome"))), None)
 SKIPPED = os.environ.get("ROAMCHECK_SKIP", "").replace(",", " ").split()
-pytestmark = [
-    pytest.mark.integration,
-    pytest.mark.skipif("chromium" in SKIPPED, reason="ROAMCHECK_SKIP names chromium"),
-]
+pytestmark = pytest.mark.skipif("chromium" in SKIPPED, reason="ROAMCHECK_SKIP names chromium")
 
 
 @pytest.fixture(scope="module")

@@ -40,7 +40,6 @@ TRACES = sorted((Path(__file__).parents[3] / "traces").glob("*.jsonl"))
 
 
 @pytest.mark.parametrize("path", TRACES, ids=lambda path: path.stem)
-@pytest.mark.integration
 def test_chart_has_a_cross_per_lost_or_dropped_message(path: Path) -> None:
     trace = replay(path)
     text = str(trace)
@@ -316,7 +315,6 @@ def server(tmp_path: Path) -> Iterator[subprocess.Popen[str]]:
         process.kill()
 
 
-@pytest.mark.integration
 def test_explore_serves_only_localhost_until_interrupted(
     server: subprocess.Popen[str], tmp_path: Path
 ) -> None:

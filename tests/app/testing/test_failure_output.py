@@ -104,7 +104,6 @@ def test_limit_is_named(roamcheck, model):
         roamcheck(model, max_states=3).counts(states=100)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("program", ["roamcheck check protocol.py", "pytest"])
 def test_workflow_of_the_guide_fails_and_writes_a_page(model, program):
     workflow = GUIDE.read_text(encoding="utf-8")
@@ -123,7 +122,6 @@ def test_workflow_of_the_guide_fails_and_writes_a_page(model, program):
     assert page.with_suffix(".jsonl").is_file()
 
 
-@pytest.mark.integration
 def test_workflow_of_the_guide_takes_deviations(tmp_path):
     (line,) = re.findall(r"- run: roamcheck (.* --deviations .*)", GUIDE.read_text("utf-8"))
     command("init", "--example", "payment", cwd=tmp_path)

@@ -227,7 +227,6 @@ def test_invalid_fixture_call_fails_without_traceback(pytester, call, message):
 # ---- the marker ----------------------------------------------------------------------------------
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("marker_args", "passes"),
     [
@@ -315,7 +314,6 @@ def test_roamcheck_answer_fixture_requires_a_marker(pytester):
 # ---- user-defined networks -----------------------------------------------------------------------
 
 
-@pytest.mark.slow
 def test_pytest_tests_in_the_examples_folder_pass(pytester):
     for path in EXAMPLES.glob("*.py"):
         (pytester.path / path.name).write_text(path.read_text(encoding="utf-8"), encoding="utf-8")
@@ -330,7 +328,6 @@ from cafe import cafe
 """
 
 
-@pytest.mark.integration
 def test_pytest_marker_accepts_a_network_and_a_check_without_assertions_fails(pytester):
     pytester.makepyfile(cafe=CAFE)
     pytester.makepyfile(
@@ -355,7 +352,6 @@ def test_no_such_step(roamcheck):
     )
 
 
-@pytest.mark.integration
 def test_saved_counterexample_is_replayed_before_searching(pytester):
     pytester.makepyfile(cafe=CAFE)
     pytester.makepyfile(IMPORTS + "def test_it(roamcheck):\n    roamcheck(cafe()).holds('once')\n")
@@ -389,7 +385,6 @@ def test_unused_plugin_imports_no_heavy_modules(scenario):
     scenario.runpytest_subprocess(*QUIET).assert_outcomes(passed=1)
 
 
-@pytest.mark.integration
 def test_xdist_workers_report_failures_and_traces(scenario):
     (scenario.path / "mine.toml").write_text(
         SCENARIO + '\n[expect]\ndelivered = "violated"\n', encoding="utf-8"
@@ -403,7 +398,6 @@ def test_xdist_workers_report_failures_and_traces(scenario):
     assert f"{scenario.path / 'kept' / 'mine.toml-delivered.jsonl'}" in stdout_of(result)
 
 
-@pytest.mark.integration
 def test_pytest_plugin_finds_a_violation_by_random_search(pytester):
     pytester.makepyfile(
         'def test_it(roamcheck):\n    roamcheck("child-above-parent").violated("no-routing-loop")\n'

@@ -91,16 +91,9 @@ def pasted(tmp_path, test, *options):
     return run(commands[0], tmp_path)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "test",
-    [
-        "test_file",
-        *(
-            pytest.param(f"test_{name}", marks=pytest.mark.slow)
-            for name in ("module", "scenario", "variant", "hunt", "network_hunt")
-        ),
-    ],
+    ["test_file", "test_module", "test_scenario", "test_variant", "test_hunt", "test_network_hunt"],
 )
 def test_a_model_that_a_command_can_load_is_replayed_by_roamcheck(tmp_path, test):
     result = pasted(tmp_path, test)
@@ -108,8 +101,6 @@ def test_a_model_that_a_command_can_load_is_replayed_by_roamcheck(tmp_path, test
     assert "every step has been replayed" in " ".join(result.stdout.split())
 
 
-@pytest.mark.integration
-@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "options", [(), ("--roamcheck-traces=kept",), ("-p", "no:cacheprovider")], ids=" ".join
 )

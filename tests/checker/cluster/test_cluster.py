@@ -116,7 +116,6 @@ class AnyDeployment:
         assert session_state(spark) == before
         assert len(spark.range(0, 3, 1, 1).collect()) == 3
 
-    @pytest.mark.slow
     def test_each_deadly_job_becomes_one_row(self, spark):
         Path("deadly.py").write_text(DEADLY)
         frame = roamcheck.sweep("deadly.py", params={"size": range(7)}, spark=spark)
@@ -147,20 +146,17 @@ class AnyDeployment:
         assert_refused(process, "the driver edited")
         assert "holds" not in process.stdout
 
-    @pytest.mark.slow
     def test_model_edited_between_two_sweeps_is_shipped_again(self, spark):
         assert outcomes(roamcheck.sweep("field/model.py", spark=spark)) == ["holds"]
         Path("field/tuning.py").write_text("STEP = 3")
         assert outcomes(roamcheck.sweep("field/model.py", spark=spark)) == ["violated"]
 
-    @pytest.mark.slow
     def test_file_that_was_not_shipped_fails_the_sweep(self, master_args):
         Path("x").write_text("1")
         Path("field/tuning.py").write_text("STEP = int(open(chr(120)).read())")
         process = command(*SWEEP, "--out", "out", *master_args)
         assert_refused(process, "the model reads 'x', which was not shipped")
 
-    @pytest.mark.slow
     def test_interrupt_cancels_only_its_own_action(self, spark, tmp_path):
         def wait_for_release(batches):
             (tmp_path / "running").touch()
@@ -207,7 +203,6 @@ class TestStandalone(AnyDeployment):
     def master_args(self, spark):
         return ()  # the command finds the active session
 
-    @pytest.mark.slow
     def test_twelve_jobs_overlap_six_at_a_time(self, spark):
         """A job ends only when its group of six has started, so fewer slots would never finish."""
         started = write_sleeper("len(os.listdir(started)) >= (6 if arrival <= 6 else 12)")
@@ -221,7 +216,6 @@ class TestStandalone(AnyDeployment):
         assert_refused(command(*SWEEP, "--out", "out", *option), "SparkSession")
         assert not Path("out").exists()
 
-    @pytest.mark.slow
     def test_killed_executor_loses_only_unfinished_jobs(self, spark, standalone):
         started = write_sleeper("n < 2 or (started / 'killed').exists()")
 

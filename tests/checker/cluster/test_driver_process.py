@@ -19,7 +19,7 @@ from support.spark_cluster import (
 )
 from support.sweeps import stable_rows
 
-pytestmark = [*CLUSTER_MARKS[1:], pytest.mark.slow]
+pytestmark = CLUSTER_MARKS
 ROOT = Path(__file__).parents[3]
 SWEEP_ARGS = (
     "sweep",

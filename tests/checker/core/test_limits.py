@@ -66,7 +66,6 @@ def short_timeout(monkeypatch):
 @pytest.mark.usefixtures("short_timeout")
 class TestWatchdog:
     @pytest.mark.parametrize("message", ["spin", "block", "catch"])
-    @pytest.mark.integration
     def test_check_timeout_error_names_the_hanging_handler(self, message):
         with pytest.raises(ModelError, match=r"test_limits.py:\d+: Node.receive did not return"):
             roamcheck.check(network(message))
@@ -94,7 +93,6 @@ def test_separate_handler_calls_do_not_add_up_to_a_timeout(monkeypatch):
     assert (watch.failure, [*ages.values()]) == (None, [0])
 
 
-@pytest.mark.sample(fast=None)
 @pytest.mark.parametrize(
     ("cpu_share", "counted"),
     [(1, 1), (4, 1), (0.25, 0.25), (0.02, 0.1), (0, 1)],
@@ -171,7 +169,6 @@ main()
 """
 
 
-@pytest.mark.integration
 def test_check_command_and_pytest_plugin_run_without_posix_modules(tmp_path):
     test = "def test_it(roamcheck):\n    assert roamcheck('figure-1a').result.stats.complete\n"
     (tmp_path / "test_plugin.py").write_text(test)

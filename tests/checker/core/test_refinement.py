@@ -53,13 +53,8 @@ def statuses(result):
     return {name: result[name].status for name in result}
 
 
-@pytest.mark.parametrize(
-    "first",
-    [
-        pytest.param(first, marks=pytest.mark.integration if first == 0 else pytest.mark.slow)
-        for first in range(0, 320, 40)
-    ],
-)
+@pytest.mark.oracle
+@pytest.mark.parametrize("first", range(0, 320, 40))
 def test_random_networks_get_the_verdicts_of_exact_ticks(first, monkeypatch):
     assert compare_with_exact_ticks(range(first, first + 40), monkeypatch) >= 2
 
@@ -109,7 +104,6 @@ SAFE = {"holder_first": "holds", "server_first": "never", "both_ring": "holds"}
 UNSAFE = {"holder_first": "violated", "server_first": "comes-about", "both_ring": "holds"}
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("keeps", "lasts", "latency", "verdicts", "most_states"),
     [
@@ -127,7 +121,6 @@ def test_awkward_durations(keeps, lasts, latency, verdicts, most_states):
     assert result.stats.states <= most_states
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "options",
     [{}, {"engine": "reference"}, {"max_memory": 1 << 40}, {"first": True}],
@@ -160,14 +153,12 @@ def test_a_conflict_beyond_the_limits_is_unknown(monkeypatch):
     assert not result.traces
 
 
-@pytest.mark.integration
 def test_a_coarse_verdict_outlives_a_limit_on_a_finer_scale():
     result = check(lease(4.999, 5, 0.0005), max_states=200)
     assert result["both_ring"].status == "holds"
     assert result["holder_first"].undecided
 
 
-@pytest.mark.slow
 def test_search_confirms_and_refines():
     assert not search(lease(3_550, 3_600, 0.001), strategy="swarm", examples=10).traces
     assert search(lease(3_700, 3_600, 0.001), strategy="swarm", examples=10)["holder_first"].failed
@@ -192,7 +183,6 @@ def is_silent(watcher):
     return not watcher.rang
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("timeout", [3_600, (0.002, 3_600)])
 def test_a_heartbeat_keeps_a_long_timer_from_firing(timeout):
     nodes = {"beater": Beater(0.001), "watcher": Alarm(timeout)}
@@ -258,14 +248,12 @@ class Mirror(Node):
         self.send(sender, message)
 
 
-@pytest.mark.integration
 def test_growth_that_real_time_rules_out_refines():
     network = Network({"retrier": Retrier(), "mirror": Mirror()}, latency=0.1)
     result = check(network, max_states=2_000)
     assert result.stats.complete
 
 
-@pytest.mark.integration
 def test_a_property_that_raises_in_an_impossible_state_is_no_error():
     def divides(holder, server):
         return 1 / holder_first(holder, server) > 0
@@ -283,7 +271,6 @@ def is_anything(watcher):
     return True
 
 
-@pytest.mark.integration
 def test_at_rest_needs_a_real_quiescent_state(monkeypatch):
     def widen(builder):
         builder.system = builder.system.with_learned(Scale(1_000_000, 4).as_learned())
@@ -296,7 +283,6 @@ def test_at_rest_needs_a_real_quiescent_state(monkeypatch):
     assert result["is_anything"].reason == "not checked: no state is quiescent"
 
 
-@pytest.mark.integration
 def test_logs_that_stop_an_hour_before_a_timer_are_matched_without_waiting(tmp_path):
     (tmp_path / "network.json").write_text('{"format": "roamcheck-network/1", "set": {}}')
     line = {"do": "take", "from": "server", "message": "go"}
@@ -307,13 +293,11 @@ def test_logs_that_stop_an_hour_before_a_timer_are_matched_without_waiting(tmp_p
     assert explanation.pending == ("timeout(holder)",)
 
 
-@pytest.mark.integration
 def test_the_fixture_widens(roamcheck):
     roamcheck(lease(3_600, 7_200, latency=0.001)).holds(holder_first, both_ring)
     roamcheck(lease(7_200, 3_600, latency=0.001)).violated(holder_first)
 
 
-@pytest.mark.slow
 def test_first_does_not_stop_a_search_at_a_path_without_real_times(monkeypatch):
     monkeypatch.setattr(refinement.Refinement, "next_scale", lambda *_: None)
     network = replace(lease(3_550, 3_600, 0.001), rests=True)

@@ -46,7 +46,7 @@ from support import brute_force
 from support.ideal_world import ideal_config
 
 # One worker runs these tests, so that they share the expensive fixtures.
-pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("enumeration")]
+pytestmark = pytest.mark.xdist_group("enumeration")
 
 
 @pytest.mark.parametrize(
@@ -109,7 +109,6 @@ LARGE_BOUNDS = [
 
 
 @pytest.mark.parametrize("bounds", BOUNDS, ids=str)
-@pytest.mark.sample(2)
 def test_isomorphic_scenarios_are_enumerated_once(bounds: EnumerationBounds) -> None:
     """No two scenarios are isomorphic, and their number matches two independent counts."""
     buckets: dict[int, list[nx.DiGraph]] = {}
@@ -129,7 +128,6 @@ def test_isomorphic_scenarios_are_enumerated_once(bounds: EnumerationBounds) -> 
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("bounds", LARGE_BOUNDS, ids=str)
 def test_isomorphic_scenarios_are_enumerated_once_for_large_bounds(
     bounds: EnumerationBounds,
@@ -137,7 +135,6 @@ def test_isomorphic_scenarios_are_enumerated_once_for_large_bounds(
     test_isomorphic_scenarios_are_enumerated_once(bounds)
 
 
-@pytest.mark.slow
 def test_every_environment_action_of_an_enumerated_scenario_fires_in_some_run() -> None:
     bounds = EnumerationBounds((ScenarioSize(4, 2, moves=2),), ALL_KINDS)
     for c in islice(enumerate_scenarios(bounds), 0, 2000, 100):
@@ -308,7 +305,6 @@ def samples(migrations: list[Candidate]) -> list[Candidate]:
 
 
 @pytest.mark.parametrize("phrase", PHRASE_ORACLES)
-@pytest.mark.sample(2)
 def test_where_filter_on_scenarios_matches_an_equivalent_python_predicate(
     phrase: str, samples: list[Candidate]
 ) -> None:

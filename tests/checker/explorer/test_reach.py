@@ -62,14 +62,9 @@ CASES = [
     ("client-migration", "a MIG is in flight from b1 to b2 when s1 leaves"),
     ("broker-migration-publish", "a PUB is in flight when the link b1-b3 falls"),
 ]
-SLOW_CASE = CASES[1]
 
 
-@pytest.mark.integration
-@pytest.mark.parametrize(
-    ("scenario", "text"),
-    [pytest.param(*case, marks=pytest.mark.slow if case == SLOW_CASE else ()) for case in CASES],
-)
+@pytest.mark.parametrize(("scenario", "text"), CASES)
 def test_z3_guided_reachability_verdict_matches_bfs(scenario: str, text: str) -> None:
     config = load_config(scenario)
     result, distance = reach(config, text), goal_distance(config, text)
@@ -89,7 +84,6 @@ def test_reachability_test_cases_include_reachable_and_unreachable_conditions() 
     ("scenario", "text"),
     [("peers-d", "a PUB is in flight on the link that falls"), ("free-crash", CASES[4][1])],
 )
-@pytest.mark.integration
 def test_z3_guided_search_omits_events_that_the_goal_does_not_need(
     scenario: str, text: str
 ) -> None:

@@ -110,24 +110,20 @@ def refuse():
     raise ModelError("impure")
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("first", [False, True])
 def test_a_faulty_protocol_has_the_same_findings(first):
     assert same_result(HuntSearch, protocol(), examples=20, seed=3, first=first).findings
 
 
-@pytest.mark.integration
 def test_the_same_failures_are_inherited():
     system = protocol(mutant=MUTANT, regressions=True)
     assert same_result(HuntSearch, system, examples=150).inherited_runs
 
 
-@pytest.mark.integration
 def test_the_guards_of_a_variant_give_the_same_warnings():
     assert same_result(HuntSearch, variant_with("id(s)"), examples=10).warnings
 
 
-@pytest.mark.integration
 def test_an_impure_variant_is_refused():
     with pytest.raises(ModelError, match="calls"):
         HuntSearch(variant_with("calls.append(s)"), workers=2).run()

@@ -59,9 +59,7 @@ def vote_logs(restarts):
     return {"voter": voter, "a": [take("voter", "granted")], "b": [take("voter", "granted")]}
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(("name", "params"), MODELS)
-@pytest.mark.sample(4)
 def test_random_executions_are_accepted_without_invented_violations(name, params, tmp_path):
     system = case(name, **params)
     for seed in range(6):
@@ -73,9 +71,7 @@ def test_random_executions_are_accepted_without_invented_violations(name, params
         assert not result.undecided
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(("name", "params"), MODELS)
-@pytest.mark.sample(5)
 def test_corrupted_logs_are_rejected(name, params, tmp_path, monkeypatch):
     system = case(name, **params)
     monkeypatch.setattr(type(system.deployment), "alternatives", lambda _: ())

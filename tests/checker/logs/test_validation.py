@@ -68,7 +68,6 @@ def validate(folder: Path, *args: str) -> tuple[int, str]:
     return process.returncode, process.stdout + process.stderr
 
 
-@pytest.mark.integration
 def test_validation_accepts_node_logs_without_a_global_order(logs: Write, tmp_path: Path) -> None:
     trace = tmp_path / "run.jsonl"
     code, output = validate(logs(), "--trace", str(trace), "--tell")
@@ -79,7 +78,6 @@ def test_validation_accepts_node_logs_without_a_global_order(logs: Write, tmp_pa
     assert (replayed.returncode, "12 steps, recorded by log" in replayed.stdout) == (0, True)
 
 
-@pytest.mark.integration
 def test_log_line_that_contradicts_the_model_is_reported_with_the_expected_sends(
     logs: Write,
 ) -> None:
@@ -91,7 +89,6 @@ def test_log_line_that_contradicts_the_model_is_reported_with_the_expected_sends
     assert 'b1 sends nothing, but the model sends [{"kind": "PUB", "event": "e1"' in output
 
 
-@pytest.mark.integration
 def test_logged_run_with_an_undelivered_message_is_reported_as_unfinished(logs: Write) -> None:
     code, output = validate(logs(s3=LOGS["s3"][:1]))
     assert (code, output.splitlines()[:2]) == (
@@ -100,14 +97,12 @@ def test_logged_run_with_an_undelivered_message_is_reported_as_unfinished(logs: 
     )
 
 
-@pytest.mark.integration
 def test_truncated_log_is_accepted_as_a_prefix(logs: Write) -> None:
     code, output = validate(logs(end=False, s3=[LOGS["s3"][0], '{"do": "ta']))
     assert code == 3
     assert "s3.ndjson: skipped its incomplete last line" in output
 
 
-@pytest.mark.integration
 def test_log_validation_leaves_a_node_without_a_log_unconstrained(logs: Write) -> None:
     folder = logs()
     (folder / "b2.ndjson").unlink()
@@ -115,7 +110,6 @@ def test_log_validation_leaves_a_node_without_a_log_unconstrained(logs: Write) -
     assert validate(folder)[0] == 0
 
 
-@pytest.mark.integration
 def test_log_rejection_names_the_assumption_that_the_network_breaks(logs: Write) -> None:
     returned = {"do": "returned", "from": "b3", "message": LOGS["b3"][1]["message"]}
     b1 = [*LOGS["b1"][:3], returned, LOGS["b1"][3]]
@@ -147,7 +141,6 @@ def test_log_validation_reports_a_violation_in_an_unfinished_run(logs: Write) ->
         ("b9", '{"do": "end"}', "b9.ndjson: the model has no node b9"),
     ],
 )
-@pytest.mark.integration
 def test_malformed_log_line_is_rejected_with_its_location(
     logs: Write, node: str, line: str, why: str
 ) -> None:
@@ -156,7 +149,6 @@ def test_malformed_log_line_is_rejected_with_its_location(
     assert why in output
 
 
-@pytest.mark.integration
 def test_log_validation_rejects_a_folder_without_logs(tmp_path: Path) -> None:
     assert validate(tmp_path) == (
         2,

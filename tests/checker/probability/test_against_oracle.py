@@ -46,7 +46,6 @@ def assert_agrees(seed, convert=lambda network: network):
     assert_tight(result, odds)
 
 
-@pytest.mark.integration
 def test_concurrent_moves_agree_with_the_oracle():
     compared = 0
     for seed in range(20):
@@ -76,7 +75,7 @@ def assert_holding_means_zero(seed):
             assert odds[name].max == (0, 0), name  # `assert_agrees` ties this to the product
 
 
-@pytest.mark.integration
+@pytest.mark.oracle
 @pytest.mark.parametrize("seed", SEEDS)
 def test_random_networks_have_the_oracles_odds(seed):
     assert_agrees(seed)
@@ -84,13 +83,11 @@ def test_random_networks_have_the_oracles_odds(seed):
     assert_holding_means_zero(seed)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("seed", SEEDS[:1])
 def test_class_nodes_have_the_oracles_odds(seed):
     assert_agrees(seed, with_class_nodes)
 
 
-@pytest.mark.slow
 def test_many_random_networks_have_the_oracles_odds():
     for seed in range(100):
         try:
@@ -107,7 +104,6 @@ ACKNOWLEDGED = {**REPAIR, "world": "ideal", "reading": {"acknowledged-links": "o
 LIVELOCK = {"protocol": "simple-routing", "mutant": "rp16-1-l3-sub-to-sender"}
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("name", "options", "loss"),
     [

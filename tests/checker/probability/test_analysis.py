@@ -137,7 +137,6 @@ def transfer(sender, **keywords):
     return Network({"sender": sender, "receiver": Echo()}, always=[never_gives_up], **keywords)
 
 
-@pytest.mark.integration
 def test_the_example_fails_with_the_published_probability_unless_it_retries_forever():
     result = solve(load(EXAMPLE), RATES)
     assert f"{result['never_gives_up'].max:.4e}" == "4.2333e-04"
@@ -318,7 +317,6 @@ class Datagrams(Program, asyncio.DatagramProtocol):
             transport.sendto(bytes([1]), ("sink", 9))
 
 
-@pytest.mark.integration
 def test_datagrams_of_programs_are_tossed():
     network = Network({"source": Datagrams(), "sink": Datagrams()}, when_quiescent=[gets_one])
     assert extremes(network, gets_one)[0] == approx(P * P)
@@ -645,7 +643,6 @@ def migration(**keywords):
     return load("broker-migration-publish", protocol="mft-pubsub-r", **keywords)
 
 
-@pytest.mark.integration
 def test_a_scenario_loses_events_unless_its_links_are_acknowledged():
     found = extremes(migration(), "delivered", 0.01)
     assert found == pytest.approx((3.901e-2, 7.669e-2), rel=1e-3)

@@ -109,7 +109,6 @@ def test_end_components_are_the_maximal_sets_that_can_be_toured():
 
 
 @pytest.mark.parametrize("rates", [(1e-3, 0.5), (1e-9, 3e-9), (0.999999, 1e-30)])
-@pytest.mark.integration
 def test_bisection_alone_is_sound(rates, monkeypatch):
     monkeypatch.setattr(solver, "solve_scc", lambda *_: False)
     monkeypatch.setattr(solver, "PATIENCE", 1)
@@ -204,7 +203,6 @@ def link_scores(links, limit):
     return [[], [], *([(after(*each, -1), after(*each, 1), 0)] for each in positions)]
 
 
-@pytest.mark.integration
 def test_an_scc_whose_states_are_mostly_unlikely_is_bisected(monkeypatch):
     rate = 1e-3
     problem = reachability(link_scores(links=3, limit=8))

@@ -32,8 +32,6 @@ from roamcheck.spec.repaired.state import HOST, JOINER, ArrowBroker
 from support import naive
 from support.ideal_world import ideal_config
 
-pytestmark = pytest.mark.integration
-
 PRINTED = NAMED_SETS["printed"].with_values(PROTOCOLS["mft-pubsub-r"].printed())
 S1 = SubscriberId("s1")
 
@@ -73,7 +71,6 @@ def two_neighbours(monkeypatch):
         ("mftr-1-l19-never", "migrate", "a next hop is a greeted neighbour, s or lost"),
     ],
 )
-@pytest.mark.sample(2)
 def test_mutant_breaks_the_expected_conjunct_of_the_next_hop_invariant(mutant, reaction, conjunct):
     assert (reaction, conjunct) in induction_failures(mutant)
 
@@ -162,7 +159,6 @@ def test_prover_and_model_checker_agree_on_the_next_hop_invariant():
         assert conjunct != ARROW or violation is not None
 
 
-@pytest.mark.slow
 def test_prove_command_reports_verdict_and_strengthening_of_the_next_hop_invariant():
     process = subprocess.run(
         [

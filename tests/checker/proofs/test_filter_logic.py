@@ -81,7 +81,6 @@ def test_subscription_filter_satisfiability_is_decided_exactly(left):
 
 @given(FILTERS.map(on_x), FILTERS.map(on_x))
 @examples(200)
-@pytest.mark.integration
 def test_subscription_filter_covering_overlap_and_equivalence_are_decided_exactly(left, right):
     left_matches = [matches(left, attributes) for attributes in EVENTS]
     right_matches = [matches(right, attributes) for attributes in EVENTS]
@@ -96,7 +95,6 @@ def test_subscription_filter_covering_overlap_and_equivalence_are_decided_exactl
 
 @given(FILTERS, FILTERS)
 @examples(150)
-@pytest.mark.integration
 def test_witness_event_matches_only_the_requested_filter(left, right):
     witness = find_event((left,), (right,))
     if witness is None:

@@ -39,7 +39,7 @@ from roamcheck.spec.readings import NAMED_SETS, PRINTED
 from support.commands import roamcheck
 from support.profiles import examples
 
-pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("prove")]
+pytestmark = pytest.mark.xdist_group("prove")
 
 
 @cache
@@ -93,7 +93,6 @@ class HypothesisOracle(Oracle):
 @pytest.mark.parametrize("protocol", ["mft-pubsub", "modular", "phoenix-2016"])
 @given(data=st.data())
 @examples(60, suppress_health_check=list(HealthCheck))
-@pytest.mark.sample(2)
 def test_symbolic_step_with_pinned_variables_matches_concrete_step(protocol, readings, data):
     u = universe(protocol, readings)
     local = data.draw(st.sampled_from(u.local_steps))
@@ -270,7 +269,6 @@ def test_client_messages_preserve_well_formed_and_timestamp_invariants(bounded):
         ("tr19-5-l6-no-stamp", ("migrate",), TIMESTAMP_BOUND, False),
     ],
 )
-@pytest.mark.sample(2)
 def test_a_mutant_that_breaks_a_local_property_has_a_counterexample(
     mutant, steps, name, violates_property
 ):
@@ -287,7 +285,7 @@ def test_a_mutant_that_breaks_a_local_property_has_a_counterexample(
 @pytest.mark.parametrize(
     ("name", "mutant"),
     [
-        pytest.param(MONOTONE, "tr19-4-l1-always", marks=pytest.mark.slow),
+        (MONOTONE, "tr19-4-l1-always"),
         (TIMESTAMP_BOUND, "tr19-4-l2-stamp-ahead"),
         (WELL_FORMED, "tr19-4-l3-always"),
     ],
@@ -358,7 +356,6 @@ def test_prove_command_prints_a_verdict_table_and_the_scope_of_the_proof():
     assert "names no subscriber" in process.stdout or "name no subscriber" in process.stdout
 
 
-@pytest.mark.slow
 def test_prove_prints_counterexample_to_induction_and_witness():
     process = roamcheck("prove", "modular-2016", "--property", "one-next-hop")
     assert process.returncode == 1, process.stderr
@@ -422,7 +419,6 @@ def test_prove_rejects_bad_input_in_one_line(args, message):
     assert len(process.stderr.splitlines()) == 1
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("protocol", "readings"),
     [

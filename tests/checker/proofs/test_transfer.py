@@ -10,7 +10,7 @@ from roamcheck.checker.proofs.unbounded.theorems import ASSUMPTIONS, THEOREMS
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from support.commands import roamcheck
 
-pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("unbounded")]
+pytestmark = pytest.mark.xdist_group("unbounded")
 
 VARIANT = """
 from roamcheck import variant

@@ -164,6 +164,7 @@ def brute_force_cost(config: Any) -> tuple[int, Chain]:
     return max_messages, longest
 
 
+@pytest.mark.oracle
 @pytest.mark.parametrize("protocol", ["phoenix", "mft-pubsub", "modular"])
 @pytest.mark.parametrize(
     "scenario",
@@ -233,7 +234,6 @@ def check(*args: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-@pytest.mark.integration
 def test_cost_option_prints_table_and_json() -> None:
     """The message count is the one that the papers give for Figure 2a."""
     args = "figure-1a", "--protocol", "modular", "--world", "ideal"
@@ -245,7 +245,6 @@ def test_cost_option_prints_table_and_json() -> None:
     assert record["cost"] == {"messages": 13, "chains": {"BMIG": chain}}
 
 
-@pytest.mark.integration
 def test_cost_option_reports_reaching_the_state_limit() -> None:
     args = "client-migration-publish", "--max-states", "100"
     assert "cost unknown: there are more than 100 states" in check(*args).stdout
@@ -262,7 +261,6 @@ def test_cost_option_reports_reaching_the_state_limit() -> None:
         ("client-migration", "--client-links", "instant"),
     ],
 )
-@pytest.mark.integration
 def test_cost_option_rejects_incompatible_options_in_one_line(args: tuple[str, ...]) -> None:
     process = check(*args)
     assert process.returncode == 2

@@ -29,11 +29,9 @@ from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import ALGORITHMS, OVERLAY
 from support.stored_counts import TABLES, distinct
 
-pytestmark = pytest.mark.integration
-
 TABLE = TABLES["ideal"]
-# Cases with more states are marked slow and use the compiled engine.
-QUICK = 600
+# Cases with more states use the compiled engine.
+MAX_REFERENCE_STATES = 600
 KILLED = [mutant.name for mutant in MUTANTS.values() if mutant.killed_by]
 
 
@@ -206,16 +204,14 @@ def graphs():
     for name in EQUIVALENT:
         protocols = protocols_of(MUTANTS[name])
         rows = {key: row for key, row in TABLE.items() if key.split()[1] in protocols}
-        for key, row in distinct(rows, max_states=30_000).items():
-            marks = [] if row["states"] <= QUICK else [pytest.mark.slow]
-            yield pytest.param(name, key, marks=marks, id=f"{name} {key}")
+        for key in distinct(rows, max_states=30_000):
+            yield pytest.param(name, key, id=f"{name} {key}")
 
 
 @pytest.mark.parametrize(("name", "key"), list(graphs()))
-@pytest.mark.sample(40)
 def test_equivalent_mutant_preserves_state_counts(name: str, key: str) -> None:
     row = TABLE[key]
-    explore = reference.explore if row["states"] <= QUICK else compiled.explore
+    explore = reference.explore if row["states"] <= MAX_REFERENCE_STATES else compiled.explore
     counts = explore(bundled_config(*key.split(), "ideal").model(apply(name))).counts
     assert (counts.states, counts.transitions, counts.quiescent) == (
         row["states"],

@@ -109,7 +109,6 @@ def test_a_radio_that_loses_pub_loses_a_new_carrier(tmp_path):
     assert "delivered" in violated(result)
 
 
-@pytest.mark.integration
 def test_an_event_that_waits_in_a_new_field_can_be_stranded_in_a_hunt():
     protocol = variant(BASE, handlers={Pub: store}, broker=Store)
     options = {"properties": ["no-stranded-event"], "examples": 5, "first": True}
@@ -300,7 +299,6 @@ def test_a_faulty_property_is_an_error_and_no_verdict(tmp_path, function):
         check(scenario(tmp_path, PUBLISH), protocol=variant(BASE, always=[function]))
 
 
-@pytest.mark.integration
 def test_a_property_that_hangs_is_stopped(tmp_path, monkeypatch):
     def spins(net):
         for _ in range(10**9):
@@ -370,7 +368,6 @@ def test_a_trace_has_the_new_messages_and_fields(tmp_path):
     assert "no property unpinged" in " ".join(done.stderr.split())
 
 
-@pytest.mark.integration
 def test_declarations_reach_a_process_without_the_file(tmp_path):
     pytest.importorskip("pyspark")
     source = tmp_path / "pings.py"

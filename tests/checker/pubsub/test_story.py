@@ -88,7 +88,6 @@ def test_a_copy_for_another_subscriber_is_not_where_the_event_was_lost():
     assert "the radio lost it" in story(trace)[-1]
 
 
-@pytest.mark.integration
 def test_every_stored_counterexample_has_a_story_without_gaps():
     traces = [trace for path in sorted(TRACES.glob("*.jsonl")) if (trace := replay(path)).violation]
     assert len(traces) > 50

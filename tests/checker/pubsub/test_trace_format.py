@@ -164,7 +164,6 @@ def test_build_trace_rejects_a_disabled_step() -> None:
         build_trace(scenario_system(config), model, Execution((0,)), engine="by hand")
 
 
-@pytest.mark.integration
 def test_trace_format_lists_the_arguments_of_every_action() -> None:
     """A step with arguments that ARGUMENTS does not list could be recorded and never read."""
     seen = set()
@@ -217,7 +216,6 @@ for name in sys.argv[1:]:
 """
 
 
-@pytest.mark.integration
 def test_traces_are_byte_identical_whatever_the_hash_seed() -> None:
     names = ("child-above-parent", "client-there-and-back", "overlap-queue")
     outputs = [
@@ -408,7 +406,6 @@ def parse_or_reject(text: str) -> ScenarioRecording | None:
 
 
 @given(st.text(max_size=200))
-@pytest.mark.integration
 def test_trace_parser_rejects_arbitrary_text_with_a_one_line_error(text: str) -> None:
     assert parse_or_reject(text) is None
     assert parse_or_reject(f'{{"format": "{FORMAT}", "scenario": {text}}}') is None

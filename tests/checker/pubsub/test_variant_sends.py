@@ -57,7 +57,6 @@ def test_a_farewell_to_the_former_parent_is_no_answer():
     assert strays(check("broker-migration", protocol=protocol))
 
 
-@pytest.mark.integration
 def test_hunts_and_scopes_warn_too():
     options = {"protocol": pinging(lambda i: [i.me]), "brokers": 1, "kinds": ["client-move"]}
     assert strays(roamcheck.search(**options, examples=3))

@@ -156,7 +156,6 @@ def test_a_check_keeps_its_exit_code_but_fails_strict():
     assert command(*options, "--strict").returncode == 3
 
 
-@pytest.mark.integration
 def test_a_hunt_does_not_depend_on_the_hash_seed():
     loaded(FORWARDING)
     first, second = (

@@ -211,7 +211,6 @@ def test_assignment_to_a_module_is_warned_about_and_not_shipped(monkeypatch):
         roamcheck.sweep(FAR)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("module", ALGORITHMS)
 def test_unedited_starter_behaves_as_the_original(module, tmp_path):
     file = tmp_path / "starter.py"
@@ -221,7 +220,6 @@ def test_unedited_starter_behaves_as_the_original(module, tmp_path):
     assert outcome(file, scenario) == outcome(base, scenario)
 
 
-@pytest.mark.integration
 def test_pickled_variant_needs_none_of_its_files(mine):
     loaded = load_variant(mine)
     content = pickle.dumps(loaded)
@@ -232,7 +230,6 @@ def test_pickled_variant_needs_none_of_its_files(mine):
     assert outcome(restored) == (True, 18)
 
 
-@pytest.mark.integration
 def test_proof_is_about_the_variant(mine):
     def verdicts(*protocols):
         output = run("prove", *protocols, "--property", "well-formed", "--json", "-").stdout
@@ -250,7 +247,6 @@ def test_proof_is_about_the_variant(mine):
     assert verdicts(mine) == {"mft-pubsub+mine": "unknown"}
 
 
-@pytest.mark.integration
 def test_a_variant_whose_code_names_it_is_hashed_and_shipped(tmp_path):
     file = tmp_path / "namesake.py"
     file.write_text(

@@ -104,7 +104,6 @@ def test_a_scope_that_closes_only_with_visits_warns():
     assert "publisher" in result.warnings[0]
 
 
-@pytest.mark.integration
 def test_the_publisher_stays_if_a_handler_asks_for_it():
     def on_mig(i, s, m, rules):
         return Reaction(i) if i.publishers else filters.on_mig(i, s, m, rules)
@@ -112,7 +111,6 @@ def test_the_publisher_stays_if_a_handler_asks_for_it():
     assert close(1, 1, ["publisher-move", "client-move"], handlers={Mig: on_mig}).exit_code == 1
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "keywords",
     [
@@ -128,7 +126,6 @@ def test_no_bundled_broker_can_tell_a_visit(keywords):
     assert model.premises.passed[Reduction.VISITS] > 100
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("ignores", "exit_code"),
     [
@@ -146,7 +143,6 @@ def test_a_variant_may_read_the_former_broker(ignores, exit_code):
     assert close(2, 1, kinds, max_states=1_500, handlers={Mig: on_mig}).exit_code == exit_code
 
 
-@pytest.mark.integration
 def test_forgetting_the_former_broker_loses_no_other_difference():
     def forgotten(value):
         if isinstance(value, Subscriber) and value.broker and not value.attached:
@@ -164,7 +160,6 @@ def test_forgetting_the_former_broker_loses_no_other_difference():
     assert {*reduced} == {*map(forgotten, whole)}
 
 
-@pytest.mark.integration
 def test_workers_change_no_result(monkeypatch):
     def on_mig(i, s, m, rules):
         return filters.on_mig(replace(i, count=int(i.me == "b2")), s, m, rules)

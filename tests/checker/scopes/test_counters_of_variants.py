@@ -5,8 +5,6 @@ import pytest
 import roamcheck
 from roamcheck.checker.pubsub.normal.form import Reduction
 
-pytestmark = pytest.mark.integration
-
 # The broker drops an event if `drops` is true.
 VARIANT = """
 from dataclasses import dataclass, replace

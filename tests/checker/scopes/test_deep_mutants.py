@@ -5,8 +5,6 @@ import pytest
 import roamcheck
 from roamcheck.checker.pubsub.mutants import MUTANTS
 
-pytestmark = pytest.mark.integration
-
 SCOPES = {  # a scope of two brokers that shows each mutant
     "mftr-1-l20-forgets-unnumbered": {"pending": 2},
     "mftr-3-l49-clears-queue": {"pending": 2},
@@ -16,7 +14,6 @@ SCOPES = {  # a scope of two brokers that shows each mutant
 
 
 @pytest.mark.parametrize("name", SCOPES)
-@pytest.mark.sample(2)
 def test_two_brokers_violate_the_same_property_as_the_mutants_scenario(name):
     result = roamcheck.check(
         protocol="mft-pubsub-r", mutant=name, brokers=2, first=True, **SCOPES[name]

@@ -121,7 +121,6 @@ def test_the_fixture_checks_scopes(roamcheck):
     roamcheck("graph_models.py:beacons", nodes=2, concurrent_moves=1).holds()
 
 
-@pytest.mark.integration
 def test_a_sweep_reports_each_scope(tmp_path):
     model = f"{MODELS}:sociable"
     out, page = tmp_path / "out", tmp_path / "page.html"

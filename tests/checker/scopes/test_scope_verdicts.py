@@ -80,14 +80,12 @@ def test_a_requested_move_that_never_fires_fails_strict(keywords, warning):
         (with_hops(lambda t, h: t), "copies one to a field that is not declared"),
     ],
 )
-@pytest.mark.sample(7, fast=2)
 def test_a_use_of_numbers_that_ranks_hide_is_never_closed(protocol, problem):
     result = roamcheck.check(protocol=protocol, brokers=1, concurrent_moves=1, max_states=400)
     assert result.exit_code == 3
     assert problem in result.scopes[0].refuted[Reduction.RANKS]
 
 
-@pytest.mark.integration
 def test_a_failure_that_needs_large_numbers_is_found_without_ranks():
     result = roamcheck.check(
         protocol=cleared_if(lambda i, z: i.number("s1") == 7), brokers=1, first=True
@@ -96,7 +94,6 @@ def test_a_failure_that_needs_large_numbers_is_found_without_ranks():
     assert Reduction.RANKS in result.scopes[0].refuted
 
 
-@pytest.mark.integration
 def test_a_counter_of_its_own_is_named():
     result = roamcheck.check(protocol=with_hops(lambda t, h: h + 1), brokers=1, max_states=8_000)
     assert result.exit_code == 3
@@ -113,7 +110,6 @@ def test_a_counter_that_restarts_refutes_the_ranks():
     assert "leaves its counter below" in scope.refuted[Reduction.RANKS]
 
 
-@pytest.mark.integration
 def test_frame_numbers_may_only_be_subtracted_and_compared():
     def receive(line, frame):
         return (
@@ -128,7 +124,6 @@ def test_frame_numbers_may_only_be_subtracted_and_compared():
     assert "compares 500 with a frame number" in result.scopes[0].refuted[Reduction.FRAMES]
 
 
-@pytest.mark.integration
 def test_a_fault_of_the_frames_is_found_by_a_loss():
     def receive(line, frame):
         line = replace(line, expected=max(line.expected, frame.number))
@@ -140,7 +135,6 @@ def test_a_fault_of_the_frames_is_found_by_a_loss():
     assert any(isinstance(step.message, Ack) for step in result.findings[0].trace.steps)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("name", ["b1", "b2"])
 def test_a_fault_at_one_broker_is_found_whatever_its_name(name):
     protocol = cleared_if(lambda i, z: i.me == name)
@@ -148,7 +142,6 @@ def test_a_fault_at_one_broker_is_found_whatever_its_name(name):
     assert result["delivered"].failed
 
 
-@pytest.mark.integration
 def test_a_dependence_on_the_former_parent_is_searched_with_leaders():
     def migrate(i, b_o, b_n, rules):
         return Reaction(i) if b_o == b_n else mftr_alg4_links.migrate(i, b_o, b_n, rules)
@@ -159,7 +152,6 @@ def test_a_dependence_on_the_former_parent_is_searched_with_leaders():
     assert "former parent" in result.scopes[0].refuted[Reduction.LEADERS]
 
 
-@pytest.mark.integration
 def test_the_order_of_a_crash_can_refute_the_symmetry():
     """Each handler treats all names alike, but the link that goes down first leaves a mark."""
 
@@ -218,7 +210,6 @@ protocol = variant("mft-pubsub-r", replace={on_change_of_subscriber: changed})
 """
 
 
-@pytest.mark.integration
 def test_a_cycle_with_rising_numbers_is_a_lasso_that_replays(tmp_path):
     (tmp_path / "mine.py").write_text(ENDLESS)
     options = ["--protocol", "mine.py"]
@@ -230,7 +221,6 @@ def test_a_cycle_with_rising_numbers_is_a_lasso_that_replays(tmp_path):
     assert commands.roamcheck("replay", path, *options, cwd=tmp_path).returncode == 0
 
 
-@pytest.mark.slow
 def test_a_cycle_that_ends_at_a_large_number_is_no_lasso():
     def changed(i, s, m, rules):
         i, sends = mftr_alg3_filters.on_change_of_subscriber(i, s, m, rules)
@@ -264,7 +254,6 @@ def test_an_interrupted_check_claims_nothing(monkeypatch):
         ({"concurrent_moves": 2}, "missing model"),
     ],
 )
-@pytest.mark.sample(8, fast=None)
 def test_bad_input_is_refused(keywords, problem):
     with pytest.raises(UsageError, match=problem):
         roamcheck.check(**keywords)
@@ -286,7 +275,6 @@ def test_the_ladder_stays_within_the_sizes_of_its_hunt():
     assert not sizes(brokers="2-32", moves="10-30")
 
 
-@pytest.mark.integration
 def test_a_hunt_that_time_limits_lists_the_scopes_that_it_closed(monkeypatch):
     monkeypatch.setattr(rungs, "RUNGS", rungs.RUNGS[:1])
     monkeypatch.setattr(ladder, "HEAD_START", 0)

@@ -43,12 +43,10 @@ def all_states(search):
     ("keywords", "states", "rest_states"),
     [
         ({"brokers": 1}, 485, 57),
-        pytest.param({"brokers": 2}, 27_374, 427, marks=pytest.mark.integration),
-        pytest.param({"brokers": 2, "pending": 2}, 48_299, 428, marks=pytest.mark.integration),
-        pytest.param({"brokers": 3}, 1_378_477, 3_305, marks=pytest.mark.slow),
-        pytest.param(
-            {"brokers": 3, "concurrent_moves": 1}, 64_802, 2_483, marks=pytest.mark.integration
-        ),
+        ({"brokers": 2}, 27_374, 427),
+        ({"brokers": 2, "pending": 2}, 48_299, 428),
+        ({"brokers": 3}, 1_378_477, 3_305),
+        ({"brokers": 3, "concurrent_moves": 1}, 64_802, 2_483),
     ],
 )
 def test_the_numbers_of_states(keywords, states, rest_states):
@@ -74,6 +72,7 @@ def with_normal_steps(model, form):
     return replace(model, steps=tuple(map(normal, model.steps)), properties=())
 
 
+@pytest.mark.oracle
 @pytest.mark.parametrize(
     "keywords",
     [
@@ -113,7 +112,6 @@ FAULTS_OF_RECORDS = {
 
 
 @pytest.mark.parametrize("name", FAULTS_OF_RECORDS)
-@pytest.mark.sample(4, fast=1)
 def test_the_normal_form_erases_no_violation(name):
     """The step that violates a property may also finish its event."""
     keywords = {**FAULTS_OF_RECORDS[name], "brokers": 1, "properties": [name]}
@@ -130,7 +128,6 @@ def test_the_normal_form_erases_no_violation(name):
     assert outcomes == {(False, False), (True, True)}
 
 
-@pytest.mark.integration
 def test_symmetry_keeps_one_state_of_each_orbit():
     keywords = {"protocol": "phoenix", "brokers": 3, "concurrent_moves": 1}
     model, search, _ = searched(**keywords)
@@ -267,17 +264,17 @@ def random_move(network, rng, brokers, event):
     return rng.choice(moves)
 
 
+@pytest.mark.oracle
 @pytest.mark.parametrize(
     "keywords",
     [
         {**REPAIR, "brokers": 1},
-        pytest.param({**REPAIR, "brokers": 2}, marks=pytest.mark.integration),
-        pytest.param({**REPAIR, "brokers": 2, "world": "ideal"}, marks=pytest.mark.integration),
-        pytest.param({**FRAMES, "brokers": 1}, marks=pytest.mark.integration),
-        pytest.param({**FRAMES, "brokers": 2}, marks=pytest.mark.slow),
+        {**REPAIR, "brokers": 2},
+        {**REPAIR, "brokers": 2, "world": "ideal"},
+        {**FRAMES, "brokers": 1},
+        {**FRAMES, "brokers": 2},
     ],
 )
-@pytest.mark.sample(2)
 def test_runs_with_real_numbers_visit_only_known_normal_forms(keywords):
     model, search, result = searched(reduce=False, **keywords)
     names = [name for name in model.world.names if name != BUDGET]
@@ -316,7 +313,6 @@ def test_runs_with_real_numbers_visit_only_known_normal_forms(keywords):
     assert publications > 15
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "keywords",
     [

@@ -42,7 +42,6 @@ def on_mig(i, s, m, rules):
     return mftr_alg3_filters.on_mig(replace(i, last=with_row(i.last, s, m.t)), s, m, rules)
 
 
-@pytest.mark.integration
 def test_a_declared_sequence_number_closes():
     def is_past(broker: Declared, subscriber: Subscriber):
         return all(t <= subscriber.sent for _, t in broker.last)
@@ -50,14 +49,12 @@ def test_a_declared_sequence_number_closes():
     assert close(broker=Declared, handlers={Mig: on_mig}, always=[is_past]).ok
 
 
-@pytest.mark.integration
 def test_an_undeclared_sequence_number_is_named():
     result = close(broker=Undeclared, handlers={Mig: on_mig}, max_states=300)
     assert result.exit_code == 3
     assert "Undeclared.last; declare that as" in refuted(result)[Reduction.RANKS]
 
 
-@pytest.mark.integration
 def test_a_first_state_may_not_have_a_future_number():
     @dataclass(frozen=True)
     class Early(ArrowBroker):
@@ -74,7 +71,6 @@ def nothing_received_at_rest(subscriber: Subscriber):
     return not subscriber.received
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("options", "reduction"),
     [
@@ -88,7 +84,6 @@ def test_a_violation_that_the_normal_form_erases_is_found(options, reduction):
     assert reduction in refuted(result)
 
 
-@pytest.mark.integration
 def test_a_property_of_the_publisher_s_visit_does_not_hold():
     def no_publisher(broker: Broker):
         return not broker.publishers
@@ -99,7 +94,6 @@ def test_a_property_of_the_publisher_s_visit_does_not_hold():
     assert "depends on the publisher" in refuted(result)[Reduction.EVENTS]
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("b", ["b1", "b2"])
 def test_a_property_that_tells_brokers_apart_is_checked_for_each(b):
     def avoids(subscriber: Subscriber):
@@ -108,7 +102,6 @@ def test_a_property_that_tells_brokers_apart_is_checked_for_each(b):
     assert close(brokers=2, always=[avoids])["avoids"].failed
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("b", ["b1", "b2"])
 def test_a_first_state_that_tells_brokers_apart_is_checked_for_each(b):
     @dataclass(frozen=True)
@@ -126,7 +119,6 @@ def test_a_first_state_that_tells_brokers_apart_is_checked_for_each(b):
     assert close(brokers=2, broker=Marked, always=[unmarked])["unmarked"].failed
 
 
-@pytest.mark.integration
 def test_a_sorted_set_keeps_the_symmetry():
     @dataclass(frozen=True)
     class Knowing(ArrowBroker):
@@ -153,7 +145,6 @@ def test_an_event_that_a_subscriber_remembers_is_not_published_again():
     assert any("s1 remembers an event in `seen`" in text for text in result.warnings)
 
 
-@pytest.mark.integration
 def test_an_event_that_waits_in_a_new_field_is_seen():
     @dataclass(frozen=True)
     class Store(ArrowBroker):

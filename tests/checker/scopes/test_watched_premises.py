@@ -5,8 +5,6 @@ import pytest
 import roamcheck
 from roamcheck.checker.pubsub.normal.form import Reduction
 
-pytestmark = pytest.mark.integration
-
 HEADER = """
 import functools, logging
 from dataclasses import astuple, dataclass, replace

@@ -14,8 +14,6 @@ from roamcheck.nodes.guards.barrier import as_callback
 from roamcheck.nodes.guards.purity import Guards
 from support.local_cluster import PicklingCluster, comparable_result
 
-pytestmark = pytest.mark.integration
-
 each_engine = pytest.mark.parametrize("name", ["tabled", "spark"])
 STOP = object()
 TEMPLATE = """

@@ -53,8 +53,6 @@ from support.toys import (
     ping_pong,
 )
 
-pytestmark = pytest.mark.integration
-
 TERMINATION = replace(never("endless", 0, lambda value: False, PropertyKind.RUN), predicates=())
 RAISED = dict.fromkeys(range(3), frozenset({1, 2}))
 
@@ -102,7 +100,6 @@ def comparable(result: Exploration) -> tuple[Any, ...]:
 
 @pytest.mark.parametrize("partitions", [1, 3])
 @pytest.mark.parametrize("name", TOYS)
-@pytest.mark.sample(10)
 def test_distributed_bfs_matches_reference_engine_on_toy_models(
     name: str, partitions: int, tmp_path: Path
 ) -> None:
@@ -198,7 +195,6 @@ def test_distributed_bfs_matches_reference_engine_on_random_graphs(model: Model)
         ("figure-1b", "modular"),
     ],
 )
-@pytest.mark.sample(3)
 def test_distributed_bfs_matches_compiled_engine_on_scenarios(
     name: str, protocol: str, tmp_path: Path
 ) -> None:
@@ -206,7 +202,6 @@ def test_distributed_bfs_matches_compiled_engine_on_scenarios(
     assert comparable(explore(model, tmp_path)) == comparable(compiled.explore(model))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("key", largest_rows(TABLES["ideal"], max_states=30_000))
 def test_distributed_bfs_matches_compiled_engine_on_scenarios_with_recorded_counts(
     key: str, tmp_path: Path
@@ -216,7 +211,6 @@ def test_distributed_bfs_matches_compiled_engine_on_scenarios_with_recorded_coun
     assert comparable(explore(model, tmp_path, 2)) == comparable(compiled.explore(model))
 
 
-@pytest.mark.slow
 def test_an_executor_frees_the_tables_of_its_previous_search(tmp_path, monkeypatch) -> None:
     monkeypatch.undo()  # freeze as an executor does
     frozen = []

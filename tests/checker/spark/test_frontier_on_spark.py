@@ -29,7 +29,7 @@ from support.local_cluster import comparable_result
 from support.spark_cluster import SMALL_EXECUTORS, StandaloneCluster, standalone_cluster
 from support.stored_counts import TABLES
 
-pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("spark")]
+pytestmark = pytest.mark.xdist_group("spark")
 
 AGREEMENT_TABLE = TABLES["ideal"]
 TWO_PARTITIONS = engine.SparkOptions(partitions=2)
@@ -60,8 +60,8 @@ def session() -> Iterator[Any]:
     ("name", "protocol"),
     [
         ("child-above-parent", "mft-pubsub"),
-        pytest.param("loss-silent-control", "phoenix-2016", marks=pytest.mark.slow),
-        pytest.param("figure-1b", "modular", marks=pytest.mark.slow),
+        ("loss-silent-control", "phoenix-2016"),
+        ("figure-1b", "modular"),
     ],
 )
 def test_spark_engine_matches_reference_engine_on_scenarios(
@@ -73,7 +73,6 @@ def test_spark_engine_matches_reference_engine_on_scenarios(
     ) == comparable(reference.explore(make_model()))
 
 
-@pytest.mark.slow
 def test_cycle_detection_prunes_edges_on_spark_when_too_many_for_the_driver(
     session: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -95,7 +94,6 @@ def test_cycle_detection_prunes_edges_on_spark_when_too_many_for_the_driver(
     assert 2 <= kept[0] < 92, "of 92 protocol steps"
 
 
-@pytest.mark.slow
 def test_spark_engine_matches_reference_engine_with_more_partitions_than_cores(
     session: Any,
 ) -> None:
@@ -110,7 +108,6 @@ def test_spark_engine_matches_reference_engine_with_more_partitions_than_cores(
 
 
 @pytest.mark.parametrize("event", ["raises", "exits"])
-@pytest.mark.sample(1)
 def test_spark_engine_retries_a_failed_task(event: str, session: Any, tmp_path: Path) -> None:
     make_model, marker = factory_for("crash-durable"), tmp_path / "marker"
 
@@ -216,7 +213,6 @@ def test_network_defined_in_a_function_runs_on_spark(session: Any) -> None:
     assert comparable_result(check(network, engine="spark")) == comparable_result(check(network))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "params", "states"),
     [("paxos", {}, 16_668), ("two_phase_commit", {"workers": 6}, 50_816)],
@@ -242,10 +238,9 @@ def test_pyspark_gateway_environment_variables_do_not_leak_to_subprocesses(sessi
     assert not {*GATEWAY_VARIABLES} & {*os.environ}
 
 
-# ---- slow tests: the agreement table and subprocesses --------------------------------------------
+# ---- the agreement table and subprocesses --------------------------------------------------------
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "key",
     [
@@ -342,7 +337,6 @@ def standalone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[StandaloneC
         yield running
 
 
-@pytest.mark.slow
 def test_spark_search_resumes_after_driver_is_killed(
     local_result: dict[str, Any], tmp_path: Path
 ) -> None:
@@ -357,7 +351,6 @@ def test_spark_search_resumes_after_driver_is_killed(
     assert [path.name for path in tmp_path.iterdir()] == ["search.d"]
 
 
-@pytest.mark.slow
 def test_spark_search_survives_killed_executor(
     standalone: StandaloneCluster, local_result: dict[str, Any], tmp_path: Path
 ) -> None:
@@ -371,7 +364,6 @@ def test_spark_search_survives_killed_executor(
     assert wait_for_result(process) == local_result
 
 
-@pytest.mark.slow
 def test_search_on_a_spark_cluster_requires_a_shared_folder(
     standalone: StandaloneCluster, tmp_path: Path
 ) -> None:

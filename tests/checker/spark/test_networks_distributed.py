@@ -24,8 +24,6 @@ from support.local_cluster import PicklingCluster, comparable_result, explore
 from support.random_networks import Style, random_network
 from support.toys import counter, never
 
-pytestmark = pytest.mark.integration
-
 on_spark = partial(roamcheck.check, engine="spark")
 EMPTY, FULL = object(), object()
 COUNTER = """
@@ -101,33 +99,25 @@ def assert_agrees(target, **options):
     return result
 
 
-def seeds(quick, total):
-    slow = (pytest.param(seed, marks=pytest.mark.slow) for seed in range(quick, total))
-    return pytest.mark.parametrize("seed", [*range(quick), *slow])
-
-
-@seeds(8, 30)
-@pytest.mark.sample(2)
+@pytest.mark.oracle
+@pytest.mark.parametrize("seed", range(30))
 def test_random_network_matches_reference_engine(seed, monkeypatch):
     if seed % 3 == 0:
         monkeypatch.setattr(frontier, "LABEL_LIMIT", 1)  # rank the labels at each level
     assert_agrees(random_network(seed, Style(named_tuples=seed % 4 == 1)))
 
 
-@seeds(6, 15)
-@pytest.mark.sample(1)
+@pytest.mark.parametrize("seed", range(15))
 def test_state_constraint_matches_reference_engine(seed):
     assert_agrees(random_network(seed, within=lambda a: a.phase != seed % 3))
 
 
-@seeds(3, 10)
-@pytest.mark.sample(1)
+@pytest.mark.parametrize("seed", range(10))
 def test_depth_limit_matches_reference_engine(seed):
     assert_agrees(random_network(seed), max_depth=seed % 5 + 1)
 
 
-@seeds(5, 15)
-@pytest.mark.sample(2)
+@pytest.mark.parametrize("seed", range(15))
 def test_first_violation_matches_reference_engine(seed):
     network = random_network(seed, sometimes=(), **({"always": ()} if seed % 2 else {}))
     result = on_spark(network, first=True)

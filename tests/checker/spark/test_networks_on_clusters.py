@@ -9,7 +9,7 @@ import pytest
 
 from support.spark_cluster import CLUSTER_MARKS, SLOTS, SMALL_EXECUTORS
 
-pytestmark = [*CLUSTER_MARKS, pytest.mark.slow]
+pytestmark = CLUSTER_MARKS
 
 EXAMPLE = Path(__file__).parents[3] / "examples" / "two_phase_commit.py"
 

@@ -16,8 +16,6 @@ from roamcheck.checker.spark.shipping import ShippingError, ship, ship_system
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.learned import Learned
 
-pytestmark = pytest.mark.integration
-
 MODEL = """
 import importlib
 from dataclasses import dataclass
@@ -124,7 +122,6 @@ def test_file_is_shipped_with_what_it_needs_and_hides_stale_modules(case, execut
     assert execute(ship("proto/net.py")) == "Violated"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("case", ["lazy-relative", "dynamic", "plug-in", "data-pattern"])
 def test_function_is_shipped_with_what_it_needs(case, execute):
     write_model(*CASES[case])
@@ -243,7 +240,6 @@ def test_digest_ignores_what_python_caches_on_classes_and_modules(use):
     assert ship(function).digest == before.digest
 
 
-@pytest.mark.slow
 def test_digest_of_a_function_is_the_same_in_every_process():
     script = MODEL.format(top="STEP = 7", handler="") + (
         "from roamcheck.checker.spark.shipping import ship\n"

@@ -6,8 +6,6 @@ import pytest
 
 from roamcheck.app.cli import main
 
-pytestmark = pytest.mark.integration
-
 
 @pytest.mark.parametrize(
     ("args", "message"),

@@ -21,9 +21,7 @@ pytestmark = CLUSTER_MARKS
 CAFE = Path(__file__).parents[3] / "examples" / "cafe.py"
 
 
-@pytest.fixture(
-    scope="module", params=[pytest.param("standalone", marks=pytest.mark.slow), "connect"]
-)
+@pytest.fixture(scope="module", params=["standalone", "connect"])
 def session(request):
     if request.param == "connect":
         master, properties = request.getfixturevalue("connect_url"), {}
@@ -33,7 +31,6 @@ def session(request):
         yield started
 
 
-@pytest.mark.slow
 def test_sweep_without_a_folder_caches_the_rows_of_both_phases(session):
     frame = sweep(CAFE, params={"losses": [0, 1]}, max_states=30, seeds=[7], spark=session)
     rows = frame.collect()
@@ -41,7 +38,6 @@ def test_sweep_without_a_folder_caches_the_rows_of_both_phases(session):
     assert frame.collect() == rows, "the jobs are not run and timed again"
 
 
-@pytest.mark.slow
 def test_variant_reaches_executors_that_cannot_import_it(session, tmp_path):
     file = tmp_path / "mine.py"
     file.write_text(
@@ -60,7 +56,6 @@ def test_variant_reaches_executors_that_cannot_import_it(session, tmp_path):
     }
 
 
-@pytest.mark.slow
 def test_interrupt_cancels_running_tasks_and_keeps_finished_ones(session, tmp_path):
     def execute(job):
         while job.number:
@@ -84,7 +79,6 @@ def test_interrupt_cancels_running_tasks_and_keeps_finished_ones(session, tmp_pa
     assert [row["job"] for row in store.rows()] == ["a"]
 
 
-@pytest.mark.slow
 def test_several_waves_of_large_jobs_all_run(session):
     store = CachedStore(session, BOOKKEEPING)
     run_jobs(store, [Job(str(n), n, "x" * 2000) for n in range(5000)], lambda _: {})

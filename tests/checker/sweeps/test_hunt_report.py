@@ -126,7 +126,6 @@ def test_the_curve_of_causes_ends_at_the_last_shrunk_seed(hunt):
     assert kinds.corners()[-1] == (1_000, len(published["failures"]))
 
 
-@pytest.mark.integration
 def test_a_variant_that_changes_nothing_breaks_nothing(tmp_path):
     body = "return alg6_bmig.is_closer(broker, subscriber, hops, listed_hops, rules)"
     text = roamcheck("report", variant_hunt(tmp_path, body)).stdout

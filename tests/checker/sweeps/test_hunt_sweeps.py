@@ -17,7 +17,6 @@ from support.commands import roamcheck
 from support.contract import MUTANT
 from support.spark_cluster import CLUSTER_MARKS
 
-pytestmark = pytest.mark.integration
 HUNT = ("sweep", "--brokers=2-5", "--master=none")
 SEEDS = 24
 IMPURE = """
@@ -99,7 +98,6 @@ def test_a_seed_counts_against_every_property_that_it_violates(tmp_path):
         assert api.replay(tmp_path / traces[name]).property == name
 
 
-@pytest.mark.slow
 def test_resume_with_more_seeds_and_gaps_gives_the_same_results(finished, tmp_path):
     hunt(tmp_path, "--seeds=19")
     # A kill on Spark leaves gaps, since tasks end in any order.

@@ -78,7 +78,6 @@ def test_job_that_dies_once_gets_a_second_chance(tmp_path):
 
 
 @pytest.mark.parametrize("seconds", [0, 60])
-@pytest.mark.sample(fast=None)
 def test_deadly_job_in_a_shared_call_costs_only_its_own_row(monkeypatch, seconds):
     monkeypatch.setattr(isolation, "SECONDS_PER_CALL", seconds)
     jobs = (Job("a", 0, None, seed) for seed in range(20))
@@ -111,7 +110,6 @@ def test_dead_scenario_job_is_named():
     assert "checked figure-1b protocol=mft-pubsub readings=printed" in row["error"]
 
 
-@pytest.mark.integration
 def test_each_deadly_job_becomes_one_row_also_after_resuming(tmp_path):
     (tmp_path / "deadly.py").write_text(DEADLY)
     args = ("sweep", "deadly.py", "--set=size=0..6", "--out=out", "--master=none")
@@ -121,7 +119,6 @@ def test_each_deadly_job_becomes_one_row_also_after_resuming(tmp_path):
         assert outcomes(rows) == DEADLY_OUTCOMES, attempt
 
 
-@pytest.mark.integration
 def test_model_that_always_kills_its_process_is_refused(tmp_path):
     (tmp_path / "deadly.py").write_text(DEADLY)
     result = roamcheck("sweep", "deadly.py", "--out=out", "--master=none", cwd=tmp_path)
@@ -129,7 +126,6 @@ def test_model_that_always_kills_its_process_is_refused(tmp_path):
     assert "the process that built the model exited with code 137" in result.stderr
 
 
-@pytest.mark.integration
 @pytest.mark.skipif(sys.platform != "linux", reason="processes are found in /proc")
 @pytest.mark.parametrize(
     ("send", "number"),

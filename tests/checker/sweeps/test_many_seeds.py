@@ -30,7 +30,6 @@ def test_range_of_seeds_is_never_expanded():
             validate_seeds(invalid)
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize("seed", range(30))
 def test_overlapping_files_leave_one_row_and_the_next_attempt_for_each_seed(seed, tmp_path):
     random = Random(seed)

@@ -13,7 +13,6 @@ from support.commands import roamcheck
 from support.reports import report_json
 from support.spark_cluster import CLUSTER_MARKS
 
-pytestmark = pytest.mark.integration
 MODEL = """
 from dataclasses import dataclass
 
@@ -112,7 +111,6 @@ def test_the_function_refuses_bad_rates_and_sampling(options):
 class TestOnSpark:
     pytestmark = CLUSTER_MARKS
 
-    @pytest.mark.slow
     def test_the_function_and_the_report_agree_with_the_formula(self, tmp_path):
         losses = [0.1, {("a", "b"): 0.5}]
         with sweep_session("local[2]") as spark:

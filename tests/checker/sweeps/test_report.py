@@ -34,7 +34,6 @@ def scenarios(tmp_path_factory):
     return sweep_into(tmp_path_factory.mktemp("scenarios"), small_plan()).path
 
 
-@pytest.mark.integration
 def test_network_verdicts_include_what_only_a_random_search_found(network):
     summary = report_json(network)
     verdicts = {
@@ -87,7 +86,6 @@ def test_report_of_a_file_uri_writes_replayable_traces_without_java(network, tmp
     assert roamcheck(*command).returncode == 0
 
 
-@pytest.mark.integration
 def test_exception_is_counted_among_all_combinations_and_replays(tmp_path):
     model = MODEL.replace("self.count + 1", "self.count + 1 // (message != 1)")
     (tmp_path / "failing.py").write_text(model, encoding="utf-8")
@@ -109,7 +107,6 @@ def test_exception_is_counted_among_all_combinations_and_replays(tmp_path):
     )
 
 
-@pytest.mark.integration
 def test_report_counts_a_retried_job_once(network, tmp_path):
     store = LocalStore(shutil.copytree(network, tmp_path / "out"))
     failures = [row | {"error": "lost", "outcome": "error", "attempt": 0} for row in store.rows()]
@@ -164,9 +161,7 @@ def test_rates_have_wilson_confidence_intervals(violated, interval):
     assert (row["low"], row["high"]) == pytest.approx(interval, abs=1e-4)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("kind", ["network", "scenarios"])
-@pytest.mark.sample(1)
 def test_report_prints_each_section_and_draws_figures(kind, request, tmp_path):
     result = roamcheck(
         "report", request.getfixturevalue(kind), "--master=none", "--figures", tmp_path
@@ -178,7 +173,6 @@ def test_report_prints_each_section_and_draws_figures(kind, request, tmp_path):
     assert names == {"rates.png", "rates.svg", "verdicts.png", "verdicts.svg"}
 
 
-@pytest.mark.integration
 def test_scenario_counts_match_the_stored_rows(scenarios):
     summary, jobs = report_json(scenarios), stable_rows(scenarios)["jobs"]
     assert summary["explored"] == summary["questions"] == sum(row["seed"] is None for row in jobs)
@@ -205,7 +199,6 @@ def test_scenario_counts_match_the_stored_rows(scenarios):
     assert [row["seconds"] for row in summary["slowest"]] == times[:10]
 
 
-@pytest.mark.slow
 def test_coverage_counts_each_pseudocode_line_once(scenarios):
     row, jobs = report_json(scenarios)["coverage"][0], stable_rows(scenarios)["jobs"]
     covered = {line for job in jobs if job["protocol"] == row["protocol"] for line in job["lines"]}
@@ -213,7 +206,6 @@ def test_coverage_counts_each_pseudocode_line_once(scenarios):
     assert {*row["never"]} == {*printed_lines(row["protocol"])} - covered
 
 
-@pytest.mark.integration
 def test_each_cause_has_its_shortest_trace(scenarios, tmp_path):
     violations = stable_rows(scenarios)["violations"]
     causes = report_json(scenarios, "--traces", tmp_path)["causes"]

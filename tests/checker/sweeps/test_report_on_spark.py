@@ -25,7 +25,7 @@ def root(tmp_path_factory):
     return folder
 
 
-@pytest.fixture(scope="module", params=["classic", pytest.param("connect", marks=pytest.mark.slow)])
+@pytest.fixture(scope="module", params=["classic", "connect"])
 def session(request, root):
     """The active session, which commands borrow. Its default file system is not local."""
     is_classic = request.param == "classic"
@@ -44,7 +44,6 @@ def borrow_session(session, monkeypatch):
     monkeypatch.setattr("roamcheck.checker.cluster.session.active_session", lambda: session)
 
 
-@pytest.mark.slow
 def test_hunt_report_from_a_uri_matches_sqlite(root):
     assert report_json(f"{MOUNT}/hunt", master=None) == report_json(root / "hunt")
 
@@ -87,7 +86,6 @@ def test_report_rejects_a_bad_uri_in_one_line(root):
         assert result.returncode == 2
 
 
-@pytest.mark.slow
 def test_evaluation_at_a_uri_matches_one_process(root, tmp_path):
     command = ("evaluate", "C2", "--speeds=2", "--seeds=2", "--protocols=aodv", "--json=-")
     command += ("--set=publishes=5", "--set=lasts=10", "--out")

@@ -20,7 +20,6 @@ from roamcheck.checker.sweeps.storage import LocalStore
 from support.commands import roamcheck
 from support.reports import report_json, sweep_counting
 
-pytestmark = pytest.mark.integration
 PUBLISHED = "mft-pubsub"
 REPAIRED = "mft-pubsub-r"
 NEVER_CLOSER = """

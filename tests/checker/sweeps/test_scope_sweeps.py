@@ -25,7 +25,6 @@ from support.contract import MUTANT
 from support.spark_cluster import CLUSTER_MARKS
 from support.sweeps import stable, sweep_into
 
-pytestmark = pytest.mark.integration
 SWEEP = ("sweep", "--brokers=1-2", "--concurrent-moves=1", "--out=out", "--master=none")
 REPAIR = "--protocol=mft-pubsub-r"
 SCOPES = ["b1-s1-f1-e1-concurrent1", "b2-s1-f1-e1-concurrent1"]

@@ -11,7 +11,6 @@ from roamcheck.checker.sweeps.pipeline import sweep_session
 from support.commands import roamcheck
 from support.contract import FOLDER
 
-pytestmark = pytest.mark.integration
 MODEL = str(FOLDER / "graphs.py")
 
 

@@ -56,7 +56,6 @@ def statuses(folder, *options):
     return [(c["network"], *(p["status"] for p in c["properties"].values())) for c in cells]
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("options", "passed"), [([], "holds"), (["--nodes", 2, "--seeds", 2], "sampled")]
 )
@@ -74,7 +73,6 @@ def test_each_model_has_a_row_and_each_failure_links_to_its_trace(folder, option
     assert "checksum of high" in sweep(folder, *arguments, "--resume").stderr
 
 
-@pytest.mark.integration
 def test_one_event_says_nothing_about_order(tmp_path, monkeypatch):
     monkeypatch.setattr(networks, "COST_SIZES", range(2, 3))
     sizes = [f"--set={text}" for text in ("brokers=2", "moves=1", "events=1", "topics=a")]
@@ -87,7 +85,6 @@ def test_one_event_says_nothing_about_order(tmp_path, monkeypatch):
     assert "rebeca (3.0)" in (tmp_path / "p.html").read_text()  # hello, fetch and replay
 
 
-@pytest.mark.integration
 def test_a_message_on_a_direct_line_counts_once():
     cost = measure_costs(hunt_of(str(RIVALS / "siena.py"), range(2, 4), (), "a test"))
     # Four floods, three messages on the radio, and two on the line.

@@ -49,7 +49,6 @@ def test_unusable_uri_is_refused_and_creates_nothing(out, tmp_path):
     assert not [*tmp_path.iterdir()]
 
 
-@pytest.mark.integration
 def test_users_files_survive_failed_and_resumed_sweeps(tmp_path):
     (tmp_path / "notes").write_text("mine")
     assert sweep_cafe(tmp_path, "--master=lokal").returncode == 2
@@ -90,7 +89,6 @@ def test_resume_retries_errors_and_keeps_one_row_for_each_job(tmp_path):
     assert [row["text"] for row in stable_rows(store)["jobs"]] == ["caf\\udce9"] * 2
 
 
-@pytest.mark.integration
 def test_random_search_of_a_network_stores_a_replayable_trace(tmp_path):
     result = sweep_cafe(tmp_path, "--set=losses=1", "--max-states=3", "--seeds=2", "--examples=30")
     assert result.returncode == 1
@@ -105,7 +103,6 @@ def test_random_search_of_a_network_stores_a_replayable_trace(tmp_path):
     assert replay(tmp_path / "trace.jsonl", CAFE).length == violation["length"]
 
 
-@pytest.mark.integration
 def test_resume_with_other_values_keeps_earlier_rows_and_prints_the_requested_ones(tmp_path):
     sweep_cafe(tmp_path, "--set=losses=2,1")
     result = sweep_cafe(tmp_path, "--set=losses=-1,0,1,1", "--resume", "--json=-")

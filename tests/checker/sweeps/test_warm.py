@@ -119,27 +119,23 @@ def test_seed_starts_on_the_first_model_after_another_has_rebuilt_it(tmp_path, m
     assert [checker(replace(*plan.jobs, seed=seed)) for seed in SEEDS] == rows
 
 
-@pytest.mark.integration
 def test_warning_of_one_seed_stays_out_of_other_rows(tmp_path):
     rows, _ = compare_orders(network_plan(tmp_path, "warning"))
     assert {bool(row["warnings"]) for row in rows} == {False, True}
 
 
-@pytest.mark.integration
 def test_stored_exception_gives_each_seed_its_own_trace(tmp_path):
     rows, checker = compare_orders(network_plan(tmp_path, "exception"))
     assert any(row["traces"] for row in rows)
     assert checker.kept.search is not None
 
 
-@pytest.mark.integration
 def test_live_objects_of_a_large_model_are_not_kept(tmp_path, monkeypatch):
     monkeypatch.setattr(networks, "GRACE_STATES", 6)
     _, checker = compare_orders(network_plan(tmp_path, "choice"))
     assert checker.kept.search.memory.executors is None
 
 
-@pytest.mark.integration
 def test_tables_are_dropped_when_they_are_full_and_for_another_configuration(tmp_path, monkeypatch):
     plan = network_plan(tmp_path, "choice", "none")
     first, second = plan.jobs
@@ -156,7 +152,6 @@ def test_tables_are_dropped_when_they_are_full_and_for_another_configuration(tmp
     assert tables_after(second, 1) is not kept
 
 
-@pytest.mark.integration
 def test_job_process_alternates_between_configurations(tmp_path):
     plan = network_plan(tmp_path, "choice", "warning")
     jobs = [*plan.jobs]

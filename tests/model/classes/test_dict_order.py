@@ -112,7 +112,6 @@ def test_unread_order_is_merged(tmp_path):
     assert (result.ok, result.stats.states) == (True, 4)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("order", ["ab", "ba"])
 @pytest.mark.parametrize("name", programs("ab"))
 def test_violation_in_one_order_is_found(name, order, tmp_path):
@@ -131,7 +130,6 @@ def test_variant_found_after_its_snapshot_was_expanded_is_checked(tmp_path):
     assert program.check(tmp_path)["invariant"].trace.length == 8
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("options", ["rests=True", "at_rest=[never]", "at_last=[never]"])
 def test_step_that_only_reorders_counts_as_a_step(options, tmp_path):
     def statuses(kind):

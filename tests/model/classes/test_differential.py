@@ -153,13 +153,11 @@ def test_two_programs_agree():
     assert {compare(seed, "tabled") for seed in (7, 9)} == {True, False}
 
 
-@pytest.mark.integration
-@pytest.mark.sample(1)
+@pytest.mark.oracle
 def test_programs_agree_on_every_engine(engine):
     assert {compare(seed, engine) for seed in range(3, 18)} == {True, False}
 
 
-@pytest.mark.slow
 def test_200_programs_agree():
     merged = sum(compare(seed, "tabled") for seed in range(200))
     assert 40 < merged < 160  # both sides of the merge rule are exercised

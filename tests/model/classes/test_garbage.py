@@ -7,7 +7,6 @@ import pytest
 from roamcheck import Network, Node, check
 from roamcheck.model.classes.table import MIN_RUNS_PER_COLLECTION, LocalStateTable
 
-pytestmark = pytest.mark.integration
 STEPS = 5 * MIN_RUNS_PER_COLLECTION
 
 

@@ -7,8 +7,6 @@ import pytest
 
 from roamcheck import Crash, LinkDown, ModelError, Network, Node, Restart, Tell, check
 
-pytestmark = pytest.mark.integration
-
 
 @dataclass(frozen=True)
 class FrozenRelay:
@@ -94,7 +92,6 @@ def summary(result):
     ],
     ids=str,
 )
-@pytest.mark.sample(6)
 def test_mixed_networks_match_the_frozen_one(faults, engine):
     def in_order(b):
         return [*b.seen] == sorted(set(b.seen))

@@ -144,7 +144,6 @@ def test_violation_is_found(name, tmp_path):
     assert is_violated(VIOLATED[name].check(tmp_path))
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("expected", [True, False])
 @pytest.mark.parametrize("name", DISTINCT)
 def test_states_that_compare_equal_stay_distinct(name, expected, tmp_path):
@@ -154,7 +153,6 @@ def test_states_that_compare_equal_stay_distinct(name, expected, tmp_path):
     assert is_violated(program.check(tmp_path))
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("member", [1, 2])
 @pytest.mark.parametrize(
     "first",

@@ -235,7 +235,6 @@ def test_hash_objects_are_compared_by_what_they_have_hashed():
         assert not check(Network({"a": Chain()}, moves=moves, always=always)).ok
 
 
-@pytest.mark.integration
 def test_views_and_algorithms_of_a_graph_are_no_change():
     nx = pytest.importorskip("networkx")
 

@@ -66,7 +66,6 @@ def test_log_validation_accepts_a_failed_connect_only_if_the_peer_can_be_down(cr
     assert result.verdict.value == ("a run of the model" if crashes else "not a run of the model")
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "network",
     [*(f"scripted{args}" for args in SCRIPTS.values()), "dial('timer')", "dial('failure')"],

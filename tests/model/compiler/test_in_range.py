@@ -185,7 +185,6 @@ def consumers(graph):
     return Network({name: Consumer() for name in graph}, graph, when_quiescent=[all_have_taken])
 
 
-@pytest.mark.integration
 def test_live_runs_give_each_receiver_its_own_object():
     network = consumers({"s": ["a", "b"], "a": [], "b": []})
     assert hunt(consumers, nodes=3, examples=2).ok

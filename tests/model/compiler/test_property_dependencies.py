@@ -82,9 +82,7 @@ def sample(net):
     return search(net, examples=20)
 
 
-each_run = pytest.mark.parametrize(
-    "run", [check, pytest.param(sample, marks=pytest.mark.integration)]
-)
+each_run = pytest.mark.parametrize("run", [check, sample])
 
 
 def logged(function):

@@ -380,7 +380,6 @@ def model(tmp_path):
 
 
 @pytest.mark.parametrize("selected", [(), ("term_grows",), ("settles",)])
-@pytest.mark.integration
 def test_traces_replay_whichever_properties_were_selected(model, selected, tmp_path):
     result = check(model, properties=selected)
     assert len(result.traces) == (len(selected) or 2)
@@ -399,7 +398,6 @@ def test_a_cycle_that_a_mark_may_have_lengthened_is_not_called_shortest(model):
     assert not check(model)["settles"].shortest
 
 
-@pytest.mark.integration
 def test_a_resumed_search_keeps_its_marks(model, tmp_path):
     options = {"checkpoint": tmp_path / "saved", "properties": "term_grows"}
     assert not check(model, max_depth=3, **options).stats.complete
@@ -422,13 +420,11 @@ def test_the_itf_export_has_no_marks(model, tmp_path):
     assert '"before"' not in run.stdout
 
 
-@pytest.mark.integration
 def test_a_sweep_reports_the_violation(model, tmp_path):
     options = ["--out", tmp_path / "out", "--master", "none", "--property", "term_grows"]
     assert command("sweep", model, *options).returncode == 1
 
 
-@pytest.mark.integration
 def test_search_and_simulation_shrink_the_counterexample(model):
     assert search(model, strategy="random", examples=3).traces["term_grows"].length == 3
     assert simulate(model, runs=2).traces["term_grows"].length == 3

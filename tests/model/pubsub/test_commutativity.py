@@ -115,8 +115,6 @@ def states_of(case: str) -> list[State]:
 
 
 @pytest.mark.parametrize("case", CASES)
-@pytest.mark.integration
-@pytest.mark.sample(6)
 def test_independent_steps_commute(
     case: str,
 ) -> None:
@@ -196,7 +194,6 @@ RESUBSCRIBES = {"moves": ("a: unsubscribe s1 f1", "b: subscribe s1 f1 after a", 
         (RESUBSCRIBES, commute_on_subscriber, "subscribe.* do not commute"),
     ],
 )
-@pytest.mark.integration
 def test_steps_wrongly_declared_to_commute_are_detected(
     options: dict[str, Any], mutant: Callable[[Model], Commute], message: str
 ) -> None:
@@ -225,7 +222,6 @@ def test_unsound_state_dependent_read_write_set_is_detected() -> None:
 
 
 @pytest.mark.parametrize("case", CASES)
-@pytest.mark.integration
 def test_permanently_disabled_step_never_fires_again(case: str) -> None:
     assert check_permanent_guards(model_of(case), 250)
 
@@ -401,7 +397,6 @@ def test_step_wrongly_declared_permanently_disabled_is_detected() -> None:
 # ---- the long sweep ------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_partial_order_reduction_hints_are_sound_in_every_bundled_scenario(protocol: str) -> None:
     """The scenarios take the assumptions in turn, and each protocol starts with another."""

@@ -344,10 +344,8 @@ def states_and_violations(scenario: str, links: str, readings: str) -> tuple[int
     )
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("readings", ["printed", "amended"])
 @pytest.mark.parametrize("scenario", AGREE)
-@pytest.mark.sample(8)
 def test_synchronous_client_links_keep_the_verdicts_and_add_no_states(scenario, readings):
     queued, instant = (
         states_and_violations(scenario, "queued", readings),
@@ -661,7 +659,6 @@ def sample_states(scenario: str, links: str) -> tuple[Any, Model, tuple[State, .
 
 @pytest.mark.parametrize("links", ["queued", "instant"])
 @pytest.mark.parametrize("scenario", WALKS)
-@pytest.mark.integration
 def test_overlay_stays_a_forest_consistent_with_nodes_and_channels(scenario, links):
     world, _, states = sample_states(scenario, links)
     for state in states:

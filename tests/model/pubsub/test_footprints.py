@@ -180,8 +180,6 @@ def model_of(case: str) -> Model:
 
 
 @pytest.mark.parametrize("case", CASES)
-@pytest.mark.integration
-@pytest.mark.sample(6)
 def test_steps_are_pure_and_respect_their_declared_read_and_write_sets(case: str) -> None:
     model = model_of(case)
     states = list(dict.fromkeys((*walk(model, seed=1, states=30), *walk(model, seed=3, states=30))))
@@ -278,7 +276,6 @@ def slot_category(model: Model, slot: Slot) -> str:
 
 
 @pytest.mark.parametrize("case", RARE)
-@pytest.mark.integration
 def test_steps_declare_the_channels_used_by_returned_and_resent_messages(case: str) -> None:
     scenario, extra_moves, options, expected = RARE[case]
     loaded = load_scenario(scenario)

@@ -96,7 +96,6 @@ def test_protocol_without_mobile_subscribers_has_no_joins():
     assert config.why_not_applicable() == "simple-routing does not support attach"
 
 
-@pytest.mark.integration
 def test_reduction_hints_are_sound():
     model = make_config(MIXED).model()
     states = walk(model, seed=1, states=60)
@@ -105,7 +104,6 @@ def test_reduction_hints_are_sound():
     check_walk(model, states[:10])
 
 
-@pytest.mark.integration
 def test_engines_agree_with_the_reference_explorer():
     system = load(MIXED, world="ideal")
     reference = check(system, engine="reference")
@@ -118,7 +116,6 @@ def test_engines_agree_with_the_reference_explorer():
     assert compiled.explore(model).counts.states == reference.stats.states
 
 
-@pytest.mark.integration
 def test_trace_has_version_3_and_replays(tmp_path):
     (tmp_path / "late.toml").write_text(to_toml(MIXED), encoding="utf-8")
     assert roamcheck("check", "late.toml", cwd=tmp_path).returncode == 1

@@ -134,14 +134,12 @@ def test_bugs_injected_into_the_heartbeat_protocol_are_detected(
         assert "spanning-tree" in lengths
 
 
-@pytest.mark.integration
 def test_delayed_heartbeat_of_a_lost_leader_creates_a_next_hop_cycle() -> None:
     scenario = network("b1-b2 b2-b3", "b2>b1 b3>b2", "down b1-b2", late=1)
     assert violated(check_ideal(scenario, broadcast="all")) == {"no-hop-cycle": 11}
     assert violated(check_ideal(scenario, broadcast="all", stale="refused")) == {}
 
 
-@pytest.mark.integration
 def test_relative_and_absolute_heartbeat_rounds_reach_the_same_states() -> None:
     """Compare the model with a separate implementation, period by period."""
     for scenario in (
@@ -280,7 +278,6 @@ class AbsoluteRounds:
                 yield new_radio, members, frozenset(remaining.items()), half, fired + 1
 
 
-@pytest.mark.integration
 def test_absence_of_next_hop_cycles_is_an_inductive_invariant(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -354,7 +351,6 @@ def test_one_link_failure_in_a_ring_causes_a_routing_loop() -> None:
     assert violated(check_ideal(cut, "mft-pubsub-r", next_hop="patient")) == {}
 
 
-@pytest.mark.integration
 def test_omitting_either_heartbeat_protocol_fix_causes_a_violation() -> None:
     """The fixes are the options old-link = numbered and short-break = migrates."""
     ring = network(RING, "b2>b1 b3>b1", at="b3")
@@ -394,7 +390,6 @@ after = ["publish-e1"]
 """
 
 
-@pytest.mark.integration
 def test_unscripted_crash_finds_the_same_violation_as_a_scripted_one() -> None:
     scripted = load_scenario("forgetful-broker")
     moves = tuple(replace(move, after=()) for move in scripted.moves if move.do != "crash")

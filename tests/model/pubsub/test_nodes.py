@@ -70,7 +70,6 @@ def queued_config(name: str, protocol: str) -> ScenarioConfig:
 
 
 @pytest.mark.parametrize("protocol", ["modular", "mft-pubsub", "mft-pubsub-r"])
-@pytest.mark.integration
 def test_nodes_change_only_through_their_handlers(protocol: str) -> None:
     for name in bundled_scenarios():
         config = queued_config(name, protocol)

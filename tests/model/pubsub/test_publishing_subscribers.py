@@ -35,13 +35,11 @@ def test_stationary_subscribers_exchange_events_in_every_protocol(protocol):
     assert violations(replace(CHAT, moves=moves), protocol=protocol) == set()
 
 
-@pytest.mark.integration
 def test_loss_and_reordering_of_a_subscribers_events_are_detected():
     scenario = replace(CHAT, events=tuple(replace(e, publisher="s2") for e in CHAT.events))
     assert {"delivered", "publisher-order"} <= violations(scenario, protocol="phoenix")
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("layer", ["custody", "acknowledged-links"])
 @pytest.mark.parametrize("links", ["queued", "instant"])
 def test_subscribers_publish_through_the_reliability_layers(layer, links):

@@ -265,7 +265,6 @@ def test_crash_with_state_loss_clears_unacknowledged_messages() -> None:
     assert run.offered("doubt", "acknowledge") == []
 
 
-@pytest.mark.integration
 def test_returning_delivered_but_unacknowledged_messages_causes_duplicates() -> None:
     for protocol in ("phoenix", "mft-pubsub-r"):
         model = make_config(

@@ -199,20 +199,13 @@ def use(kind, path, command="check"):
     return roamcheck(command, *target, cwd=path.parent)
 
 
-def pairs():
-    """Each way and each kind is in the fast tier, and their other pairs in the slow one."""
-    for row, way in enumerate(WAYS):
-        for column, kind in enumerate(KINDS):
-            marks = () if column == row % len(KINDS) else pytest.mark.slow
-            yield pytest.param(way, kind, marks=marks)
-
-
 pytestmark = pytest.mark.filterwarnings(
     "ignore::ResourceWarning", "ignore::pytest.PytestUnraisableExceptionWarning"
 )
 
 
-@pytest.mark.parametrize(("way", "kind"), [*pairs()])
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("way", WAYS)
 def test_no_way_changes_the_outside_from_any_kind_of_code(way, kind, outside):
     done = use(kind, outside.model(kind, *WAYS[way]))
     outside.assert_unchanged()
@@ -231,7 +224,6 @@ def test_the_probe_for_vacuous_properties_changes_nothing(outside):
     assert done.returncode == 0, done.stderr
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("way", WAYS)
 @pytest.mark.parametrize(
     "ending", ["harm()", "try: await asyncio.Future()\n        finally: harm()"]
@@ -257,7 +249,6 @@ def test_other_commands_change_nothing(command, kind, outside):
     assert "which would change a real file" in done.stderr
 
 
-@pytest.mark.integration
 def test_a_proof_changes_nothing(outside):
     done = roamcheck("prove", outside.model("variant", *WAYS["print"]), "--property", "delivered")
     outside.assert_unchanged()
@@ -442,7 +433,6 @@ def test_the_callers_signal_handler_keeps_its_file(wrap, tmp_path):
     assert (tmp_path / "copy").exists()
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("has_extension", [True, False])
 @pytest.mark.parametrize(
     ("code", "exit_code"),

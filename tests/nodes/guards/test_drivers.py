@@ -11,8 +11,6 @@ from importlib.util import find_spec
 
 import pytest
 
-pytestmark = pytest.mark.integration
-
 PRELUDE = """\
 import asyncio, ctypes, os, socket, struct, time
 from dataclasses import dataclass
@@ -272,7 +270,6 @@ def test_a_connection_from_import_carries_nothing_of_a_step(run, listener, name)
         assert b"secret" not in received.read()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("package", ["psycopg", "psycopg2"])
 def test_no_query_reaches_a_database_that_was_opened_at_import(run, listener, package):
     def serve():
@@ -300,7 +297,6 @@ def test_a_thread_of_a_library_first_imported_in_a_step_is_stopped(run, listener
     assert not is_dialled(listener)
 
 
-@pytest.mark.slow
 def test_a_thread_from_import_is_stopped_with_a_warning(run, listener):
     setup = "import pynng; S = pynng.Push0()"
     _, output = run("pynng", setup, "S.dial(f'tcp://{ADDRESS}', block=False)", harmless=["S"])

@@ -82,15 +82,10 @@ def run(tmp_path, monkeypatch):
 
 
 def cases(rows, kinds):
-    """Return every row with every kind. The fast tier takes one kind of each row, in turn."""
+    """Return every row with every kind."""
     return [
-        pytest.param(
-            kind,
-            *row,
-            id=f"{kind}: {'; '.join(row[:2])}",
-            marks=() if kind == kinds[index % len(kinds)] else pytest.mark.integration,
-        )
-        for index, row in enumerate(rows)
+        pytest.param(kind, *row, id=f"{kind}: {'; '.join(row[:2])}")
+        for row in rows
         for kind in kinds
     ]
 
@@ -229,7 +224,6 @@ DECLARED = [
 
 
 @pytest.mark.parametrize(("kind", "module", "body", "path"), cases(SHARED + MANAGED, KINDS))
-@pytest.mark.sample(90)
 def test_change_to_shared_state_is_reported(run, kind, module, body, path):
     gets_trial = (module, body, path) in MANAGED and (kind != "class" or "cache" in module)
     if kind in STEPS and not gets_trial:
@@ -268,7 +262,6 @@ def test_clock_randomness_and_process_are_reported(run, kind, module, body, name
         assert f"{name}() is called at " in result.warnings[0]
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("hazard", ["os.getpid()", "import os; os.getpid()"])
 def test_hazard_is_found_after_many_calls(run, kind, hazard):
@@ -301,9 +294,7 @@ def test_dependency_that_cannot_be_watched_gets_a_warning(run, kind, module, bod
 
 
 @pytest.mark.filterwarnings("ignore:old")
-@pytest.mark.integration
 @pytest.mark.parametrize(("kind", "module", "body"), cases(ORDINARY, KINDS))
-@pytest.mark.sample(60)
 def test_ordinary_code_is_accepted_silently(run, kind, module, body):
     result = run(kind, module, body)
     assert result.ok, result

@@ -11,7 +11,6 @@ from importlib.util import find_spec
 import pytest
 
 pytestmark = [
-    pytest.mark.integration,
     pytest.mark.skipif(shutil.which("cc") is None, reason="needs a C compiler"),
     pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="needs glibc"),
 ]

@@ -205,7 +205,6 @@ def test_a_value_that_all_processes_agree_on_gets_no_warning(write, setup, read)
     assert warnings_from_source() == []
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("style", STYLES)
 def test_each_style_of_node_is_warned_of_a_class_attribute(write, style):
     write("", "self.ID", style, members="ID = uuid.uuid4().hex\nUNREAD = os.getpid()")
@@ -245,7 +244,6 @@ def test_another_module_is_read_but_not_imported_again(write, tmp_path, capsys, 
     assert capsys.readouterr().out.count("imported") == 1
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("style", STYLES)
 @pytest.mark.parametrize(
     ("setup", "read", "name"), [(RING, "X[0]", "X"), (FACTORY, "S.ident", "S.ident")]

@@ -8,7 +8,6 @@ from roamcheck import ModelError, check
 from support.class_nodes import Program, is_violated
 from support.commands import roamcheck
 
-pytestmark = pytest.mark.integration
 known_hole = pytest.mark.xfail(
     strict=True, raises=(AssertionError, pytest.fail.Exception), reason="known hole"
 )

@@ -59,14 +59,7 @@ def network_with(place, function):
     )
 
 
-@pytest.mark.integration
-@pytest.mark.parametrize(
-    "place",
-    [
-        "property",
-        *(pytest.param(p, marks=pytest.mark.slow) for p in ("constraint", "class", "frozen")),
-    ],
-)
+@pytest.mark.parametrize("place", ["property", "constraint", "class", "frozen"])
 @pytest.mark.parametrize(
     ("function", "file"),
     [
@@ -75,7 +68,6 @@ def network_with(place, function):
         (lets_the_library_pick, "networkx/algorithms/dominating.py"),
     ],
 )
-@pytest.mark.sample(1)
 def test_the_functions_of_a_library_that_have_run_are_read(place, function, file):
     warnings = check(network_with(place, function)).warnings
     is_explored = function is picks_from_a_result and place in ("class", "frozen")
@@ -85,7 +77,6 @@ def test_the_functions_of_a_library_that_have_run_are_read(place, function, file
         assert any("a set may be iterated" in text and file in text for text in warnings)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("place", ["class", "frozen"])
 @pytest.mark.parametrize("member", "abc")
 def test_a_handler_picks_each_member_of_a_set_that_a_library_returns(place, member):
@@ -99,7 +90,6 @@ def test_a_handler_picks_each_member_of_a_set_that_a_library_returns(place, memb
     assert result["has_picked_it"].trace is not None
 
 
-@pytest.mark.integration
 def test_a_variant_is_warned_of_a_library_that_was_not_read():
     warnings = fix_set_order([is_connected]).warnings
     assert any("too much code behind networkx" in text for text in warnings)

@@ -85,14 +85,8 @@ def run(tmp_path, monkeypatch):
     return check_model
 
 
-def pairs():
-    """Each write is in the fast tier for one kind of node."""
-    for row, write in enumerate(WRITES):
-        for column, kind in enumerate(("node", "program")):
-            yield pytest.param(kind, *write, marks=() if row % 2 == column else pytest.mark.slow)
-
-
-@pytest.mark.parametrize(("kind", "setup", "code"), [*pairs()])
+@pytest.mark.parametrize(("setup", "code"), WRITES)
+@pytest.mark.parametrize("kind", ["node", "program"])
 def test_a_write_from_c_is_refused(kind, setup, code, run):
     with pytest.raises(ModelError, match=r"(?s)calls .*\.py:.*(changes\s+files|own\s+disk)"):
         run(kind, code, setup)
@@ -150,7 +144,6 @@ def test_pyarrows_own_readers_may_open_a_file_that_the_program_has_not_changed(r
     assert run("program", "feather.read_table('new'); pa.ipc.open_file('new')", setup).ok
 
 
-@pytest.mark.integration
 def test_a_library_that_is_first_imported_during_the_check_is_seen(tmp_path):
     code = "import pyarrow.parquet as p, pyarrow as a; p.write_table(a.table({'x': [1]}), 'new')"
     (tmp_path / "late.py").write_text(MODEL.format(setup="", code=code))

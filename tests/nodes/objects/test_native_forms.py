@@ -182,6 +182,7 @@ def thawed(kind, form, references, sets):
     return form_bytes(freezer.run(copy)), Counter(type(entry[0]) for entry in freezer.objects)
 
 
+@pytest.mark.oracle
 @pytest.mark.parametrize("seed", range(4))
 def test_random_graphs_freeze_and_thaw_as_in_python(seed):
     references, python_references = new_references(), new_references()
@@ -274,7 +275,7 @@ def test_random_values_are_encoded_and_compared_as_in_python(monkeypatch):
 
 
 # The larger count overflows the cache.
-@pytest.mark.parametrize("count", [900, pytest.param(45_000, marks=pytest.mark.integration)])
+@pytest.mark.parametrize("count", [900, 45_000])
 def test_cached_encodings_belong_to_their_values_and_are_forgotten(count):
     entries = [Entry(number, 0) for number in range(count)]
     identity.clear_cache()

@@ -76,7 +76,6 @@ def test_lambdas_on_one_line_stay_distinct():
     assert [function() for function in thaw(form, References())] == [1, 2]
 
 
-@pytest.mark.integration
 def test_digest_ignores_hash_seed_and_module_name(tmp_path):
     (tmp_path / "package").mkdir()
     (tmp_path / "package" / "__init__.py").touch()

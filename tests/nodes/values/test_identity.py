@@ -214,9 +214,7 @@ def assert_like_distinct_strings(route, pair):
         assert result.stats.transitions == control.transitions
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("name", PAIRS)
-@pytest.mark.sample(12)
 def test_equal_values_such_as_1_and_true_give_distinct_states(name):
     assert_like_distinct_strings("unordered", PAIRS[name])
 

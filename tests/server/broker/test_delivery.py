@@ -35,7 +35,7 @@ async def test_payloads_arrive_unchanged(brokers):
 
 
 @pytest.mark.parametrize("broker", NAMES)
-@pytest.mark.parametrize("missed", [3, pytest.param(6_000, marks=pytest.mark.integration)])
+@pytest.mark.parametrize("missed", [3, 6_000])
 @in_event_loop
 async def test_attaching_without_replay_skips_only_the_missed_events(brokers, broker, missed):
     brokers.start()
@@ -55,7 +55,7 @@ async def test_attaching_without_replay_skips_only_the_missed_events(brokers, br
 
 
 @pytest.mark.parametrize("broker", ["b1", "b3"])
-@pytest.mark.parametrize("count", [5, pytest.param(5_000, marks=pytest.mark.integration)])
+@pytest.mark.parametrize("count", [5, 5_000])
 @in_event_loop
 async def test_named_client_leaves_its_unread_events_to_its_successor(brokers, broker, count):
     brokers.start()
@@ -106,11 +106,8 @@ async def disturb(brokers, client, random):
         random.choice(links).close()
 
 
-@pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(n, marks=pytest.mark.integration) for n in range(1, 12))]
-)
+@pytest.mark.parametrize("seed", range(12))
 @pytest.mark.parametrize("crashes", [False, True])
-@pytest.mark.sample(2)
 @in_event_loop
 async def test_random_faults_duplicate_nothing_and_only_crashes_lose_events(
     brokers, seed, crashes, monkeypatch

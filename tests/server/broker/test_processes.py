@@ -5,12 +5,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
-
 from support.brokers import NAMES, Brokers, in_event_loop, publish, take
 from support.commands import roamcheck
 
-pytestmark = pytest.mark.integration
 EXAMPLE = Path(__file__).parents[3] / "examples" / "brokers" / "migrating.py"
 
 

@@ -31,17 +31,14 @@ async def received(subscriber, publisher):
 
 
 def restarts():
-    """Yield the publisher's broker, the subscriber's, and the brokers that crash."""
-    quick = {("b1", "b3", "b1 b2"), ("b3", "b1", "b2 b3"), ("b1", "b3", "b1 b2 b3")}
+    """Return the publisher's broker, the subscriber's, and the brokers that crash."""
     crashes = ("b1", "b2", "b3", "b1 b2", "b1 b3", "b2 b3", "b1 b2 b3")
-    for case in product(NAMES, NAMES, crashes):
-        yield pytest.param(*case, marks=() if case in quick else pytest.mark.integration)
+    return product(NAMES, NAMES, crashes)
 
 
 @pytest.mark.parametrize(("source", "home", "crashed"), list(restarts()))
 @pytest.mark.parametrize("is_tree_first", [False, True])
 @in_event_loop
-@pytest.mark.sample(30)
 async def test_events_published_before_the_filters_return_are_delivered(
     brokers, source, home, crashed, is_tree_first
 ):

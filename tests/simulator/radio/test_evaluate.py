@@ -14,8 +14,6 @@ from roamcheck.checker.core.storage import sources
 from support.commands import roamcheck
 from support.stored import SAMPLES
 
-pytestmark = pytest.mark.integration
-
 SMALL = ("--set", "publishes=20", "--set", "lasts=30", "--speeds", "2", "--seeds", "2")
 
 

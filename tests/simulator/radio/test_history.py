@@ -7,8 +7,6 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
-
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.simulator.radio.history import Attachment, DeliveryFailure, failure_scenario
 
@@ -50,7 +48,6 @@ def test_no_scenario_is_extracted_from_a_simulation_with_a_routing_loop() -> Non
     assert failure_scenario(LOST, BROKERS, ring, 0, 0) is None
 
 
-@pytest.mark.integration
 def test_radio_simulation_saves_a_replayable_counterexample(tmp_path: Path) -> None:
     options = ["--speed", "10", "--set", "lasts=60", "--set", "publishes=40", "--seed", "3"]
     command = [sys.executable, "-m", "roamcheck"]

@@ -206,7 +206,6 @@ def test_every_protocol_delivers_events_over_the_radio(protocol: str) -> None:
     assert simulate("C4", protocol).received > 0
 
 
-@pytest.mark.integration
 def test_repaired_protocol_has_a_higher_delivery_rate_than_the_published_one() -> None:
     printed, repaired = (
         sum(simulate("C8", protocol, seed).rate for seed in range(3)) / 3

@@ -49,7 +49,6 @@ def test_event_that_the_client_discards_is_not_delivered():
     assert metrics.received == 0
 
 
-@pytest.mark.sample(2, fast=None)
 @pytest.mark.parametrize("name", ["gambling", "born_gambling"])
 def test_impure_method_of_a_new_class_is_refused(name):
     with pytest.raises(ModelError, match=r"Gambling\.(joined_by|fresh)"):
@@ -68,7 +67,6 @@ def test_figures_of_the_papers_are_not_shown_as_measured():
     assert max(map(len, done.stdout.splitlines()[1:])) <= 80
 
 
-@pytest.mark.integration
 def test_resumed_evaluation_repeats_the_runs_of_an_edited_variant(tmp_path):
     file = tmp_path / "mine.py"
     shutil.copy(boxes.__file__, file)

@@ -79,7 +79,6 @@ def verdict(scenario, prop, reading, **options):
     return check(system, properties=prop, reduce=False).verdicts[prop]
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("scenario", "prop", "assumptions", "original"),
     [
@@ -99,7 +98,6 @@ def test_documented_findings_under_both_replay_mechanisms(scenario, prop, assump
     assert isinstance(verdict(scenario, prop, SINCE, assumptions=assumptions), original)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("prop", ["delivered", "no-replay"])
 @pytest.mark.parametrize("reading", [{}, SINCE])
 def test_declining_the_replay_is_inexact_under_both_mechanisms(prop, reading):

@@ -103,7 +103,6 @@ def test_only_acknowledged_links_tolerate_silent_loss(scenario: str) -> None:
     assert not violated(check_layer(scenario, "acknowledged-links"))
 
 
-@pytest.mark.integration
 def test_acknowledged_links_return_events_from_an_instant_link_that_is_down() -> None:
     system = load(
         "client-migration-publish",
@@ -114,7 +113,6 @@ def test_acknowledged_links_return_events_from_an_instant_link_that_is_down() ->
     assert not violated(check(system))
 
 
-@pytest.mark.slow
 def test_acknowledged_links_tolerate_lost_control_messages() -> None:
     assert violated(check_layer("loss-silent-control", None)) == {
         "routing-converged",
@@ -139,7 +137,6 @@ def test_acknowledged_links_tolerate_the_loss_of_any_frame_or_acknowledgement(
     ["broker-migration", "client-there-and-back", "loss-silent-event", "publish-while-cut"],
 )
 @pytest.mark.parametrize("repeats", [1, 2])
-@pytest.mark.integration
 def test_acknowledged_links_tolerate_premature_timeouts(scenario: str, repeats: int) -> None:
     baseline, result = (
         check_layer(scenario, "acknowledged-links"),
@@ -149,7 +146,6 @@ def test_acknowledged_links_tolerate_premature_timeouts(scenario: str, repeats: 
     assert result.stats.states > baseline.stats.states
 
 
-@pytest.mark.integration
 def test_ignoring_frame_numbers_breaks_the_routing_invariant_on_retransmission(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

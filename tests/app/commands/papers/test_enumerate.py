@@ -67,7 +67,6 @@ def test_scenario_files_written_by_enumerate_can_be_checked(tmp_path: Path) -> N
     assert len(checked.stdout.splitlines()) == 3
 
 
-@pytest.mark.integration
 def test_check_enumerate_reports_causes_and_saves_replayable_traces(tmp_path: Path) -> None:
     process = roamcheck(
         "check",
@@ -88,7 +87,6 @@ def test_check_enumerate_reports_causes_and_saves_replayable_traces(tmp_path: Pa
     assert roamcheck("replay", str(traces[0])).returncode == 0
 
 
-@pytest.mark.integration
 def test_worker_count_does_not_change_check_enumerate_results(tmp_path: Path) -> None:
     args = ("check", *SMALL, "--moves", "2", "--unordered", "--json", "-")
     serial, parallel = (
@@ -199,8 +197,6 @@ MUTANT_CASES = {
 
 
 @pytest.mark.parametrize("mutant", MUTANT_CASES)
-@pytest.mark.integration
-@pytest.mark.sample(5)
 def test_enumeration_kills_a_mutant_of_each_algorithm(mutant: str) -> None:
     """Some enumerated scenario passes with the published algorithm and fails with the mutant."""
     protocol, readings, bounds = MUTANT_CASES[mutant]
@@ -328,7 +324,6 @@ def test_commands_need_a_target_or_the_enumerate_flag_but_not_both(
     assert "--enumerate" in err
 
 
-@pytest.mark.integration
 def test_interrupted_enumeration_reports_partial_results(tmp_path: Path) -> None:
     args = ("check", "--enumerate", "--brokers", "4", "--moves", "2", "--yes", "--json", "-")
     process = subprocess.Popen(
@@ -352,7 +347,6 @@ def test_interrupted_enumeration_reports_partial_results(tmp_path: Path) -> None
     assert json.loads(first)["scenario"] == "b4-s1-m2-000001"
 
 
-@pytest.mark.slow
 def test_workers_exit_when_parent_is_killed(tmp_path: Path) -> None:
     args = (
         "check",

@@ -75,7 +75,6 @@ def test_moves_are_drawn_among_exactly_the_enabled_ones(heartbeats):
             assert enabled_moves(candidate, state, kind) == enabled
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("options", ["--unordered", "--seed 1"])
 def test_a_large_scenario_takes_one_draw_and_can_be_read_back(tmp_path, options):
     line = f"--generate 1 --brokers 32 --subscribers 32 --moves 30 {options}"
@@ -85,7 +84,6 @@ def test_a_large_scenario_takes_one_draw_and_can_be_read_back(tmp_path, options)
     assert from_data(as_data(scenario), "drawn").moves == scenario.moves
 
 
-@pytest.mark.integration
 def test_a_named_seed_keeps_its_scenarios_even_if_drawing_them_is_slow(tmp_path):
     line = "--generate 5 --moves 2 --seed 1"
     _, scenarios = planned(tmp_path, line)
@@ -93,14 +91,12 @@ def test_a_named_seed_keeps_its_scenarios_even_if_drawing_them_is_slow(tmp_path)
         assert planned(tmp_path, f"{line} --out again")[1] == scenarios != []
 
 
-@pytest.mark.integration
 def test_sweep_generates_partitions_and_merges_by_default(tmp_path):
     _, scenarios = planned(tmp_path, "--generate 100")
     assert len(scenarios) == 100
     assert kinds_of(scenarios) == {"attach", "detach", "migrate", "link-down", "merge", "crash"}
 
 
-@pytest.mark.integration
 def test_sweep_generates_within_the_bounds(tmp_path):
     line = "--generate 20 --seed 3 --brokers 5 --moves 2 --kinds link-down,merge --unordered"
     _, scenarios = planned(tmp_path, line)
@@ -110,7 +106,6 @@ def test_sweep_generates_within_the_bounds(tmp_path):
     assert planned(tmp_path, f"{line} --out again")[1] == scenarios
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("protocol", "kinds"), [("phoenix", {"attach", "detach"}), ("simple-routing", set())]
 )
@@ -119,7 +114,6 @@ def test_default_kinds_are_those_that_the_protocol_supports(tmp_path, protocol, 
     assert (len(scenarios), kinds_of(scenarios)) == (5, kinds)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("options", "message"),
     [
@@ -135,7 +129,6 @@ def test_bounds_that_cannot_be_honoured_are_refused(tmp_path, options, message):
     assert message in result.stderr
 
 
-@pytest.mark.integration
 def test_released_seed_keeps_its_scenarios_and_is_not_resumed_with_others(tmp_path):
     roamcheck(*SWEEP, "--generate=4", "--seed=0", cwd=tmp_path)
     result, scenarios = planned(tmp_path, "--generate 4 --seed 0 --resume")
@@ -147,7 +140,6 @@ def test_released_seed_keeps_its_scenarios_and_is_not_resumed_with_others(tmp_pa
     assert "checksum of the scenarios" in result.stderr
 
 
-@pytest.mark.integration
 def test_search_generates_the_moves_that_it_is_asked_for(tmp_path):
     line = ["search", "--generate=20", "--moves=2", "--kinds=link-down,merge", "--json=-"]
     result = roamcheck(*line, "--examples=20", cwd=tmp_path)
@@ -158,7 +150,6 @@ def test_search_generates_the_moves_that_it_is_asked_for(tmp_path):
     assert roamcheck(*line, "--budget=1", cwd=tmp_path).returncode == 2
 
 
-@pytest.mark.integration
 def test_search_generates_scenarios_for_a_variant(tmp_path):
     (tmp_path / "closer.py").write_text(
         "from roamcheck import variant\n"

@@ -29,13 +29,11 @@ def refusal(command: str, folder) -> str:
         (f"{SWEEP} --concurrent-moves=1 --brokers", 6),
     ],
 )
-@pytest.mark.sample(6, fast=None)
 def test_too_few_and_too_many_are_told_the_same_limit(command, limit, tmp_path):
     for size in (0, limit + 1, 5000):
         assert re.search(rf"\b1-{limit}\b", refusal(f"{command}={size}", tmp_path))
 
 
-@pytest.mark.integration
 def test_a_hunt_takes_the_sizes_that_its_refusals_state(tmp_path):
     sizes = [f"--brokers={hunt.MAX_BROKERS}", f"--subscribers=1-{hunt.MAX_SUBSCRIBERS}"]
     process = roamcheck("search", *sizes, "--moves=1", "--examples=1", cwd=tmp_path)
@@ -45,7 +43,6 @@ def test_a_hunt_takes_the_sizes_that_its_refusals_state(tmp_path):
 @pytest.mark.parametrize(
     "command", ["check --enumerate", f"{SWEEP} --generate=1", f"{SWEEP} --generate=1 --seed=1"]
 )
-@pytest.mark.sample(3, fast=None)
 def test_generated_scenarios_have_a_limit_of_their_own(command, tmp_path):
     assert "--generate takes at most 99" in refusal(f"{command} --brokers=100", tmp_path)
 

@@ -120,7 +120,6 @@ def test_ctrl_c_in_the_audit_keeps_the_result(monkeypatch):
     assert result.audit.lines() == ["audit: 0 steps on live objects agree; interrupted"]
 
 
-@pytest.mark.integration
 def test_a_scenario_is_audited_against_the_tables_of_its_search(monkeypatch):
     system = load("broker-migration")
     assert check(system, audit=30).audit.lines() == ["audit: 30 steps without memo tables agree"]

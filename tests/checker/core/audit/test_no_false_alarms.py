@@ -9,7 +9,6 @@ import roamcheck
 from support import random_networks, sparse_networks, symmetric_networks
 from support.oracle import generator
 
-pytestmark = pytest.mark.integration
 ROOT = Path(__file__).parents[4]
 MODELS = sorted(
     str(path.relative_to(ROOT))
@@ -40,7 +39,6 @@ def holds(net):
 
 
 @pytest.mark.parametrize("file", MODELS)
-@pytest.mark.sample(3)
 def test_the_audit_agrees_on_a_bundled_model(file):
     max_states = 200 if file in SERVICES else 3_000
     audit = roamcheck.check(ROOT / file, max_states=max_states, audit=300).audit
@@ -48,9 +46,9 @@ def test_the_audit_agrees_on_a_bundled_model(file):
     assert audit.steps > 200
 
 
+@pytest.mark.oracle
 @pytest.mark.parametrize("kind", GENERATORS)
 @pytest.mark.parametrize("seed", range(10))
-@pytest.mark.sample(10)
 def test_the_audit_agrees_on_a_random_network(kind, seed):
     network = GENERATORS[kind](seed)
     network = replace(network, always=[*network.always, holds])

@@ -10,8 +10,6 @@ from roamcheck.model.classes import merging, views
 from roamcheck.model.compiler.predicates import projections
 from roamcheck.nodes.objects import thawing, traversal
 
-pytestmark = pytest.mark.integration
-
 
 def told(node, *messages, **options):
     return Network({"n": node}, moves=[[Tell("n", message) for message in messages]], **options)

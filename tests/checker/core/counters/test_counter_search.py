@@ -112,7 +112,6 @@ def test_a_bound_on_all_moves_keeps_ints():
     assert check(pair(at_most=2)).stats.reductions == ()
 
 
-@pytest.mark.sample(6, fast=2)
 @pytest.mark.parametrize("rule", ["any", "not-five", "wraps", "next", "digits", "raises"])
 def test_a_failure_has_the_trace_that_ints_give(rule):
     (trace,) = check(pair(rule), first=True).traces.values()
@@ -330,6 +329,7 @@ def missed_forms(resolution, seed):
     return builder.with_model(compare)
 
 
+@pytest.mark.oracle
 @pytest.mark.parametrize(("gap", "modulus"), [(3, 2), (1, 1), (2, 1), (2, 3), (5, 4)])
 def test_random_runs_with_ints_visit_only_forms_that_were_seen(gap, modulus):
     assert not missed_forms(Resolution(gap, modulus), seed=gap)

@@ -173,7 +173,6 @@ def few_in_flight(net):
     return len(net.in_flight) <= 5_000
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "network",
     [
@@ -192,7 +191,6 @@ def test_finite_model_is_never_called_infinite(network):
     assert network.capacity == ALL or "capacity" not in diagnosis.to_json()["text"]
 
 
-@pytest.mark.integration
 def test_counter_with_a_bound_is_followed_to_it():
     diagnosis = diagnosis_of(Network({"a": Counter(bound=600)}))
     assert (diagnosis.kind, diagnosis.states) == ("finite", 301)
@@ -218,7 +216,6 @@ def test_fault_budget_is_measured_by_leaving_it_out(keyword, budget):
     assert (factor.name, factor.total_without) == (keyword, check(beacon(2)).stats.states)
 
 
-@pytest.mark.integration
 def test_large_model_is_compared_up_to_a_depth():
     nodes = {"b": Sink(), **{f"a{i}": Beacon(2) for i in range(6)}}
     diagnosis = diagnosis_of(Network(nodes, crashes=2))

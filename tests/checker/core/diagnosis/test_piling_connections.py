@@ -4,8 +4,6 @@ import pytest
 
 from roamcheck import ALL, Network, Node, check
 
-pytestmark = pytest.mark.integration
-
 
 class Redialler(Node):
     def start(self):
@@ -48,8 +46,8 @@ def network(client, **keywords):
     ("client", "keywords", "part"),
     [
         (Redialler, {}, "ended connections to client that server has not noticed"),
-        pytest.param(Impatient, {}, "server has not noticed", marks=pytest.mark.slow),
-        pytest.param(Redialler, {"late_accepts": True}, "server", marks=pytest.mark.slow),
+        (Impatient, {}, "server has not noticed"),
+        (Redialler, {"late_accepts": True}, "server"),
         (Leaker, {"connections": ALL}, "holds"),
     ],
 )

@@ -58,8 +58,6 @@ CRASHES = [Tell("a", 1), Tell("a", 2), Crash("b"), Restart("b")]
 @pytest.mark.parametrize(
     ("order", "duplicates", "losses"), [*product(("any", "fifo"), (0, 1), (0, 1)), ("any", ALL, 0)]
 )
-@pytest.mark.integration
-@pytest.mark.sample(8)
 def test_engines_agree_under_channel_faults(
     order: str, duplicates: float, losses: float, moves: list[Any]
 ) -> None:

@@ -9,8 +9,6 @@ from roamcheck.checker.core.engines.compiled import memory, workers
 from roamcheck.checker.spark import engine as spark
 from support.local_cluster import PicklingCluster, comparable_result
 
-pytestmark = pytest.mark.integration
-
 # The server's timer first appears during the search, and needs a finer tick.
 SOURCE = """
 from dataclasses import dataclass, replace
@@ -99,7 +97,6 @@ def case(request, tmp_path_factory):
     [{}, {"debug": True}, {"max_memory": 8 << 30, "workers": 2}, {"engine": "spark"}],
     ids=["memoized", "debug", "threads", "spark"],
 )
-@pytest.mark.sample(4)
 def test_engine_matches_reference_explorer(case, options, monkeypatch):
     monkeypatch.setattr(memory, "BATCH_ROWS", 32)
     monkeypatch.setattr(workers, "MIN_PARALLEL_ROWS", 4)
@@ -110,7 +107,6 @@ def test_engine_matches_reference_explorer(case, options, monkeypatch):
 
 
 @pytest.mark.parametrize("depth", [2, 9, None])
-@pytest.mark.sample(4)
 def test_resumed_search_matches_reference_explorer(case, depth, tmp_path):
     system, expected = case
     check(system(), checkpoint=tmp_path, max_depth=depth)

@@ -238,7 +238,6 @@ def test_hand_over_repeats_no_predicate(reads, early_hand_over):
     assert len(inputs) == len(set(inputs)) > 0
 
 
-@pytest.mark.integration
 def test_adopted_steps_reduce_a_scenario_as_new_ones_do(monkeypatch):
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 2_000)
     model = load("peers-c").with_model(lambda model: model)
@@ -280,7 +279,6 @@ def test_option_that_needs_the_kernels_is_refused_without_them(options, no_exten
         check(Network({"sender": Sender(), "receiver": Receiver()}), **options)
 
 
-@pytest.mark.integration
 def test_checking_paxos_imports_neither_the_kernels_nor_the_published_protocols(tmp_path):
     model = Path(__file__).parents[4] / "examples" / "paxos.py"
     command = [sys.executable, "-X", "importtime", "-m", "roamcheck", "check", model]

@@ -23,8 +23,8 @@ from roamcheck.nodes.learned import Learned, RebuildWith
 ENGINES = [
     pytest.param({"engine": "reference"}, id="reference"),
     pytest.param({}, id="memoized"),
-    pytest.param({"debug": True}, id="compiled", marks=pytest.mark.integration),
-    pytest.param({"engine": "spark"}, id="spark", marks=pytest.mark.integration),
+    pytest.param({"debug": True}, id="compiled"),
+    pytest.param({"engine": "spark"}, id="spark"),
 ]
 ABORTS = [KeyboardInterrupt(), MemoryError(), EngineSetupError("the engine is gone")]
 REBUILDS = [
@@ -305,7 +305,6 @@ def test_trace_of_an_unfinished_reduced_search_is_kept(monkeypatch):
     assert (result["has_work"].status, result["has_work"].shortest) == ("violated", False)
 
 
-@pytest.mark.integration
 def test_interrupt_while_shortening_keeps_traces(monkeypatch):
     monkeypatch.setattr(compiled, "shorten", interrupt)
     result = check("peers-b")
@@ -322,7 +321,6 @@ def test_goal_that_an_unfinished_search_has_not_reached_is_unknown(options):
     assert result["refunded"].reason.startswith("not reached in the first 5 states")
 
 
-@pytest.mark.integration
 def test_kept_path_is_renumbered_for_a_model_with_more_steps():
     system = load(Path(__file__).parents[4] / "examples" / "paxos.py")
     system = check(system).system

@@ -129,7 +129,6 @@ def summary(result):
     return result.counts, result.complete, [path and path.length for path in paths]
 
 
-@pytest.mark.integration
 @examples(60)
 @given(guarded_models(), st.integers(1, 2), st.booleans(), st.none() | st.integers(1, 40))
 def test_engines_agree_on_random_guards(model, threads, debug, max_states):

@@ -45,7 +45,7 @@ def positive(counter):
         {"engine": "reference"},
         {},
         {"debug": True},
-        pytest.param({"engine": "spark"}, marks=pytest.mark.integration),
+        {"engine": "spark"},
     ],
     ids=["reference", "memoized", "compiled", "spark"],
 )

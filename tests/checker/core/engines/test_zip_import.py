@@ -6,8 +6,6 @@ import sys
 import zipfile
 from pathlib import Path
 
-import pytest
-
 import roamcheck
 
 SCRIPT = """
@@ -24,7 +22,6 @@ print(json.dumps([roamcheck.__file__, states, len(source("alg6_bmig"))]))
 """
 
 
-@pytest.mark.integration
 def test_default_engine_runs_from_a_zip_archive(tmp_path: Path) -> None:
     package, zipped = Path(roamcheck.__file__).parent, tmp_path / "roamcheck.zip"
     with zipfile.ZipFile(zipped, "w") as archive:

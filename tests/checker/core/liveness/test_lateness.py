@@ -96,13 +96,11 @@ def assert_slowest(network, seconds, **options):
     return early, trace
 
 
-@pytest.mark.sample(fast=None)
 @pytest.mark.parametrize("options", [{}, {"engine": "reference"}, {"debug": True}], ids=str)
 def test_each_engine_is_exact_at_the_deadline(options):
     assert_slowest(chain(others={"z": Beacon()}), 6, **options)
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize("seed", range(20))
 def test_a_chain_converges_in_the_sum_of_its_maximums(seed):
     rng = Random(seed)
@@ -112,7 +110,6 @@ def test_a_chain_converges_in_the_sum_of_its_maximums(seed):
     assert_slowest(chain(waits, latency), slowest)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("others", [{}, {"z": Beacon()}], ids=["idle", "beating"])
 def test_a_widened_model_is_exact_and_its_trace_replays(others, tmp_path):
     early, trace = assert_slowest(chain((2, 121), others=others), 124)
@@ -234,7 +231,6 @@ def awake(a):
     return a.is_awake
 
 
-@pytest.mark.integration
 def test_only_a_plain_check_judges_the_deadline_of_programs():
     network = Network({"a": Sleeper()}, latency=1, eventually_always=[awake], converges_within=1.9)
     assert check(network)[awake].failed

@@ -102,7 +102,6 @@ def test_a_search_at_its_memory_limit_reports_a_cycle(monkeypatch):
     check(blinker(), max_memory=1 << 40).assert_violated("stays_on")
 
 
-@pytest.mark.integration
 def test_a_search_that_runs_out_of_time_reports_a_cycle(monkeypatch):
     monkeypatch.setattr(lookout.Lookout, "is_due", lambda *_: False)
     result = check(blinker(), seconds=1)
@@ -133,7 +132,6 @@ def test_every_engine_stops_at_the_same_state_with_first(eager, options):
     assert (result.stats.states, result["stays_on"].trace.length) == (5, 2)
 
 
-@pytest.mark.slow
 def test_looks_find_only_real_violations_and_change_no_result(request):
     results = [check(random_network(seed), max_states=400, audit=0) for seed in range(25)]
     finished = [(r, reference.explore(r.model)) for r in results if r.stats.complete]

@@ -92,7 +92,6 @@ def summary(result: Exploration) -> tuple[Any, ...]:
     return replace(result.counts), result.verdicts, result.complete
 
 
-@pytest.mark.integration
 @examples(150)
 @given(models())
 def test_memoized_engine_matches_reference_engine_on_liveness_models(model: Model) -> None:
@@ -100,7 +99,6 @@ def test_memoized_engine_matches_reference_engine_on_liveness_models(model: Mode
     assert summary(first) == summary(other)
 
 
-@pytest.mark.integration
 @examples(100)
 @given(models(), st.integers(1, 2), st.none() | st.integers(1, 40), st.none() | st.just(8 << 30))
 def test_compiled_engine_matches_memoized_engine(
@@ -139,7 +137,6 @@ def test_verdicts_are_unknown_if_no_initial_state_satisfies_the_constraint(engin
     assert {*map(type, engine(model).verdicts.values())} == {Unknown}
 
 
-@pytest.mark.integration
 @examples(100)
 @given(models(), st.integers(0, 20))
 def test_partial_order_reduction_preserves_quiescent_states_and_verdicts(
@@ -207,6 +204,7 @@ def fair_cycles(
                     yield visited
 
 
+@pytest.mark.oracle
 @examples(60)
 @given(models())
 def test_eventually_always_matches_naive_oracle(model: Model) -> None:
@@ -223,7 +221,6 @@ def test_eventually_always_matches_naive_oracle(model: Model) -> None:
 
 @examples(100)
 @given(models())
-@pytest.mark.integration
 def test_counterexamples_replay_and_lassos_close(model: Model) -> None:
     for verdict in auto.explore(model).verdicts.values():
         if isinstance(verdict, Violated | Reachable):

@@ -62,7 +62,6 @@ def growth(run):
     return min(after - before for before, after in pairwise(counts)) / 2
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "target", ["two_phase_commit.py", "cafe.py", "classes/two_phase_commit.py", "by_address.py"]
 )
@@ -73,7 +72,6 @@ def test_checks_of_a_model_file_leave_no_objects(target, tmp_path):
     assert growth(lambda: roamcheck.check(roamcheck.load(path), max_states=60)) < 40
 
 
-@pytest.mark.integration
 def test_scenario_jobs_leave_no_objects():
     plan = small_plan(("child-above-parent",))
     job = next(iter(plan.jobs))

@@ -59,10 +59,8 @@ NETWORKS = {
 }
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("strategy", ["hypothesis", "random", "swarm"])
 @pytest.mark.parametrize("name", NETWORKS)
-@pytest.mark.sample(4)
 def test_random_search_finds_the_same_violations_as_exhaustive_check(name, strategy, tmp_path):
     network = NETWORKS[name]
     exhaustive, sampled = check(network), search(network, strategy=strategy, examples=60, steps=50)
@@ -73,7 +71,6 @@ def test_random_search_finds_the_same_violations_as_exhaustive_check(name, strat
         assert replay(tmp_path / "trace.jsonl", network).states == trace.states
 
 
-@pytest.mark.integration
 def test_search_finds_and_shrinks_the_seeded_raft_bug(tmp_path):
     system = load(EXAMPLES / "raft.py", params={"durable_vote": False})
     result = search(system, strategy="swarm")["one_leader"]

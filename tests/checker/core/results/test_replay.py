@@ -391,7 +391,6 @@ def test_replay_rejects_a_cycle_that_starves_a_channel() -> None:
     )
 
 
-@pytest.mark.integration
 def test_steps_of_a_model_have_unique_trace_labels() -> None:
     """Replay looks steps up by their labels."""
     for name in bundled_scenarios():

@@ -321,7 +321,6 @@ def is_closer(i, s, h, h_j, rules):
     return h_j <= i.stamp(s).h
 
 
-@pytest.mark.integration
 def test_scenario_trace_is_tried_against_a_variant(tmp_path):
     path = tmp_path / "loop.jsonl"
     check("broker-migration-far")["no-routing-loop"].trace.save(path)

@@ -97,13 +97,10 @@ def verified_counterexample(
 # ---- counts ----
 
 
-LARGE = pytest.param(6, 50_816, 402_305, 19, marks=pytest.mark.slow)
-
-
 @pytest.mark.parametrize(
-    ("rms", "states", "transitions", "depth"), [(3, 288, 1_145, 10), (5, 8_832, 58_145, 16), LARGE]
+    ("rms", "states", "transitions", "depth"),
+    [(3, 288, 1_145, 10), (5, 8_832, 58_145, 16), (6, 50_816, 402_305, 19)],
 )
-@pytest.mark.integration
 def test_two_phase_commit_has_its_published_state_counts(
     rms: int, states: int, transitions: int, depth: int
 ) -> None:
@@ -566,7 +563,6 @@ def test_step_that_accesses_an_undeclared_state_variable_is_rejected(act: Any) -
 
 @examples(100)
 @given(random_models.models())
-@pytest.mark.integration
 def test_reference_engine_matches_naive_search(model: Model) -> None:
     exploration, graph = explore(model), naive.explore(model)
     fair, unfair, waiting = naive.cycles(model, graph)
@@ -636,7 +632,6 @@ def test_long_cycle_is_found_with_linear_work() -> None:
     assert len(visited) < 5 * size
 
 
-@pytest.mark.integration
 def test_search_result_does_not_depend_on_the_hash_seed() -> None:
     environment = os.environ | {"PYTHONPATH": str(Path(__file__).parents[3])}
     outputs = {

@@ -37,7 +37,6 @@ def test_a_checkpoint_in_use_is_refused_and_later_resumes(tmp_path):
     assert resumed.exit_code == check(SCENARIOS[0]).exit_code
 
 
-@pytest.mark.integration
 def test_a_running_sweep_keeps_a_second_one_out(tmp_path):
     plan = small_plan(SCENARIOS[:1])
     refusals = []

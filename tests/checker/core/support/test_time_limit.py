@@ -77,7 +77,6 @@ def assert_partial(result, exit_code):
     assert "out of time" in result.summary()
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("options", [{}, {"engine": "reference"}, {"workers": 2}])
 def test_an_endless_search_stops_and_keeps_its_violation(options):
     def progress(snapshot):
@@ -92,12 +91,10 @@ def test_an_endless_search_stops_and_keeps_its_violation(options):
 @pytest.mark.parametrize(
     ("target", "options"), [(COMMIT, {}), (PAYMENT, {}), (PAYMENT, {"deviations": 1})]
 )
-@pytest.mark.integration
 def test_a_check_without_time_is_undecided(target, options):
     assert_partial(roamcheck.check(roamcheck.load(target), seconds=AT_ONCE, **options), 3)
 
 
-@pytest.mark.integration
 def test_scopes_stop():
     assert_partial(roamcheck.check(brokers=2, protocol="mft-pubsub-r", seconds=AT_ONCE), 3)
 
@@ -123,7 +120,6 @@ def test_ctrl_c_is_still_an_interrupt():
     assert result.stats.time_limit is None
 
 
-@pytest.mark.integration
 def test_a_checkpoint_can_be_resumed(tmp_path):
     def progress(snapshot):
         run_out_of_time()
@@ -135,7 +131,6 @@ def test_a_checkpoint_can_be_resumed(tmp_path):
     assert resumed.stats.states == roamcheck.check(COMMIT, reduce=False).stats.states
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("in_thread", [False, True])
 def test_a_slow_step_is_stopped_by_force(impatient, in_thread):
     def check():
@@ -146,7 +141,6 @@ def test_a_slow_step_is_stopped_by_force(impatient, in_thread):
     assert_partial(result, 1)
 
 
-@pytest.mark.integration
 def test_what_a_handler_makes_of_the_interrupt_is_no_violation(impatient):
     assert_partial(roamcheck.check(counting(Swallowing), seconds=0.5), 3)
 

@@ -98,9 +98,7 @@ def test_a_page_has_a_bar_for_each_end(trace):
     assert [row.link_label for row in view.rows[1:4]] == ["connect #0", "connect #1", "accept #0"]
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("seed", range(12))
-@pytest.mark.sample(4)
 def test_each_message_arrives_on_the_connection_on_which_it_left(seed, tmp_path):
     rng = Random(seed)
     options = {"disconnects": 1, "crashes": seed % 2, "partitions": int(seed % 5 == 0)}
@@ -122,7 +120,6 @@ def test_each_message_arrives_on_the_connection_on_which_it_left(seed, tmp_path)
     assert json.loads(export.itf(trace))["states"]
 
 
-@pytest.mark.integration
 def test_a_saved_trace_with_parallel_connections_replays(tmp_path):
     network = peers(is_strict=True, at_last=[connected])
     trace = check(network).traces["connected"]
@@ -177,7 +174,6 @@ def test_a_reply_that_vanishes_on_a_newer_connection_gets_a_note():
 # ---- simulation ----------------------------------------------------------------------------------
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("latency", [None, 1])
 def test_a_message_keeps_its_arrival_time_when_another_connection_opens_or_ends(
     latency, monkeypatch
@@ -231,7 +227,6 @@ def test_a_dropped_dial_is_reported_but_does_not_fail_a_strict_check(engine):
     assert "at most 1 dialled per peer" in str(result)
 
 
-@pytest.mark.integration
 def test_a_random_search_reports_a_dropped_dial():
     assert any(
         "was dropped" in text

@@ -182,7 +182,6 @@ class Worker(Program):
             SEEN.append("x")
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("prop", "expected"),
     [

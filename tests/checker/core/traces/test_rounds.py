@@ -12,8 +12,6 @@ from roamcheck.checker.core.results.replay import Execution, build_trace
 from roamcheck.model.interface import Disabled, fire
 from roamcheck.nodes.learned import COMMON_CLOCK
 
-every_row = pytest.mark.sample(20, fast=None)
-
 
 class Beacon(Node):
     def __init__(self, say):
@@ -85,7 +83,6 @@ def later_receipts(trace):
     return [number for number in rounds if 3 < number < 20]
 
 
-@every_row
 @pytest.mark.parametrize(
     ("keep", "shown"),
     [
@@ -103,7 +100,6 @@ def later_receipts(trace):
         pytest.param(lambda n: max(n, 8), [9], id="count to infinity"),
     ],
 )
-@pytest.mark.integration
 def test_only_counting_is_folded(keep, shown):
     assert later_receipts(run(network(keep))) == shown
 
@@ -127,7 +123,6 @@ def test_a_fold_says_what_has_counted_and_what_has_recurred():
     assert "b: changes again in value" in text
 
 
-@pytest.mark.integration
 def test_the_page_has_the_same_folds_and_every_step_can_be_shown():
     trace = run(network())
     titles = [fold.text.partition(" · ")[0] for fold in view_of(trace).folds]
@@ -135,7 +130,6 @@ def test_the_page_has_the_same_folds_and_every_step_can_be_shown():
     assert str(replace(trace, shows_every_step=True)).count("b receives") == 20
 
 
-@every_row
 @pytest.mark.parametrize(
     ("goal", "words"), [(is_empty, "is false for b"), (with_message, "b has a value")]
 )

@@ -91,9 +91,7 @@ def can_be_played(network, system, model, steps, timing, loop_start):
     return system.with_learned(Scale(SECOND).as_learned()).with_model(play)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("seed", range(12))
-@pytest.mark.sample(4)
 def test_execution_on_exact_ticks_has_times_that_can_be_played(seed):
     network = timed_network(seed)
     system, model, steps, loop_start = random_walk(load(network), seed)
@@ -110,9 +108,7 @@ def widened(network, seed, monkeypatch):
     return load(network).with_learned(scale.as_learned())
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("seed", range(18))
-@pytest.mark.sample(5)
 def test_widened_execution_with_times_can_be_played_replayed_and_shown(seed, monkeypatch, tmp_path):
     network = timed_network(seed)
     system, model, steps, loop_start = random_walk(widened(network, seed, monkeypatch), seed)
@@ -161,7 +157,6 @@ class Dialler:
         return self
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("scale", [Scale(SECOND), Scale(2 * SECOND, horizon=4)], ids=str)
 def test_parallel_connections_have_times_that_can_be_played(scale):
     nodes = {"a": Dialler("b"), "b": Dialler("a")}

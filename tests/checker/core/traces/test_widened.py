@@ -161,7 +161,6 @@ def test_interactive_replay_waits_by_itself_and_refuses_impossible_steps(trace):
     assert session.prompt == "[1/1, t = 3600 s] "
 
 
-@pytest.mark.integration
 def test_explorer_offers_only_steps_with_real_times():
     result = replace(check(alarms(), max_states=2), system=coarse(), properties={})
     explorer = Explorer(result, "token")
@@ -187,7 +186,6 @@ class Blinker:
         return Blinker(not self.is_on)
 
 
-@pytest.mark.integration
 def test_lasso_states_its_period(tmp_path):
     def is_on(a):
         return a.is_on

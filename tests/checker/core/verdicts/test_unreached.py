@@ -27,7 +27,7 @@ from roamcheck.nodes.recording import monitoring_tool, tracer_restored
 ENGINES = [
     pytest.param({}, id="default"),
     pytest.param({"engine": "reference"}, id="reference"),
-    pytest.param({"max_memory": 1 << 40}, id="compiled", marks=pytest.mark.integration),
+    pytest.param({"max_memory": 1 << 40}, id="compiled"),
 ]
 on_every_engine = pytest.mark.parametrize("options", ENGINES)
 sees_lines = pytest.mark.skipif(
@@ -308,7 +308,6 @@ class Pair:
 
 
 @sees_lines
-@pytest.mark.integration
 def test_partial_order_reduction_does_not_change_the_report():
     nodes = {f"n{i}": Pair(f"n{i ^ 1}") for i in range(8)}
     result = check(Network(nodes, order="any"))

@@ -156,7 +156,6 @@ def test_a_state_whose_steps_change_nothing_is_quiescent():
     assert "is_even" in result.traces
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("strategy", STRATEGIES)
 def test_a_seed_gives_the_same_runs(strategy):
     def extent(seed):
@@ -167,7 +166,6 @@ def test_a_seed_gives_the_same_runs(strategy):
     assert extent(1).endswith("on live objects")
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("stored_on_graph", [False, True])
 def test_a_stored_example_is_tried_first(stored_on_graph, tmp_path, monkeypatch):
     def found_in(seed):
@@ -331,7 +329,6 @@ def test_a_step_without_a_shortcut_is_computed_once(monkeypatch):
     assert len(fired) == 3
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("strategy", STRATEGIES)
 def test_ctrl_c_ends_the_live_runs_and_keeps_their_findings(strategy, monkeypatch):
     count = live_runs.LiveRuns.count
@@ -348,7 +345,6 @@ def test_ctrl_c_ends_the_live_runs_and_keeps_their_findings(strategy, monkeypatc
     assert [*result.traces] == ["is_not_two"]
 
 
-@pytest.mark.integration
 def test_a_stored_run_that_no_longer_fails_is_deleted(tmp_path):
     model = CASES["unordered"]
     search(model, database=tmp_path, examples=50, compare=0)

@@ -242,7 +242,6 @@ def test_sampling_covers_all_initial_states(strategy: str) -> None:
 
 
 @every_strategy
-@pytest.mark.integration
 def test_sampling_is_deterministic_for_a_seed(strategy: str) -> None:
     def summarize(seed: int) -> list[object]:
         sampler = sample(two_phase(), strategy, seed)
@@ -292,7 +291,6 @@ def needle(depth: int) -> tuple[Model, Measure]:
     return model, Measure("depth", (0,), lambda values: values[0])  # type: ignore[arg-type]
 
 
-@pytest.mark.integration
 def test_targeting_raises_the_measure_of_the_runs(monkeypatch: pytest.MonkeyPatch) -> None:
     model, depth = needle(99)
     depths: list[int] = []
@@ -369,7 +367,6 @@ def test_runs_go_on_past_a_step_that_raises_once_it_is_reported() -> None:
     assert system.with_model(longest_run) == 30
 
 
-@pytest.mark.integration
 def test_sampling_tries_stored_hypothesis_examples_first(tmp_path: Path) -> None:
     model = two_phase()
 
@@ -446,7 +443,6 @@ def mutant_per_algorithm() -> dict[str, str]:
 
 
 @pytest.mark.parametrize("name", mutant_per_algorithm().values(), ids=mutant_per_algorithm().keys())
-@pytest.mark.integration
 def test_hypothesis_search_detects_a_mutant_of_each_algorithm(name: str) -> None:
     kill = MUTANTS[name].killed_by
     assert kill is not None
@@ -544,8 +540,6 @@ def test_search_with_z3_guide_reaches_condition(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("strategy", ["hypothesis", "swarm"])
-@pytest.mark.integration
-@pytest.mark.sample(1)
 def test_search_json_is_deterministic_except_for_seconds(strategy: str, tmp_path: Path) -> None:
     args = (
         "search",
@@ -638,7 +632,6 @@ def test_search_rejects_bad_input_in_one_line(
     assert message in line
 
 
-@pytest.mark.integration
 def test_interrupted_search_reports_partial_results(tmp_path: Path) -> None:
     command = [
         sys.executable,
@@ -682,7 +675,6 @@ def test_progress_line_fits_80_columns() -> None:
     assert len(f"* {progress_text('long-name' * 9, progress)}, 100,000 s") < 80
 
 
-@pytest.mark.integration
 def test_a_search_makes_no_cache_folder_and_leaves_hypothesis_its_own(tmp_path):
     script = """
 import os, hypothesis, roamcheck

@@ -10,7 +10,6 @@ from roamcheck.checker.hunts.networks.graphs import SHAPES, draw_graph, node_nam
 
 
 @pytest.mark.parametrize("shape", dict.fromkeys(SHAPES))
-@pytest.mark.sample(fast=None)
 def test_shape_is_connected_at_every_size(shape):
     for size in range(2, 34):
         graph = shape(size, Random(size))

@@ -285,13 +285,12 @@ def agree_with_fire(latency, *keys):
     return missing
 
 
-@pytest.mark.integration
+@pytest.mark.oracle
 @pytest.mark.parametrize("row", SINGLES, ids=str)
 def test_each_step_agrees_with_fire(row):
     assert not agree_with_fire(*row)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("row", Random(0).sample([*filter(is_valid, PAIRS)], 12), ids=str)
 def test_pairs_of_keywords_agree_with_fire(row):
     agree_with_fire(*row)
@@ -332,7 +331,6 @@ for kind in Spray, Unsorted:
 """
 
 
-@pytest.mark.integration
 def test_a_seed_gives_one_run_under_every_hash_seed(tmp_path):
     script = tmp_path / "runs.py"
     script.write_text(PRINT_RUNS)

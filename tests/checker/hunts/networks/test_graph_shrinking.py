@@ -74,7 +74,6 @@ def assert_drawable(graphs, fewest):
         (lambda graph, _: max(degree for _, degree in graph.degree) >= 4, (5, 4)),
     ],
 )
-@pytest.mark.sample(fast=None)
 def test_graph_shrinks_to_the_smallest_that_fails(condition, size):
     runner = failing_if(condition)
     assert graph_size(shrunk(runner).graph) == size

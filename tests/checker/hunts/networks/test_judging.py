@@ -166,7 +166,6 @@ def test_a_correct_protocol_is_judged_even_if_a_long_run_meets_the_limit(kind, k
     assert set(result.judged_runs.values()) == {1}
 
 
-@pytest.mark.integration
 def test_the_longest_runs_overflow_a_byte():
     keywords = {"always": [fits_a_byte]}
     assert hunt(Clock, keywords, steps=None).exit_code == 3
@@ -187,7 +186,6 @@ def test_a_property_that_was_never_judged_fails_a_strict_test(roamcheck):
         roamcheck(beacons, nodes=2, examples=1, strict=True).holds()
 
 
-@pytest.mark.integration
 def test_a_sweep_and_its_report_name_what_no_seed_has_judged(tmp_path):
     out = tmp_path / "out"
     options = "--nodes=7", "--seeds=2", "--master=none", "--set", "stops=False,True"

@@ -22,7 +22,6 @@ from support.commands import roamcheck
 from support.contract import FOLDER, MODELS
 from support.spark_cluster import CLUSTER_MARKS
 
-pytestmark = pytest.mark.integration
 MODEL = str(FOLDER / "graphs.py")
 FAULTY = ("--nodes", "4-8", "--set", "forgets=True")
 SWEEP = ("sweep", MODEL, *FAULTY, "--master=none", "--strategy=swarm")
@@ -182,7 +181,6 @@ def test_a_correct_model_is_undecided():
     assert (result.system.world, result.system.network.losses) == ("ideal", 1)
 
 
-@pytest.mark.slow
 def test_a_seed_repeats_its_finding():
     first = hunt(MODEL, params={"forgets": True}, first=True, examples=500).findings[0]
     [again] = hunt(MODEL, params={"forgets": True}, seed=first.seed, examples=1).findings
@@ -363,7 +361,6 @@ def test_a_sweep_has_traces_and_a_report(finished, tmp_path):
     assert 'class="trace"' in page.read_text()
 
 
-@pytest.mark.slow
 def test_an_interrupted_sweep_resumes_to_the_same_rows(finished, tmp_path, monkeypatch):
     seed_columns = GraphWorker.seed_columns
 
@@ -384,7 +381,6 @@ def test_an_interrupted_sweep_resumes_to_the_same_rows(finished, tmp_path, monke
 class TestOnSpark:
     pytestmark = CLUSTER_MARKS
 
-    @pytest.mark.slow
     def test_rows_equal_those_without_spark(self, finished, tmp_path):
         options = {"nodes": "4-8", "seeds": SEEDS, "strategy": "swarm"}
         roamcheck(*TIMED_SWEEP, "--out", tmp_path / "timed")

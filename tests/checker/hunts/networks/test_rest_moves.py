@@ -112,13 +112,11 @@ def test_a_trace_names_the_arguments_and_replays_under_its_former_labels(tmp_pat
     assert replay(path, hasty).property == "informed"
 
 
-@pytest.mark.integration
 def test_sampled_and_simulated_runs_take_the_move():
     assert search(hasty, examples=20)["informed"].failed
     assert not simulate(hasty, runs=20).ok
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("latency", [0, 1])
 def test_a_hunt_passes_only_if_its_runs_rest(latency):
     hunted = partial(hunt, gossip, nodes=2, examples=3, steps=300)
@@ -127,7 +125,6 @@ def test_a_hunt_passes_only_if_its_runs_rest(latency):
     assert (restless.exit_code, restless.restless_runs) == (3, 3)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("latency", [0, 1])
 def test_a_hunt_shrinks_the_arguments(latency):
     (finding,) = hunt(hasty, nodes=6, examples=40, first=True, params={"latency": latency}).findings
@@ -140,7 +137,6 @@ def test_a_node_outside_the_graph_follows_the_one_in_its_name():
     assert step.renamed({"n03": "n01"}).nodes == ("n01-disk", "client")
 
 
-@pytest.mark.sample(6, fast=None)
 @pytest.mark.parametrize(
     ("keywords", "error"),
     [

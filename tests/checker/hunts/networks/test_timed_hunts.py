@@ -1,7 +1,5 @@
 """Hunts on a clock: how their runs end, and how a failure is shrunk."""
 
-import pytest
-
 import roamcheck
 from roamcheck import IN_RANGE, LinkDown, Network, Node
 from roamcheck.checker.hunts.networks import shrinking
@@ -81,7 +79,6 @@ def test_a_timer_that_no_run_outlasts_is_named():
     assert "86400 s" in warning
 
 
-@pytest.mark.integration
 def test_shrinking_does_not_take_a_slow_network_for_a_failing_one():
     def slow_if_small(graph):
         return coast(graph, lit_at=20 if len(graph) < 4 else 10**6)
@@ -119,7 +116,6 @@ def neighbours(graph):
     return Network(nodes, graph, may=[LinkDown], at_most=2, latency=0.1, eventually_always=[fresh])
 
 
-@pytest.mark.integration
 def test_a_failure_among_many_nodes_is_shrunk():
     (finding,) = roamcheck.hunt(neighbours, nodes=16, first=True).findings
     assert (len(finding.graph), finding.moves) == (3, 1)

@@ -32,7 +32,6 @@ def read(tmp_path):
     return graph_in
 
 
-@pytest.mark.sample(fast=None)
 @pytest.mark.parametrize(
     "text",
     [
@@ -59,7 +58,6 @@ def test_names_are_kept(read):
     assert [*read(GML.replace('"c"', '"a"'))] == ["a (0)", "a (2)", "b"]
 
 
-@pytest.mark.sample(fast=None)
 @pytest.mark.parametrize(
     ("text", "cause"),
     [
@@ -129,7 +127,6 @@ def only_in_a_property(graph):
     )
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("options", [{}, {"params": {"latency": 0.01}}, {"workers": 2}])
 def test_a_failure_is_shrunk_to_a_real_part_that_has_the_named_node(options):
     (finding,) = api.hunt(flood, graph=SITE, **QUICK, **options).findings
@@ -139,7 +136,6 @@ def test_a_failure_is_shrunk_to_a_real_part_that_has_the_named_node(options):
     assert all(nx.relabel_nodes(SITE, str).has_edge(*link) for link in part.edges)
 
 
-@pytest.mark.integration
 def test_the_fixture_takes_a_graph(roamcheck):
     roamcheck(MODEL, graph=nx.path_graph(2), examples=1).holds()
 
@@ -154,7 +150,6 @@ def test_a_graph_that_cannot_be_hunted_is_refused():
         api.hunt(ignoring, graph=SITE)
 
 
-@pytest.mark.integration
 def test_a_graph_that_is_not_used_as_it_seems_gets_a_warning():
     assert "`b` stands only for" in str(api.hunt(flood, graph=LINE, **QUICK).warnings)
     warnings = str(api.hunt(by_names, graph=nx.DiGraph(["ab", "ac"]), **QUICK).warnings)
@@ -162,7 +157,6 @@ def test_a_graph_that_is_not_used_as_it_seems_gets_a_warning():
     assert "is directed" in warnings
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("function", [ignoring, by_names, by_size, only_in_a_property])
 def test_only_a_function_that_ignores_its_graph_is_hunted_on_its_own(function):
     result = api.hunt(function, nodes=2, **QUICK)
@@ -170,7 +164,6 @@ def test_only_a_function_that_ignores_its_graph_is_hunted_on_its_own(function):
     assert ("--graph" in str(result.warnings)) == (function is ignoring)
 
 
-@pytest.mark.integration
 def test_a_finding_lists_the_links_that_ran(tmp_path):
     model = f"{__file__}:by_size", "--nodes=2"
     assert "start: p0–p1" in command("hunt", *model, "--first", cwd=tmp_path).stdout
@@ -179,7 +172,6 @@ def test_a_finding_lists_the_links_that_ran(tmp_path):
     assert "start: p0–p1" in str(summary["causes"])
 
 
-@pytest.mark.integration
 def test_a_sweep_replays_and_resumes_only_on_the_same_graph(tmp_path):
     model = f"{__file__}:by_names"
 

@@ -120,7 +120,6 @@ def test_a_mutant_is_confirmed_and_named_by_its_moves(tmp_path):
     assert roamcheck.check(saved(finding, tmp_path)).ok
 
 
-@pytest.mark.integration
 def test_an_exception_keeps_exactly_the_subscribers_that_it_needs(tmp_path):
     protocol = variant_file(tmp_path, "len(m.children) <= 20")
     finding = first_finding(hunter_of(8, subscribers=range(32, 33), protocol=protocol))
@@ -160,7 +159,6 @@ def test_a_false_alarm_is_never_a_violation(name, is_suspected, exit_code):
     assert result[name].suspected == is_suspected
 
 
-@pytest.mark.integration
 def test_the_readings_of_a_cause_fix_every_schedule_and_none_is_needless(tmp_path):
     hunter = hunter_of(4)
     findings = [ScenarioHunter(hunter).examine(run) for run in islice(failing_runs(hunter), 10)]
@@ -184,7 +182,6 @@ def test_a_spent_budget_leaves_a_larger_run_that_still_fails(monkeypatch):
     assert large.result[large.name].failed
 
 
-@pytest.mark.integration
 def test_findings_do_not_depend_on_the_hash_seed():
     first, second = (
         subprocess.check_output(

@@ -80,8 +80,6 @@ def printed_commands(process):
         pytest.param([SKIP_GAP, "mftr_alg3_filters.on_change", "i, z, m, rules"], id="skip gap"),
     ],
 )
-@pytest.mark.integration
-@pytest.mark.sample(1)
 def test_a_hunt_finds_a_faulty_variant_unaided(change):
     write_variant(*change)
     result = search(protocol="mine.py", brokers="2-6", examples=20_000, first=True)

@@ -133,6 +133,7 @@ def compare(seeds=SEEDS, brokers=range(2, 6), **options):
                 break
 
 
+@pytest.mark.oracle
 @pytest.mark.parametrize("world", WORLDS)
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_every_protocol_agrees(protocol, world):
@@ -144,7 +145,6 @@ def test_a_large_network_agrees(protocol):
     compare(seeds=[0], brokers=range(12, 13), subscribers=range(11, 12), protocol=protocol)
 
 
-@pytest.mark.sample(8)
 @pytest.mark.parametrize(
     ("protocol", "name", "value"),
     [
@@ -158,7 +158,6 @@ def test_every_reading_agrees(protocol, name, value):
     compare(protocol=protocol, reading={name: value})
 
 
-@pytest.mark.sample(12, fast=2)
 @pytest.mark.parametrize(
     ("values", "protocol", "layers"),
     [
@@ -178,7 +177,6 @@ def test_all_assumptions_agree(values, protocol, layers):
     )
 
 
-@pytest.mark.sample(6)
 @pytest.mark.parametrize(
     "name", [name for name, info in PROPERTIES.items() if not info.only and not info.reading]
 )
@@ -186,7 +184,6 @@ def test_a_property_agrees_beyond_the_violations_of_others(name):
     compare(protocol="mft-pubsub", properties=[name])
 
 
-@pytest.mark.sample(8, fast=2)
 @pytest.mark.parametrize(
     "name", [name for name, mutant in MUTANTS.items() if mutant.killed_by and name != MISDIRECTING]
 )

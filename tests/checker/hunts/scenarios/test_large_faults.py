@@ -11,8 +11,6 @@ from roamcheck.spec.repaired import mftr_alg1_turns as turns
 from roamcheck.spec.repaired import mftr_alg3_filters as filters
 from roamcheck.spec.rules import Reaction
 
-pytestmark = pytest.mark.integration
-
 
 def names_24_targets(e, y, targets):
     return turns.pub(e, y, sorted(targets)[:24])

@@ -132,7 +132,6 @@ def test_an_inherited_cause_names_no_function_that_its_trace_avoids():
     assert (finding.blame, finding.cause.functions) == ("inherited", ())
 
 
-@pytest.mark.integration
 def test_inherited_failures_are_only_counted():
     plain = search(protocol="mft-pubsub", brokers="2-4", examples=40)
     code, record = run(
@@ -149,7 +148,7 @@ def test_first_goes_on_to_the_first_regression():
     assert result.inherited_runs > 0
 
 
-@pytest.mark.parametrize("examples", [1, pytest.param(300, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("examples", [1, 300])
 def test_renamed_and_added_messages_are_no_regression(examples):
     # In this seed, the base fails only if `Wrapped` stands for its MIG, and `Noise` for nothing.
     options = {"brokers": "2-32", "seed": 402, "examples": examples, "regressions": True}
@@ -168,13 +167,11 @@ def test_no_bug_of_the_base_excuses_an_own_property_or_an_exception(variant, nam
     assert (finding.name, finding.base, finding.blame) == (name, base, "own")
 
 
-@pytest.mark.integration
 def test_a_duplicate_of_the_base_does_not_excuse_a_loss():
     result = search(protocol="mine.py:deaf", **DOUBTFUL, first=True)
     assert [(each.name, each.blame) for each in result.findings] == [("delivered", "own")]
 
 
-@pytest.mark.integration
 def test_a_duplicate_of_the_base_does_not_hide_its_later_failure():
     result = search(protocol="mine.py:unique", **DOUBTFUL)
     assert result.inherited_runs == result.cut_short_runs > 0
@@ -215,7 +212,6 @@ def test_the_gate_passes_an_inherited_failure(roamcheck):
         roamcheck(**LOST, seed=5, examples=1).no_regressions()
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(not native.is_built(), reason="the ladder needs the extension")
 def test_the_ladder_is_left_out_if_the_base_fails_in_it():
     result = search(protocol="mine.py:same", brokers="1-2", seconds=4, regressions=True)
@@ -223,7 +219,6 @@ def test_the_ladder_is_left_out_if_the_base_fails_in_it():
     assert "scopes are left out" in result.notes[0]
 
 
-@pytest.mark.integration
 def test_the_rows_of_a_sweep_say_whose_fault_a_finding_is():
     code, _ = run(f"{SWEEP} --protocol mine.py:dropping")
     rows = [row for path in Path("out/jobs").glob("*.parquet") for row in read_rows(path)]
@@ -231,7 +226,6 @@ def test_the_rows_of_a_sweep_say_whose_fault_a_finding_is():
     assert (code, found[5], found[4]) == (1, ("inherited", []), ("own", ["on_return"]))
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("variant", "max_states", "code", "blames"),
     [("dropping", 5_000, 1, {"own"}), ("dropping", 2, 3, {"undecided"}), ("same", 5_000, 3, set())],

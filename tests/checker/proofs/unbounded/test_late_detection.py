@@ -97,7 +97,6 @@ LOSSES = (
 )
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("conjunct", "step"), [*BUGS.items(), *(("at least one copy", step) for step in LOSSES)]
 )
@@ -109,7 +108,6 @@ def test_a_seeded_bug_has_a_counterexample_to_induction(conjunct, step):
     assert decide(replace(obligation, premises=[*obligation.premises, is_small])) == z3.sat
 
 
-@pytest.mark.integration
 def test_handlers_that_ignore_attachment_numbers_fail_only_in_the_real_world():
     # The ideal world is searched first.
     scenarios = [load_scenario("client-there-and-back")]

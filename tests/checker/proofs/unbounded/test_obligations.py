@@ -106,7 +106,6 @@ def step_without(line, name):
     return next(step for step in namespace["STEPS"] if step.name == name)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(("line", "name", "conjunct"), BUGS.values(), ids=BUGS)
 def test_a_seeded_bug_has_a_counter_model_that_replays_in_plain_python(line, name, conjunct):
     step = step_without(line, name)
@@ -129,7 +128,6 @@ def test_nothing_is_discharged_after_the_deadline():
         discharge([Obligation("trivial", [], z3.BoolVal(True))], deadline=0.0)
 
 
-@pytest.mark.integration
 def test_convergence_does_not_follow_without_quiescence():
     (claim,) = theorems.always(theorems.routes_spread)
     assert not theorems.routes_spread(concrete_state(model_of(*claim.premises, z3.Not(claim.goal))))
@@ -138,7 +136,6 @@ def test_convergence_does_not_follow_without_quiescence():
 # ---- nothing is proved vacuously -----------------------------------------------------------------
 
 
-@pytest.mark.integration
 def test_the_example_run_is_a_model_of_the_formulas_that_z3_is_given():
     *earlier, (final, _, _) = states_of_the_example()
     invariant = [holds(conjunct) for conjunct in INVARIANT]
@@ -151,7 +148,6 @@ def test_the_example_run_is_a_model_of_the_formulas_that_z3_is_given():
     assert final.attached
 
 
-@pytest.mark.integration
 def test_a_tree_with_an_attached_subscriber_is_an_initial_state():
     state = State(BROKERS)
     state.attached["b1"] = True

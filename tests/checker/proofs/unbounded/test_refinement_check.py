@@ -46,7 +46,6 @@ def check(*names, replacements=None, **options):
     return check_refinement(variant=variant, scenarios=chosen, **options)
 
 
-@pytest.mark.integration
 def test_the_repaired_protocol_passes_and_takes_every_abstract_step():
     result = check()
     assert result.passed
@@ -54,7 +53,6 @@ def test_the_repaired_protocol_passes_and_takes_every_abstract_step():
     assert set(result.exercised) == {step.name for step in STEPS}
 
 
-@pytest.mark.slow
 def test_the_repaired_protocol_passes_in_all_scenarios():
     result = check(full=True)
     assert result.passed
@@ -79,7 +77,6 @@ def test_every_abstract_variable_has_a_wording():
 # ---- mutants -------------------------------------------------------------------------------------
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("mutant", "difference"),
     [
@@ -97,7 +94,6 @@ def test_a_wrong_step_is_reported_with_its_difference(mutant, difference):
     assert json.loads(json.dumps(result.to_json()))["mismatch"]["path"] == result.mismatch.path
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "mutant", [name for name, mutant in MUTANTS.items() if "mft-pubsub-r" in protocols_of(mutant)]
 )
@@ -141,7 +137,6 @@ def sends_bare_names(sends):
     )
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("replacements", "kind"),
     [
@@ -177,7 +172,6 @@ def serves_two_targets(i, z, m, rules):
     return events.on_pub(i, z, PubFor(m.event, m.targets[:2]), rules)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "replacements",
     [
@@ -205,7 +199,6 @@ def sends_in_reverse(i, z, m, rules):
     return Reaction(i, sends[::-1])
 
 
-@pytest.mark.integration
 def test_a_harmless_variant_has_no_mismatch():
     replacements = {events.on_pub: one_pub_per_target, links.on_bmig: sends_in_reverse}
     result = check("broker-moves-under-shared-filter", replacements=replacements)

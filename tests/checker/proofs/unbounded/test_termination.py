@@ -112,7 +112,6 @@ def refuted(steps):
     return [claim.name for claim in termination(steps) if decide(claim) == z3.sat]
 
 
-@pytest.mark.integration
 def test_every_step_of_the_protocol_lowers_the_measure():
     obligations = list(termination())
     assert len(obligations) == 2 + len(protocol.STEPS) - len(protocol.MOBILITY)
@@ -167,7 +166,6 @@ def old_home_never_yields(state, i, z, t, turn=protocol.turn):
     turn(state, i, z, state.arrival[i] if state.next_hop[i] == SUBSCRIBER else t)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("bug", [any_broker_sends_turn_back, old_home_never_yields])
 def test_a_turn_that_never_ends_is_refuted(bug, monkeypatch):
     state = far_move()
@@ -176,7 +174,6 @@ def test_a_turn_that_never_ends_is_refuted(bug, monkeypatch):
     assert refuted([protocol.receive_turn]) == ["receive turn lowers the measure"]
 
 
-@pytest.mark.integration
 def test_other_steps_that_could_repeat_forever_are_refuted():
     def send_pub_back(state, z, i):
         state.pubs[z, i] -= 1
@@ -206,7 +203,6 @@ def test_other_steps_that_could_repeat_forever_are_refuted():
     assert refuted(steps) == [f"{step.name} lowers the measure" for step in steps]
 
 
-@pytest.mark.integration
 def test_handlers_that_exchange_queries_forever_lose_only_termination(tmp_path, monkeypatch):
     def check_one_scenario(*arguments, **options):
         scenarios = [load_scenario("branch-cut-off-unsubscribes")]

@@ -172,7 +172,6 @@ def test_sweep_job_id_depends_only_on_configuration_and_limits() -> None:
     assert len(keys("a") & keys("a", examples=21)) == 1
 
 
-@pytest.mark.integration
 def test_sweep_chunks_hold_every_job_once_and_the_costly_ones_come_first() -> None:
     jobs = make_jobs(load_sources(["bundled"]), AXES)
     chunks = make_chunks(jobs, 6)
@@ -200,7 +199,6 @@ def test_hypothesis_draws_the_same_scenarios_for_the_same_seed() -> None:
 # ---- result rows ---------------------------------------------------------------------------------
 
 
-@pytest.mark.integration
 def test_sweep_result_rows_match_individual_model_checks(folder: LocalStore) -> None:
     jobs = {job.number: job for job in small_plan().jobs}
     seen = Counter[str]()
@@ -229,7 +227,6 @@ def test_sweep_result_rows_match_individual_model_checks(folder: LocalStore) -> 
     assert seen.keys() == {"holds", "violated", "not-applicable"}
 
 
-@pytest.mark.integration
 def test_sweep_jobs_over_the_state_limit_get_one_random_search_per_seed(
     folder: LocalStore,
 ) -> None:
@@ -249,7 +246,6 @@ def test_sweep_jobs_over_the_state_limit_get_one_random_search_per_seed(
     assert all(explored[number]["states"] >= LIMITS.max_states for number in unfinished)
 
 
-@pytest.mark.integration
 def test_sweep_stores_a_replayable_trace_for_each_violation(folder: LocalStore) -> None:
     tables = stable_rows(folder)
     expected = Counter(
@@ -262,7 +258,6 @@ def test_sweep_stores_a_replayable_trace_for_each_violation(folder: LocalStore) 
     assert {row["engine"] for row in tables["violations"]} == {"tabled", "swarm"}
 
 
-@pytest.mark.integration
 def test_sweep_result_rows_list_covered_pseudocode_lines(folder: LocalStore) -> None:
     for row in stable_rows(folder)["jobs"]:
         assert bool(row["lines"]) == (row["states"] is not None)
@@ -277,7 +272,6 @@ def test_sweep_result_rows_list_covered_pseudocode_lines(folder: LocalStore) -> 
     )
 
 
-@pytest.mark.integration
 def test_sweep_records_an_invalid_scenario_file_as_an_error_row(folder: LocalStore) -> None:
     (row,) = (row for row in stable_rows(folder)["jobs"] if row["place"] == "bad.toml")
     assert (row["outcome"], row["error"], row["protocol"]) == (
@@ -308,7 +302,6 @@ def test_sweep_records_an_internal_error_as_an_error_row(
 # ---- the output folder ---------------------------------------------------------------------------
 
 
-@pytest.mark.integration
 def test_folder_of_a_different_sweep_is_rejected(folder: LocalStore) -> None:
     with pytest.raises(
         FileError, match=r"holds another sweep \(its test is 1, here it is 2\); name another folder"
@@ -326,7 +319,6 @@ def test_folder_of_a_different_sweep_is_rejected(folder: LocalStore) -> None:
 @pytest.mark.parametrize(
     "error", [KeyboardInterrupt(), OSError(errno.ENOSPC, "No space left on device")]
 )
-@pytest.mark.slow
 def test_resumed_sweep_skips_finished_jobs(error, folder, tmp_path) -> None:
     plan = small_plan()
     log = tmp_path / "executed"  # jobs run in another process
@@ -350,7 +342,6 @@ def test_resumed_sweep_skips_finished_jobs(error, folder, tmp_path) -> None:
 # ---- the command ---------------------------------------------------------------------------------
 
 
-@pytest.mark.integration
 def test_sweep_command_runs_and_resumes_without_spark(tmp_path: Path, cli: RunCli) -> None:
     (tmp_path / "mine").mkdir()
     (tmp_path / "mine" / "good.toml").write_text(bundled_text("client-there-and-back"))
@@ -390,7 +381,6 @@ def test_sweep_command_runs_and_resumes_without_spark(tmp_path: Path, cli: RunCl
     assert "its results are not reused" in stderr
 
 
-@pytest.mark.integration
 def test_sweep_accepts_enumerated_and_generated_scenarios(cli: RunCli, tmp_path: Path) -> None:
     limits = (
         "--max-states",
@@ -476,7 +466,6 @@ def test_sweep_reports_bad_input_in_one_line(
     assert errors.count("\n") == 1, errors
 
 
-@pytest.mark.integration
 def test_corrupt_sweep_result_file_is_reported_and_recomputed_once_deleted(
     tmp_path: Path, cli: RunCli
 ) -> None:
@@ -493,7 +482,6 @@ def test_corrupt_sweep_result_file_is_reported_and_recomputed_once_deleted(
     assert stable_rows(LocalStore(tmp_path / "out")) == before
 
 
-@pytest.mark.integration
 def test_sweep_reports_a_full_disk_and_leaves_no_partial_files(tmp_path: Path) -> None:
     args = ("sweep", *SWEEP_ARGS, "--out", "out", "--master", "none")
 
@@ -511,7 +499,6 @@ def test_sweep_reports_a_full_disk_and_leaves_no_partial_files(tmp_path: Path) -
     assert run_subprocess(*args, "--resume", cwd=tmp_path).returncode == 1
 
 
-@pytest.mark.slow
 def test_killed_sweep_loses_only_unfinished_job_chunks(tmp_path: Path) -> None:
     args = (
         "sweep",

@@ -178,7 +178,6 @@ def test_durable_attributes_are_those_at_the_cut(style, is_safe):
     assert check(lost, audit=0).ok is is_safe  # only between the save and the send
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "network", [broadcast(), broadcast(Starter(), moves=[], always=[lambda net: not net.down])]
 )
@@ -246,12 +245,7 @@ def pessimistic(seed):
 
 
 @pytest.mark.parametrize(
-    ("first", "options"),
-    [
-        pytest.param(0, {}, marks=pytest.mark.integration),
-        pytest.param(100, {"engine": "reference"}, marks=pytest.mark.slow),
-        pytest.param(260, {"max_memory": 1 << 40}, marks=pytest.mark.slow),
-    ],
+    ("first", "options"), [(0, {}), (100, {"engine": "reference"}), (260, {"max_memory": 1 << 40})]
 )
 def test_frozen_nodes_agree_with_the_oracle(first, options):
     count = 0
@@ -266,7 +260,6 @@ def test_frozen_nodes_agree_with_the_oracle(first, options):
     assert count >= 2
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(20))
 def test_random_execution_replays_renders_and_accounts_for_its_messages(seed, tmp_path):
     network = with_class_nodes(pessimistic(seed)) if seed % 3 else pessimistic(seed)

@@ -1,7 +1,6 @@
 """Small protocols with known bugs and fixes, checked by roamcheck and by the oracle.
 
 In cases/cases.json, `oracle_states` is the count of a separate prototype of the semantics.
-It, or else `states`, selects the tier.
 """
 
 import json
@@ -17,23 +16,14 @@ from support.oracle.explorer import explore
 
 FOLDER = Path(__file__).with_name("cases")
 CASES = json.loads((FOLDER / "cases.json").read_text())
-MAX_FAST_STATES = 8
-MAX_INTEGRATION_STATES = 3_000
 
 
 def cases_with(key):
     return [
-        pytest.param(case, id=" ".join([case["file"], *case["args"][1::2]]), marks=tier(case))
+        pytest.param(case, id=" ".join([case["file"], *case["args"][1::2]]))
         for case in CASES
         if key in case
     ]
-
-
-def tier(case):
-    states = case.get("oracle_states", case.get("states", 0))
-    if states > MAX_INTEGRATION_STATES:
-        return pytest.mark.slow
-    return pytest.mark.integration if states > MAX_FAST_STATES else ()
 
 
 def parse(text):
@@ -56,7 +46,6 @@ def test_check_gives_the_expected_result(case, tmp_path):
 
 
 @pytest.mark.parametrize("case", cases_with("oracle_states"))
-@pytest.mark.sample(20)
 def test_oracle_reproduces_the_verdicts_and_state_count(case):
     path, settings = FOLDER / case["file"], (arg.split("=") for arg in case["args"][1::2])
     build = runpy.run_path(str(path))[path.stem]

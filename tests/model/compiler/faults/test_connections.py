@@ -17,8 +17,8 @@ ENGINES = pytest.mark.parametrize(
     "options",
     [
         pytest.param({}, id="memoized"),
-        pytest.param({"engine": "reference"}, id="reference", marks=pytest.mark.integration),
-        pytest.param({"max_memory": 1 << 40}, id="compiled", marks=pytest.mark.integration),
+        pytest.param({"engine": "reference"}, id="reference"),
+        pytest.param({"max_memory": 1 << 40}, id="compiled"),
     ],
 )
 
@@ -65,13 +65,11 @@ def test_crossing_dials_lose_both_connections_unless_the_peers_agree(is_fixed, s
     assert check(crossing(is_fixed), **options)["connected"].status == status
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(("is_fixed", "status"), [(False, "violated"), (True, "holds")])
 def test_dials_cross_in_timed_mode(is_fixed, status):
     assert check(crossing(is_fixed, latency=(1, 2)))["connected"].status == status
 
 
-@pytest.mark.integration
 def test_reduction_keeps_the_crossing(monkeypatch):
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 2)
     monkeypatch.setattr(attempt, "estimate_gain", lambda *_: 100)
@@ -84,7 +82,6 @@ def test_reduction_keeps_the_crossing(monkeypatch):
     assert fixed.stats.reductions
 
 
-@pytest.mark.integration
 def test_search_on_live_objects_finds_the_crossing():
     network = replace(crossing(False), eventually_always=(), when_quiescent=[connected])
     assert search(network, strategy="random", examples=200)["connected"].status == "violated"
@@ -246,7 +243,6 @@ class Rotator:
         return replace(self, has_read=True)
 
 
-@pytest.mark.integration
 def test_connections_that_are_always_closed_unread_are_fair():
     def greeted(net):
         return bool(net.in_flight)
@@ -277,7 +273,6 @@ class Member(Node):
         self.connections.add((sender, connection))
 
 
-@pytest.mark.integration
 def test_symmetry_renames_parallel_connections():
     def one_each(hub):
         return len(hub.connections) == 2
@@ -405,7 +400,6 @@ def explicit_final_logs(applications):
 
 
 @pytest.mark.parametrize("seed", range(12))
-@pytest.mark.integration
 def test_final_states_equal_those_of_explicit_connections(seed):
     random = Random(seed)
     dials = random.choice([(1, 1), (1, 1), (2, 0)])

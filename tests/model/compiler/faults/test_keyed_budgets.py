@@ -183,7 +183,6 @@ def nobody_is_alone(node: Peer):
     return bool(node.heard)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "options",
     [

@@ -49,7 +49,6 @@ def checked(subscriber, **keywords):
     return check(Network(nodes, eventually_always=[subscribed], **keywords))
 
 
-@pytest.mark.integration
 def test_the_advice_finds_the_subscriber_that_a_power_cut_leaves_deaf():
     crash = {"crashes": {"broker": 1}}
     result = checked(Subscriber(), transport="tcp", **crash)

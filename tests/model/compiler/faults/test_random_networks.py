@@ -37,24 +37,16 @@ def count_agreeing(seeds, max_states, generate=random_network, **options):
     return count
 
 
-@pytest.mark.integration
 def test_small_networks_agree_with_the_oracle():
     assert count_agreeing(range(10, 20), max_states=60) >= 2
 
 
-@pytest.mark.parametrize(
-    "first",
-    [
-        pytest.param(first, marks=pytest.mark.integration if first < 75 else pytest.mark.slow)
-        for first in range(0, 200, BATCH)
-    ],
-)
-@pytest.mark.sample(1)
+@pytest.mark.oracle
+@pytest.mark.parametrize("first", range(0, 200, BATCH))
 def test_networks_agree_with_the_oracle(first):
     assert count_agreeing(range(first, first + BATCH), max_states=300) >= 3
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "options", [{"engine": "reference"}, {"max_memory": 1 << 40}], ids=["reference", "compiled"]
 )
@@ -62,7 +54,6 @@ def test_other_engines_agree_with_the_oracle(options):
     assert count_agreeing(range(1_000, 1_030), max_states=150, **options) >= 5
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("first", "options"),
     [(0, {}), (80, {"engine": "reference"}), (120, {"max_memory": 1 << 40})],
@@ -72,7 +63,6 @@ def test_keyed_budgets_agree_with_the_oracle(first, options):
     assert count_agreeing(range(first, first + 40), 200, keyed_network, **options) >= 5
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("first", "options"),
     [
@@ -85,18 +75,15 @@ def test_parallel_connections_agree_with_the_oracle(first, options):
     assert count_agreeing(range(first, first + 20), 150, parallel_network, **options) >= 2
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("first", "options"),
     [(0, {}), (40, {"engine": "reference"}), (80, {"max_memory": 1 << 40})],
     ids=["memoized", "reference", "compiled"],
 )
-@pytest.mark.sample(1)
 def test_concurrent_moves_agree_with_the_oracle(first, options):
     assert count_agreeing(range(first, first + 40), 150, restless_network, **options) >= 5
 
 
-@pytest.mark.slow
 def test_reduction_keeps_the_safety_verdicts(monkeypatch):
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 2)
     monkeypatch.setattr(attempt, "estimate_gain", lambda *_: 100)

@@ -105,7 +105,6 @@ def test_invalid_options_are_refused(check_model, options):
     assert_refused(check_model(options), REFUSED[options])
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("options", ACCEPTED)
 def test_valid_options_are_accepted(check_model, options):
     done = check_model(options)
@@ -117,7 +116,7 @@ def test_flags_that_conflict_with_tcp_are_refused(check_model, flag, value):
     assert_refused(check_model("transport='tcp'", f"--{flag}", value), f"tcp {flag}")
 
 
-@pytest.mark.parametrize("kind", ["Frozen", pytest.param("Mutable", marks=pytest.mark.integration)])
+@pytest.mark.parametrize("kind", ["Frozen", "Mutable"])
 @pytest.mark.parametrize("duration", [each for each in INVALID_RANGES if each not in ZERO])
 def test_invalid_durations_are_refused_in_timed_mode(check_model, kind, duration):
     assert_refused(check_model("latency=1", kind=kind, duration=duration), "alarm")

@@ -193,7 +193,6 @@ def test_moving_forever_is_no_counterexample(engine):
     assert not check(replace(network, concurrent_moves=ALL, constraint=one_at_once)).ok
 
 
-@pytest.mark.integration
 def test_sampling_and_probability_let_the_moves_stop_too():
     network = asking(eventually_always=[is_served])
     assert "violated" not in statuses(search(network, examples=30, seed=0))
@@ -214,7 +213,6 @@ def test_sampling_and_simulation_apply_the_bound():
     assert not simulated["one_at_once"].runs
 
 
-@pytest.mark.integration
 def test_spark_counts_the_same_states(monkeypatch):
     monkeypatch.setattr(spark, "open_cluster", lambda _: nullcontext(PicklingCluster(2)))
     monkeypatch.setattr("roamcheck.checker.spark.plugin.probe_branching", lambda *_: None)
@@ -267,19 +265,16 @@ def working(concurrent_moves):
     )
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(("count", "status"), [(1, "holds"), (2, "violated")])
 def test_an_executor_job_is_pending(count, status):
     assert statuses(check(working(count))) == ["violated", status]
 
 
-@pytest.mark.integration
 def test_the_renewal_is_no_deviation():
     assert check(working(1), deviations=1).ok
     assert check(working(1), deviations=2)["starts_once"].status == "violated"
 
 
-@pytest.mark.integration
 def test_a_trace_shows_the_renewal_and_replays(tmp_path):
     assert roamcheck("check", f"{__file__}:deep", cwd=tmp_path).returncode == 1
     (trace,) = tmp_path.glob("*/*.jsonl")

@@ -67,7 +67,6 @@ def assert_same_cycles(search: CompiledSearch, alive: np.ndarray) -> None:
     st.booleans(),
     st.randoms(use_true_random=False),
 )
-@pytest.mark.integration
 def test_cycle_candidate_edges_preserve_cycles_of_random_models(
     model: Model, reduce: bool, rng: object
 ) -> None:
@@ -183,7 +182,6 @@ def squares(side: int) -> Model:
     )
 
 
-@pytest.mark.slow
 def test_cycles_are_found_with_memoized_transition_ids_beyond_16_bits() -> None:
     model = squares(200)
     assert summary(compiled.explore(model)) == summary(reference.explore(model))

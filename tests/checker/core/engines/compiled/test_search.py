@@ -138,7 +138,6 @@ def test_compiled_engine_reports_the_same_progress_as_reference_engine(
     assert actual <= expected
 
 
-@pytest.mark.integration
 def test_compiled_engine_matches_reference_engine_over_many_state_batches() -> None:
     model = ideal_config(load_scenario("hunt-child-above-parent")).model()
     expected = summary(reference.explore(model))
@@ -159,7 +158,6 @@ def test_compiled_engine_matches_reference_engine_over_many_state_batches() -> N
     st.none() | st.integers(1, 40),
     st.none() | st.integers(0, 6),
 )
-@pytest.mark.integration
 def test_compiled_engine_matches_reference_engine_with_pipelined_batches(
     model: Model,
     threads: int,
@@ -181,7 +179,6 @@ def test_compiled_engine_matches_reference_engine_with_pipelined_batches(
 @given(random_models.models(), st.integers(1, 2), st.booleans(), st.none() | st.integers(1, 40))
 @example(FAILING, 1, False, None)
 @example(FAILING, 2, False, None)
-@pytest.mark.integration
 def test_compiled_engine_edge_buffers_have_exactly_the_required_size(
     model: Model, threads: int, first: bool, max_states: int | None
 ) -> None:
@@ -214,7 +211,6 @@ def test_compiled_engine_edge_buffers_have_exactly_the_required_size(
 
 @pytest.mark.parametrize("threads", [1, 2, 3])
 @pytest.mark.parametrize("batches", [1, 2, 3, 10, 60])
-@pytest.mark.integration
 def test_interrupted_search_is_a_prefix_of_the_full_search(
     monkeypatch: pytest.MonkeyPatch, threads: int, batches: int
 ) -> None:
@@ -260,7 +256,6 @@ def test_interrupted_search_is_a_prefix_of_the_full_search(
 
 @examples(80)
 @given(random_models.models())
-@pytest.mark.integration
 def test_partial_order_reduction_keeps_the_quiescent_states_and_every_verdict(model: Model) -> None:
     full, reduced = reference.explore(model), compiled.explore(model, reduce=True)
     assert reduced.counts.quiescent == full.counts.quiescent
@@ -302,7 +297,6 @@ def models_with_costs(draw: st.DrawFn) -> Model:
 
 @examples(60)
 @given(models_with_costs(), st.integers(1, 2))
-@pytest.mark.integration
 def test_compiled_engine_matches_reference_engine_when_steps_spend_a_budget(
     model: Model, threads: int
 ) -> None:

@@ -85,7 +85,6 @@ def test_memoized_engine_matches_reference_engine_on_random_models(
 
 
 @given(random_models.models(), st.integers(1, 40), st.none() | st.integers(1, 40))
-@pytest.mark.integration
 def test_skipped_or_abandoned_partial_order_reduction_does_not_change_the_result(
     model: Model, threshold: int, max_states: int | None
 ) -> None:

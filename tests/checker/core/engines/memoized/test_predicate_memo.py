@@ -16,7 +16,7 @@ from support.local_cluster import comparable_result
 
 ENGINES = [
     pytest.param({}, id="memoized"),
-    pytest.param({"max_memory": 1 << 40}, id="compiled", marks=pytest.mark.integration),
+    pytest.param({"max_memory": 1 << 40}, id="compiled"),
 ]
 MARKS = (1, 1, 1.0, True, True)
 
@@ -106,10 +106,8 @@ NETWORKS = {
 }
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("options", ENGINES)
 @pytest.mark.parametrize("name", NETWORKS)
-@pytest.mark.sample(3)
 def test_engine_matches_reference_explorer(name, options, monkeypatch):
     monkeypatch.setattr(memory, "BATCH_ROWS", 8)
     expected = check(NETWORKS[name], engine="reference")

@@ -10,10 +10,7 @@ from roamcheck.model.interface import Disabled, fire
 from roamcheck.nodes.values.identity import identity
 from support.symmetric_networks import PLANTS, random_network
 
-SEEDS = [
-    *(pytest.param(seed, marks=pytest.mark.integration) for seed in range(22)),
-    *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(22, 50)),
-]
+SEEDS = range(50)
 
 
 def outcome(result):
@@ -26,8 +23,8 @@ def counts(result):
     return result.stats.states, result.stats.transitions, result.stats.quiescent
 
 
+@pytest.mark.oracle
 @pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.sample(5)
 def test_both_engines_keep_verdicts_and_trace_lengths(seed):
     network = random_network(seed)
     full, reduced = check(network, reduce=False), check(network)
@@ -59,14 +56,7 @@ def test_built_in_steps_commute_with_every_generator(seed):
 
 
 @pytest.mark.parametrize("plant", PLANTS)
-@pytest.mark.parametrize(
-    "seeds",
-    [
-        pytest.param(range(8), marks=pytest.mark.integration),
-        pytest.param(range(8, 30), marks=pytest.mark.slow),
-    ],
-)
-@pytest.mark.sample(2)
+@pytest.mark.parametrize("seeds", [range(8), range(8, 30)])
 def test_planted_asymmetry_is_refused_or_harmless(plant, seeds):
     refusals = []
     for seed in seeds:

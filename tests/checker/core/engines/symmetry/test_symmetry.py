@@ -58,7 +58,6 @@ def test_one_state_per_orbit_is_explored():
     assert result.to_json()["reductions"] == ["symmetry"]
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("path", "params", "states"),
     [
@@ -116,7 +115,7 @@ def test_symmetric_property_may_read_different_fields_of_named_nodes():
     assert (result.stats.states, result["<lambda>"].trace.length) == (4, 3)
 
 
-@pytest.mark.parametrize("max_memory", [None, pytest.param(1 << 40, marks=pytest.mark.integration)])
+@pytest.mark.parametrize("max_memory", [None, 1 << 40])
 def test_step_within_an_orbit_is_not_quiescence(max_memory):
     @dataclass(frozen=True)
     class Alternator:
@@ -180,7 +179,6 @@ def test_safety_property_is_reduced_when_selected_alone():
     assert check(counters(rests=True), properties=["small"]).stats.states == 4
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("folder", ["examples", "examples/classes"])
 def test_stored_trace_replays_without_the_reduction(folder, tmp_path):
     source = (ROOT / folder / "two_phase_commit.py").read_text()

@@ -66,7 +66,6 @@ def spill_everything(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(MemoryManager, "movable_budget", property(lambda _: 0))
 
 
-@pytest.mark.integration
 @pytest.mark.usefixtures("spill_everything")
 @pytest.mark.parametrize(
     "options", [{}, {"workers": 2}, {"fingerprint_bits": 128}, {"reduce": True}], ids=str
@@ -80,7 +79,6 @@ def test_spilling_to_disk_does_not_change_the_search_result(options: dict[str, A
 @pytest.mark.usefixtures("spill_everything")
 @examples(40)
 @given(random_models.models(), st.booleans())
-@pytest.mark.integration
 def test_spilling_to_disk_does_not_change_results_of_random_models(
     model: Model, reduce: bool
 ) -> None:
@@ -99,7 +97,6 @@ def test_too_low_memory_limit_reports_the_minimum() -> None:
 
 @pytest.mark.parametrize("workers", [1, 2])
 @pytest.mark.parametrize("full", [0, 1, 6, None])
-@pytest.mark.integration
 def test_large_edge_logs_spill_to_disk(
     monkeypatch: pytest.MonkeyPatch, workers: int, full: int | None
 ) -> None:
@@ -139,7 +136,6 @@ def explore_with_resumes(
     )
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "options", [{}, {"workers": 2}, {"fingerprint_bits": 128}, {"reduce": True}], ids=str
 )
@@ -153,7 +149,6 @@ def test_resumed_search_matches_uninterrupted_search(
 
 @examples(60)
 @given(random_models.models(), st.booleans(), st.lists(st.integers(0, 8), max_size=3).map(sorted))
-@pytest.mark.integration
 def test_random_models_resume_from_a_checkpoint_to_the_same_result(
     tmp_path_factory: pytest.TempPathFactory, model: Model, reduce: bool, depths: list[int]
 ) -> None:
@@ -163,7 +158,6 @@ def test_random_models_resume_from_a_checkpoint_to_the_same_result(
     )
 
 
-@pytest.mark.integration
 def test_a_search_that_has_ended_can_be_resumed(tmp_path: Path) -> None:
     for options in ({}, {"reduce": True}):
         folder = tmp_path / str(len(options))
@@ -193,7 +187,6 @@ def test_a_checkpoint_of_another_model_under_the_same_name_is_refused(tmp_path: 
     "name", ["checkpoint.json", "parents.bin", "steps.bin", "degrees.bin", "edges.bin"]
 )
 @pytest.mark.parametrize("damage", ["flip", "cut"])
-@pytest.mark.integration
 def test_a_damaged_checkpoint_is_refused(name: str, damage: str, tmp_path: Path) -> None:
     explore_with_resumes(PEERS, tmp_path, [20])
     path = tmp_path / name
@@ -204,7 +197,6 @@ def test_a_damaged_checkpoint_is_refused(name: str, damage: str, tmp_path: Path)
         explore_with_resumes(PEERS, tmp_path, [])
 
 
-@pytest.mark.integration
 def test_resume_ignores_log_entries_written_after_the_last_checkpoint(tmp_path: Path) -> None:
     explore_with_resumes(PEERS, tmp_path, [12])
     shutil.copy(tmp_path / "checkpoint.json", tmp_path / "kept")
@@ -240,7 +232,6 @@ main()
 """
 
 
-@pytest.mark.integration
 def test_a_killed_search_is_resumed(tmp_path: Path) -> None:
     arguments = [
         "peers-c",
@@ -286,7 +277,6 @@ def test_checkpoint_from_another_release_is_archived(
     assert "sources 0123" in (tmp_path / "previous-1" / "checkpoint.json").read_text()
 
 
-@pytest.mark.integration
 def test_full_disk_stops_the_search_with_partial_results(tmp_path: Path) -> None:
     def limit_file_size() -> None:
         resource.setrlimit(resource.RLIMIT_FSIZE, (200_000, 200_000))
@@ -330,7 +320,6 @@ def test_full_disk_stops_the_search_with_partial_results(tmp_path: Path) -> None
         ),
     ],
 )
-@pytest.mark.integration
 def test_invalid_storage_options_exit_with_a_one_line_error(
     arguments: list[str], message: str, tmp_path: Path
 ) -> None:

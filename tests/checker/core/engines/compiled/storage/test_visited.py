@@ -49,7 +49,6 @@ def batches(seed: int, width: int, clustered: bool) -> list[tuple[Any, Any]]:
 @pytest.mark.parametrize(
     "spilled", [(), (0, 5), range(kernels.SHARDS)], ids=["resident", "partly spilled", "spilled"]
 )
-@pytest.mark.integration
 def test_visited_set_numbers_new_states_in_order(
     width: int, clustered: bool, tasks: int, spilled: Any
 ) -> None:

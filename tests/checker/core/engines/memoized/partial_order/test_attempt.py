@@ -14,7 +14,6 @@ from roamcheck.checker.core.search import reference
 ROOT = Path(__file__).parents[6]
 RING = ROOT / "benchmarks/models/ring.py"
 REDUCED = ("partial-order",)
-pytestmark = pytest.mark.integration
 
 
 @dataclass(frozen=True)

@@ -3,8 +3,6 @@
 from dataclasses import dataclass
 from random import Random
 
-import pytest
-
 from roamcheck import Network, check
 from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.engines.memoized.partial_order import attempt
@@ -45,7 +43,6 @@ def two_pairs(seed):
     return Network(nodes, [("a", "b"), ("c", "d")], at_rest=[allowed])
 
 
-@pytest.mark.integration
 def test_reduction_keeps_quiescent_states_and_never_calls_a_longer_trace_shortest(monkeypatch):
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 10)
     monkeypatch.setattr(attempt, "estimate_gain", lambda *_: 100)

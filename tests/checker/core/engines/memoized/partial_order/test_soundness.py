@@ -166,7 +166,7 @@ RACES = {
 }
 
 
-@pytest.mark.parametrize("direction", [1, pytest.param(-1, marks=pytest.mark.integration)])
+@pytest.mark.parametrize("direction", [1, -1])
 @pytest.mark.parametrize("name", RACES)
 def test_goal_behind_a_race_is_reached(name, direction):
     nodes, goal, options = RACES[name]
@@ -211,15 +211,9 @@ def test_faults_commute_only_if_they_share_no_key(budget, shared):
     assert shared or reduced.counts.states < unreduced.counts.states
 
 
+@pytest.mark.oracle
 @pytest.mark.parametrize("family", FAMILIES)
-@pytest.mark.parametrize(
-    "first",
-    [
-        pytest.param(first, marks=pytest.mark.slow if first else pytest.mark.integration)
-        for first in range(0, 50, 25)
-    ],
-)
-@pytest.mark.sample(2)
+@pytest.mark.parametrize("first", range(0, 50, 25))
 def test_random_networks_keep_their_verdicts(family, first):
     results = [compare(FAMILIES[family](seed), 800) for seed in range(first, first + 25)]
     states = [[result.counts.states for result in pair] for pair in results if pair]

@@ -205,10 +205,13 @@ def test_the_internals_of_libraries_are_hidden_but_not_their_data(tmp_path, monk
     monkeypatch.syspath_prepend(tmp_path / "site-packages")
     monkeypatch.syspath_prepend(tmp_path)
     try:
-        text = str(natural_trace(unfinished, a=importlib.import_module("folded_service").Service()))
+        trace = natural_trace(unfinished, a=importlib.import_module("folded_service").Service())
+        text = str(trace)
+        full_text = str(replace(trace, shows_every_step=True))
     finally:
         del sys.modules["folded_library"], sys.modules["folded_service"]
     assert "[<Client>, <Pool>, Gauge(level=7)]" in text
     assert "{'key': 'value'}" in text
     assert "pool_size" not in text
+    assert "idle waits" in full_text
     assert "idle waits" not in text

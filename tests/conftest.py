@@ -1,4 +1,4 @@
-"""Signal handlers, samples, Hypothesis profiles, engines and Spark servers for the whole suite."""
+"""Signal handlers, tiers, Hypothesis profiles, engines and Spark servers for the whole suite."""
 
 import gc
 import signal
@@ -9,7 +9,7 @@ from hypothesis import settings
 
 from roamcheck.nodes.recording import is_own_tracer
 from support.durations import report_durations
-from support.sampling import assign_tiers
+from support.tiers import assign_tiers, read_costs
 
 # A shell starts background jobs with these signals ignored, and subprocesses inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -108,14 +108,10 @@ def pytest_collection():
 
 
 @pytest.hookimpl(tryfirst=True)  # before -m and -k select
-def pytest_collection_modifyitems(config, items):
-    assign_tiers(items, config.getoption("rows"))
+def pytest_collection_modifyitems(items):
+    assign_tiers(items, read_costs())
 
 
 def pytest_terminal_summary(terminalreporter, config):
     if config.getoption("xmlpath"):  # as in the Makefile, whose runs record every duration there
         report_durations(terminalreporter)
-
-
-def pytest_addoption(parser):
-    parser.addoption("--rows", type=int, help="mark all but so many rows of each table as slow")

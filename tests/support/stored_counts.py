@@ -21,10 +21,3 @@ def distinct(table, max_states=float("inf")):
         if row["states"] <= max_states:
             first.setdefault((key.split()[0], json.dumps(row, sort_keys=True)), key)
     return {key: table[key] for key in first.values()}
-
-
-def largest_rows(table, max_states):
-    """Return one key for each scenario, for tests of code that no protocol affects."""
-    rows = distinct(table, max_states)
-    by_size = sorted(rows, key=lambda key: rows[key]["states"])
-    return sorted({key.split()[0]: key for key in by_size}.values())

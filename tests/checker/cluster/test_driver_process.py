@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck.checker.cluster.gateway import find_java
+from roamcheck.checker.cluster.gateway import FAST_START_FLAGS, find_java
 from support.spark_cluster import (
     CLUSTER_MARKS,
     SMALL_EXECUTORS,
@@ -74,13 +74,10 @@ def baseline(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return path / "out"
 
 
-@pytest.mark.parametrize("local", [True, False])
 def test_spark_sweep_resumes_after_driver_is_killed(
-    local: bool, standalone: StandaloneCluster, baseline: Path, tmp_path: Path
+    standalone: StandaloneCluster, baseline: Path, tmp_path: Path
 ) -> None:
-    master_args = (
-        ("--master", "local[2]") if local else ("--master", standalone.master, *SMALL_EXECUTORS)
-    )
+    master_args = ("--master", standalone.master, *SMALL_EXECUTORS)
     process, folder = (
         start_command(*SWEEP_ARGS, "--out", "out", *master_args, cwd=tmp_path),
         tmp_path / "out",
@@ -161,6 +158,7 @@ def test_sweep_runs_under_spark_submit_from_a_wheel(
         "PYSPARK_PYTHON": sys.executable,
         "PYSPARK_DRIVER_PYTHON": sys.executable,
         "SPARK_LOCAL_IP": "127.0.0.1",
+        "SPARK_SUBMIT_OPTS": " ".join(FAST_START_FLAGS),
     }
     process = subprocess.run(
         [
@@ -172,8 +170,7 @@ def test_sweep_runs_under_spark_submit_from_a_wheel(
             str(wheel),
             "--conf",
             "spark.ui.enabled=false",
-            "--conf",
-            "spark.executor.memory=512m",
+            *SMALL_EXECUTORS,
             "--conf",
             f"spark.executorEnv.PYTHONPATH={tmp_path / 'site'}",
             str(tmp_path / "run.py"),

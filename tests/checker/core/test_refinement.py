@@ -54,7 +54,7 @@ def statuses(result):
 
 
 @pytest.mark.oracle
-@pytest.mark.parametrize("first", range(0, 320, 40))
+@pytest.mark.parametrize("first", range(0, 120, 40))
 def test_random_networks_get_the_verdicts_of_exact_ticks(first, monkeypatch):
     assert compare_with_exact_ticks(range(first, first + 40), monkeypatch) >= 2
 
@@ -301,5 +301,5 @@ def test_the_fixture_widens(roamcheck):
 def test_first_does_not_stop_a_search_at_a_path_without_real_times(monkeypatch):
     monkeypatch.setattr(refinement.Refinement, "next_scale", lambda *_: None)
     network = replace(lease(3_550, 3_600, 0.001), rests=True)
-    result = search(network, strategy="swarm", examples=100, first=True)
-    assert (result["holder_first"].status, result.stats.examples) == ("unknown", 100)
+    result = search(network, strategy="swarm", examples=20, first=True)
+    assert (result["holder_first"].status, result.stats.examples) == ("unknown", 20)

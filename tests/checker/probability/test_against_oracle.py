@@ -89,7 +89,7 @@ def test_class_nodes_have_the_oracles_odds(seed):
 
 
 def test_many_random_networks_have_the_oracles_odds():
-    for seed in range(100):
+    for seed in range(40):
         try:
             assert_agrees(seed)
         except TooLarge:

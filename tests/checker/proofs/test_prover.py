@@ -419,6 +419,12 @@ def test_prove_rejects_bad_input_in_one_line(args, message):
     assert len(process.stderr.splitlines()) == 1
 
 
+@pytest.fixture(scope="module")
+def shared_prover():
+    """As in `roamcheck prove`, protocols that share a handler share its proof."""
+    return Prover()
+
+
 @pytest.mark.parametrize(
     ("protocol", "readings"),
     [
@@ -427,8 +433,8 @@ def test_prove_rejects_bad_input_in_one_line(args, message):
         *((protocol, "amended") for protocol in ("phoenix", "modular", "mft-pubsub")),
     ],
 )
-def test_every_applicable_property_is_proved_or_violated(protocol, readings):
-    for proof in Prover().prove(protocol, *select_readings(readings, {}, protocol)):
+def test_every_applicable_property_is_proved_or_violated(protocol, readings, shared_prover):
+    for proof in shared_prover.prove(protocol, *select_readings(readings, {}, protocol)):
         expected = (
             "not-applicable"
             if proof.paths == 0 and proof.unbounded is None

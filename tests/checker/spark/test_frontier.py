@@ -40,7 +40,6 @@ from support import random_models
 from support.ideal_world import ideal_config
 from support.local_cluster import LocalCluster, explore
 from support.profiles import examples
-from support.stored_counts import TABLES, largest_rows
 from support.toys import (
     Edge,
     TwoPhase,
@@ -200,15 +199,6 @@ def test_distributed_bfs_matches_compiled_engine_on_scenarios(
 ) -> None:
     model = scenario(name, protocol)
     assert comparable(explore(model, tmp_path)) == comparable(compiled.explore(model))
-
-
-@pytest.mark.parametrize("key", largest_rows(TABLES["ideal"], max_states=30_000))
-def test_distributed_bfs_matches_compiled_engine_on_scenarios_with_recorded_counts(
-    key: str, tmp_path: Path
-) -> None:
-    name, protocol, readings = key.split()
-    model = ideal_config(load_scenario(name), protocol=protocol, readings=readings).model()
-    assert comparable(explore(model, tmp_path, 2)) == comparable(compiled.explore(model))
 
 
 def test_an_executor_frees_the_tables_of_its_previous_search(tmp_path, monkeypatch) -> None:

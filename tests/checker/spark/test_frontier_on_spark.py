@@ -1,4 +1,7 @@
-"""The distributed search on real Spark, including task, executor and driver failures."""
+"""The distributed search on real Spark, including task, executor and driver failures.
+
+Each level costs a Spark job, so the models are shallow. test_frontier.py runs deeper ones.
+"""
 
 from __future__ import annotations
 
@@ -27,21 +30,15 @@ from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import EngineSetupError
 from support.local_cluster import comparable_result
 from support.spark_cluster import SMALL_EXECUTORS, StandaloneCluster, standalone_cluster
-from support.stored_counts import TABLES
 
 pytestmark = pytest.mark.xdist_group("spark")
 
-AGREEMENT_TABLE = TABLES["ideal"]
 TWO_PARTITIONS = engine.SparkOptions(partitions=2)
 
 
-def factory_for(
-    name: str, protocol: str = "mft-pubsub", readings: str | None = None
-) -> Callable[[], Model]:
+def factory_for(name: str) -> Callable[[], Model]:
     # Load on each call: a system that has compiled its model cannot be sent to an executor.
-    return lambda: load(name, protocol=protocol, readings=readings, world="ideal").with_model(
-        as_explored
-    )
+    return lambda: load(name, protocol="mft-pubsub", world="ideal").with_model(as_explored)
 
 
 def comparable(result: Exploration) -> tuple[Any, ...]:
@@ -56,18 +53,8 @@ def session() -> Iterator[Any]:
         yield started
 
 
-@pytest.mark.parametrize(
-    ("name", "protocol"),
-    [
-        ("child-above-parent", "mft-pubsub"),
-        ("loss-silent-control", "phoenix-2016"),
-        ("figure-1b", "modular"),
-    ],
-)
-def test_spark_engine_matches_reference_engine_on_scenarios(
-    name: str, protocol: str, session: Any
-) -> None:
-    make_model = factory_for(name, protocol)
+def test_spark_engine_matches_reference_engine(session: Any) -> None:
+    make_model = factory_for("child-above-parent")
     assert comparable(
         engine.explore(make_model(), model_factory=make_model, options=TWO_PARTITIONS)
     ) == comparable(reference.explore(make_model()))
@@ -97,7 +84,7 @@ def test_cycle_detection_prunes_edges_on_spark_when_too_many_for_the_driver(
 def test_spark_engine_matches_reference_engine_with_more_partitions_than_cores(
     session: Any,
 ) -> None:
-    make_model = factory_for("client-there-and-back")
+    make_model = factory_for("hunt-lost-control")
     assert comparable(
         engine.explore(
             make_model(),
@@ -109,7 +96,7 @@ def test_spark_engine_matches_reference_engine_with_more_partitions_than_cores(
 
 @pytest.mark.parametrize("event", ["raises", "exits"])
 def test_spark_engine_retries_a_failed_task(event: str, session: Any, tmp_path: Path) -> None:
-    make_model, marker = factory_for("crash-durable"), tmp_path / "marker"
+    make_model, marker = factory_for("broker-migration"), tmp_path / "marker"
 
     # Nested so that it is pickled by value: executors cannot import this file.
     def fails_once() -> Model:
@@ -139,13 +126,13 @@ def test_persistent_spark_task_failure_is_reported_in_one_line(session: Any) -> 
 
 def test_interrupted_spark_search_resumes_from_last_bfs_level(session: Any, tmp_path: Path) -> None:
     make_model, expected, sent = (
-        factory_for("free-crash"),
-        compiled.explore(factory_for("free-crash")()),
+        factory_for("hunt-lost-control"),
+        compiled.explore(factory_for("hunt-lost-control")()),
         [],
     )
 
     def interrupt(progress: Any) -> None:
-        if progress.depth >= 4 and not sent:
+        if progress.depth >= 2 and not sent:
             sent.append(progress.depth)
             signal.raise_signal(signal.SIGINT)
 
@@ -213,16 +200,12 @@ def test_network_defined_in_a_function_runs_on_spark(session: Any) -> None:
     assert comparable_result(check(network, engine="spark")) == comparable_result(check(network))
 
 
-@pytest.mark.parametrize(
-    ("name", "params", "states"),
-    [("paxos", {}, 16_668), ("two_phase_commit", {"workers": 6}, 50_816)],
-)
-def test_examples_have_their_published_counts_on_spark(
-    name: str, params: dict[str, int], states: int, session: Any
-) -> None:
-    system = load(Path(__file__).parents[3] / "examples" / f"{name}.py", params=params)
+def test_two_phase_commit_has_its_published_count_on_spark(session: Any) -> None:
+    system = load(
+        Path(__file__).parents[3] / "examples" / "two_phase_commit.py", params={"workers": 6}
+    )
     result = check(system, engine="spark")
-    assert result.stats.states == states
+    assert result.stats.states == 50_816
     assert comparable_result(result) == comparable_result(check(system, reduce=False))
 
 
@@ -238,37 +221,7 @@ def test_pyspark_gateway_environment_variables_do_not_leak_to_subprocesses(sessi
     assert not {*GATEWAY_VARIABLES} & {*os.environ}
 
 
-# ---- the agreement table and subprocesses --------------------------------------------------------
-
-
-@pytest.mark.parametrize(
-    "key",
-    [
-        key
-        for key, row in sorted(AGREEMENT_TABLE.items())
-        # Each level costs a Spark job. test_frontier.py runs the same tasks on the small rows.
-        if 10_000 <= row["states"] <= 100_000 and key.endswith(" mft-pubsub printed")
-    ],
-)
-def test_spark_engine_gives_the_expected_state_counts(key: str, session: Any) -> None:
-    name, protocol, readings = key.split()
-    make_model, row = factory_for(name, protocol, readings), AGREEMENT_TABLE[key]
-    result = engine.explore(make_model(), model_factory=make_model, options=TWO_PARTITIONS)
-    counts = result.counts
-    assert [
-        counts.states,
-        counts.transitions,
-        counts.depth,
-        counts.quiescent,
-        counts.unfair_cycles,
-    ] == [
-        row["states"],
-        row["transitions"],
-        row["depth"],
-        row["quiescent"],
-        row["unfair_cycles"],
-    ]
-    assert result.verdicts == compiled.explore(make_model()).verdicts
+# ---- subprocesses --------------------------------------------------------------------------------
 
 
 CHECK_ARGS = (

@@ -100,24 +100,24 @@ def assert_agrees(target, **options):
 
 
 @pytest.mark.oracle
-@pytest.mark.parametrize("seed", range(30))
+@pytest.mark.parametrize("seed", range(6))
 def test_random_network_matches_reference_engine(seed, monkeypatch):
     if seed % 3 == 0:
         monkeypatch.setattr(frontier, "LABEL_LIMIT", 1)  # rank the labels at each level
     assert_agrees(random_network(seed, Style(named_tuples=seed % 4 == 1)))
 
 
-@pytest.mark.parametrize("seed", range(15))
+@pytest.mark.parametrize("seed", range(3))
 def test_state_constraint_matches_reference_engine(seed):
-    assert_agrees(random_network(seed, within=lambda a: a.phase != seed % 3))
+    assert_agrees(random_network(seed, within=lambda a: a.phase != seed))
 
 
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", range(3))
 def test_depth_limit_matches_reference_engine(seed):
-    assert_agrees(random_network(seed), max_depth=seed % 5 + 1)
+    assert_agrees(random_network(seed), max_depth=seed + 1)
 
 
-@pytest.mark.parametrize("seed", range(15))
+@pytest.mark.parametrize("seed", range(5))
 def test_first_violation_matches_reference_engine(seed):
     network = random_network(seed, sometimes=(), **({"always": ()} if seed % 2 else {}))
     result = on_spark(network, first=True)

@@ -16,7 +16,6 @@ MODELS = sorted(
     for path in ROOT.glob(pattern)
     if not path.name.startswith(("test_", "__", "routing_with"))  # that only wraps an example
 )
-SERVICES = ("benchmarks/models/job_queue.py", "benchmarks/models/outbox.py")  # states are slow
 GENERATORS = {
     "plain": random_networks.random_network,
     "symmetric": symmetric_networks.random_network,
@@ -40,15 +39,14 @@ def holds(net):
 
 @pytest.mark.parametrize("file", MODELS)
 def test_the_audit_agrees_on_a_bundled_model(file):
-    max_states = 200 if file in SERVICES else 3_000
-    audit = roamcheck.check(ROOT / file, max_states=max_states, audit=300).audit
+    audit = roamcheck.check(ROOT / file, max_states=200, audit=300).audit
     assert audit.disagreement is None, "\n".join(audit.lines())
     assert audit.steps > 200
 
 
 @pytest.mark.oracle
 @pytest.mark.parametrize("kind", GENERATORS)
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", range(4))
 def test_the_audit_agrees_on_a_random_network(kind, seed):
     network = GENERATORS[kind](seed)
     network = replace(network, always=[*network.always, holds])

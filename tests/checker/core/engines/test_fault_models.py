@@ -106,7 +106,12 @@ def test_engine_matches_reference_explorer(case, options, monkeypatch):
     assert_same(check(system(), **options), expected)
 
 
-@pytest.mark.parametrize("depth", [2, 9, None])
+@pytest.mark.parametrize(
+    ("case", "depth"),
+    [*zip(FAULTS, [2, 9, None] * 2, strict=True)],
+    indirect=["case"],
+    scope="module",
+)
 def test_resumed_search_matches_reference_explorer(case, depth, tmp_path):
     system, expected = case
     check(system(), checkpoint=tmp_path, max_depth=depth)

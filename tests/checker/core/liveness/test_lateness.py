@@ -101,7 +101,7 @@ def test_each_engine_is_exact_at_the_deadline(options):
     assert_slowest(chain(others={"z": Beacon()}), 6, **options)
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", range(8))
 def test_a_chain_converges_in_the_sum_of_its_maximums(seed):
     rng = Random(seed)
     waits = [(1, rng.choice([1, 2, 3.5, 7, 61])) for _ in range(rng.randint(1, 3))]

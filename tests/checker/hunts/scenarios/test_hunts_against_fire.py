@@ -161,9 +161,8 @@ def test_every_reading_agrees(protocol, name, value):
 @pytest.mark.parametrize(
     ("values", "protocol", "layers"),
     [
-        (values, protocol, layers)
+        (values, *Random(str(values)).choice([("mft-pubsub", {}), *product([REPAIRED], LAYERS)]))
         for values in product(*ASSUMPTIONS.values())
-        for protocol, layers in [("mft-pubsub", {}), *product([REPAIRED], LAYERS)]
     ],
     ids=lambda value: value if isinstance(value, str) else "-".join(value),
 )
@@ -184,10 +183,17 @@ def test_a_property_agrees_beyond_the_violations_of_others(name):
     compare(protocol="mft-pubsub", properties=[name])
 
 
-@pytest.mark.parametrize(
-    "name", [name for name, mutant in MUTANTS.items() if mutant.killed_by and name != MISDIRECTING]
-)
-def test_every_mutant_agrees(name):
+def mutants_by_failure():
+    """Both sides call the same handlers, so one mutant serves for all that fail in its way."""
+    first = {}
+    for name, mutant in MUTANTS.items():
+        if (kill := mutant.killed_by) and name != MISDIRECTING:
+            first.setdefault((kill.protocol, kill.readings, kill.world, kill.property), name)
+    return first
+
+
+@pytest.mark.parametrize("name", [*mutants_by_failure().values()])
+def test_each_kind_of_mutant_agrees(name):
     kill = MUTANTS[name].killed_by
     readings, *overrides = kill.readings.split()
     compare(

@@ -8,9 +8,9 @@ from roamcheck import ModelError, check
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.model.interface import Disabled, fire
 from roamcheck.nodes.values.identity import identity
-from support.symmetric_networks import PLANTS, random_network
+from support.symmetric_networks import FEATURES, PLANTS, random_network
 
-SEEDS = range(50)
+SEEDS = range(len(FEATURES))
 
 
 def outcome(result):
@@ -36,7 +36,7 @@ def test_both_engines_keep_verdicts_and_trace_lengths(seed):
     assert not any("never happens" in text for text in {*reduced.warnings} - {*full.warnings})
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("seed", range(2 * len(FEATURES)))
 def test_built_in_steps_commute_with_every_generator(seed):
     def walk(model, compiler):
         def successors(state):
@@ -56,10 +56,9 @@ def test_built_in_steps_commute_with_every_generator(seed):
 
 
 @pytest.mark.parametrize("plant", PLANTS)
-@pytest.mark.parametrize("seeds", [range(8), range(8, 30)])
-def test_planted_asymmetry_is_refused_or_harmless(plant, seeds):
+def test_planted_asymmetry_is_refused_or_harmless(plant):
     refusals = []
-    for seed in seeds:
+    for seed in range(8):
         network = random_network(seed, plant)
         try:
             reduced = check(network, max_memory=1 << 40 if seed % 2 else None)

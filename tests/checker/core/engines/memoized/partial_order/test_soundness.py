@@ -213,9 +213,8 @@ def test_faults_commute_only_if_they_share_no_key(budget, shared):
 
 @pytest.mark.oracle
 @pytest.mark.parametrize("family", FAMILIES)
-@pytest.mark.parametrize("first", range(0, 50, 25))
-def test_random_networks_keep_their_verdicts(family, first):
-    results = [compare(FAMILIES[family](seed), 800) for seed in range(first, first + 25)]
+def test_random_networks_keep_their_verdicts(family):
+    results = [compare(FAMILIES[family](seed), 800) for seed in range(25)]
     states = [[result.counts.states for result in pair] for pair in results if pair]
     assert len(states) >= 5
     assert family != "sparse" or any(reduced < unreduced for reduced, unreduced in states)

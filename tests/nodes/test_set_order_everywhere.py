@@ -203,18 +203,19 @@ WARNED = [
     "kind = s.__class__\nreturn kind is frozenset",
     "return {set: 1, frozenset: 2}.get(type(s))",
 ]
-INNOCENT = """\
+SETS = ["s", "set(s)", "KINDS", "s | {'w'}", "TABLE.keys() - s", "{p for p in s}", "pair()"]
+INNOCENT_USES = """\
+result = ["x" in t, len(t), size(t), sorted(t), t == s, t <= s, bool(t), min(t, default="")]
+result += [all(size(p) for p in t), any(p == q for p in t for q in t), has_x(t)]
+result += [sum(1 for p in t), sum(TABLE.get(p, 0) for p in t), sum(size(p) for p in t)]
+result += [max((TABLE.get(p, 0) for p in t), default=0), len({(p, 1) for p in t})]
+return result, sorted(p.upper() for p in t), [p for p in sorted(t)], sorted(map(str, t))"""
+INNOCENT_IDIOMS = """\
 LOG.debug(f"members: {s}")
 if not s:
     text = f"none of {KINDS}"
     raise ValueError(text)
 result = []
-for t in (s, set(s), KINDS, s | {"w"}, TABLE.keys() - s, {p for p in s}, pair()):
-    result += ["x" in t, len(t), size(t), sorted(t), t == s, t <= s, bool(t), min(t, default="")]
-    result += [all(size(p) for p in t), any(p == q for p in t for q in t), has_x(t)]
-    result += [sum(1 for p in t), sum(TABLE.get(p, 0) for p in t), sum(size(p) for p in t)]
-    result += [max((TABLE.get(p, 0) for p in t), default=0), len({(p, 1) for p in t})]
-    result += [sorted(p.upper() for p in t), [p for p in sorted(t)], sorted(map(str, t))]
 seen, groups = set(), defaultdict(set)
 for quorum in combinations(KINDS, 2):
     values = {TABLE[p] for p in quorum}
@@ -239,6 +240,8 @@ for p in KINDS:
     if p in s: count += 1
 result += [count, sorted({1: KINDS}.items(), key=lambda item: item[0])[0][0]]
 return result, list(Box(set(s), (1, 2)).other)"""
+# Each set has its own model, since the orders of all sets in one call multiply.
+INNOCENT = {each: f"t = {each}\n{INNOCENT_USES}" for each in SETS} | {"idioms": INNOCENT_IDIOMS}
 HAS_X = "def has_x(t):\n    for p in t:\n        if p == 'x': return True\n    return False\n"
 serials = itertools.count()
 every_kind = pytest.mark.parametrize("kind", MODELS)
@@ -296,9 +299,10 @@ def test_set_with_too_many_orders_is_located(kind, check):
     assert f"{file}:{len(function(body).splitlines())}, and only some of its orders" in warning
 
 
+@pytest.mark.parametrize("name", INNOCENT)
 @pytest.mark.parametrize(("kind", "members"), [*zip(MODELS, itertools.cycle(["xy", "uvwxyz"]))])
-def test_use_that_is_free_of_order_gets_no_warning(kind, members, check):
-    result, _ = check(model(kind, INNOCENT, members))
+def test_use_that_is_free_of_order_gets_no_warning(kind, members, name, check):
+    result, _ = check(model(kind, INNOCENT[name], members))
     assert (result.ok, [*result.warnings]) == (True, [])
 
 

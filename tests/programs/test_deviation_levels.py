@@ -1,6 +1,7 @@
 """The natural run, what each deviation costs, and when an execution may end."""
 
 import asyncio
+import math
 import random
 import time
 from contextlib import suppress
@@ -119,7 +120,7 @@ async def fail_after(self, seconds, period):
 @pytest.mark.parametrize("period", [1, 40])
 def test_a_distant_deadline_is_reached_after_a_deviation(period):
     async def work(self):
-        await fail_after(self, random.choice([10**6, 40]), period)
+        await fail_after(self, random.choice([math.inf, 40]), period)
 
     assert_needs(1, {"a": Script(work), "b": Script(beat)})
 

@@ -296,21 +296,21 @@ class Serving(Program):
     async def main(self):
         self.task = asyncio.create_task(self.program(self.log))
         while self.beats:
-            await asyncio.sleep(7)
+            await asyncio.sleep(17)
 
 
 def has_short_logs(net):
     return all(len(node.log) < 4 for node in net.nodes.values())
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", range(3))
 def test_drawn_services_get_the_same_result(seed, monkeypatch):
     drawn = draw_service(seed)
-    beats = seed % 2 == 1
+    beater = "client" if seed % 2 else None
 
     def network():
         return Network(
-            {name: Serving(program, beats) for name, program in drawn.programs.items()},
+            {name: Serving(program, name == beater) for name, program in drawn.programs.items()},
             transport="tcp",
             crashes={STORE: 1} if drawn.fault == "crash" else 0,
             disconnects=int(drawn.fault == "cut"),

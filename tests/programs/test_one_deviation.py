@@ -14,10 +14,12 @@ from roamcheck.programs.live.ending import EXECUTION
 from roamcheck.programs.live.planned.lookout import Lookout
 from roamcheck.programs.searches.deviations import epilogue
 from support import one_deviation
-from support.endless_services import draw_endless_service
+from support.endless_services import FAR_SEEDS, draw_endless_service
 from support.small_services import KINDS, STORE, await_future, draw_service, race, retry
 
 SEEN = set()
+# Each limit and each setting occurs. After a change to the search, try range(100).
+ENDLESS_SEEDS = (0, 3, 6, 12, 18, 24, 25, *FAR_SEEDS)
 
 
 class Logging(Program):
@@ -108,13 +110,13 @@ def test_a_crash_ends_a_read_in_both_ways_and_outlasts_any_number_of_retries():
 
 
 @pytest.mark.oracle
-@pytest.mark.parametrize("seed", range(15))
+@pytest.mark.parametrize("seed", [0, *range(2, 9), *range(10, 15)])  # 1 and 9 are compared above
 def test_level_1_reaches_every_outcome_of_the_oracle(seed):
     compare(draw_service(seed))
 
 
 @pytest.mark.oracle
-@pytest.mark.parametrize("seed", range(100))
+@pytest.mark.parametrize("seed", ENDLESS_SEEDS)
 def test_level_1_reaches_every_outcome_near_the_limit_of_an_endless_loop(seed, monkeypatch):
     # Shorter executions are faster, and can only reach fewer outcomes.
     monkeypatch.setattr(EXECUTION, "seconds", 60)

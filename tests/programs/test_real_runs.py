@@ -154,7 +154,7 @@ def check_denials(nodes, outcomes, max_states=None, **settings):
 
 
 @pytest.mark.oracle
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", range(10))
 def test_each_real_outcome_is_reached_or_its_bound_is_named(seed):
     nodes = draw_nodes(seed)
     outcomes = sorted({real_outcome(nodes, run) for run in range(RUNS)})

@@ -136,17 +136,13 @@ def polling(wait, rounds=None):
     return Network(nodes, transport="tcp", always=[is_fine])
 
 
-def test_more_idle_rounds_add_no_executions():
-    assert executions(polling(wait=21)) == executions(polling(wait=29))
+def test_more_idle_rounds_add_no_executions_with_or_without_workers():
+    assert executions(polling(wait=21)) == executions(polling(wait=29), workers=2)
 
 
 @pytest.mark.parametrize("rounds", [0, 3, 8])
 def test_a_delay_is_tried_in_the_one_idle_round_from_which_its_effect_reaches_the_job(rounds):
     assert is_found(polling(wait=31, rounds=rounds))
-
-
-def test_workers_leave_out_the_same_plans():
-    assert executions(polling(wait=25), workers=2) == executions(polling(wait=25))
 
 
 def test_plans_with_forks_and_echoes_can_go_to_another_process(monkeypatch):

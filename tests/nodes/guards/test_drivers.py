@@ -240,7 +240,7 @@ def test_a_driver_is_refused_with_a_stub_that_works(run, listener, name):
     code, output = run(*model)
     assert code == 2, output
     assert f"calls {function}() at" in output
-    assert "Traceback" not in output
+    assert "Traceback" not in output, output
     [stubs] = re.findall(r"stubs = (\{.*?\})", output)
     code, output = run(*model, stubs=stubs)
     assert code == 0, output

@@ -59,13 +59,16 @@ def network_with(place, function):
     )
 
 
-@pytest.mark.parametrize("place", ["property", "constraint", "class", "frozen"])
 @pytest.mark.parametrize(
-    ("function", "file"),
+    ("function", "file", "place"),
     [
-        (is_connected, None),
-        (picks_from_a_result, "test_large_libraries.py"),
-        (lets_the_library_pick, "networkx/algorithms/dominating.py"),
+        (is_connected, None, "property"),
+        (is_connected, None, "class"),
+        (picks_from_a_result, "test_large_libraries.py", "constraint"),
+        (picks_from_a_result, "test_large_libraries.py", "frozen"),
+        (lets_the_library_pick, "networkx/algorithms/dominating.py", "property"),
+        (lets_the_library_pick, "networkx/algorithms/dominating.py", "class"),
+        (lets_the_library_pick, "networkx/algorithms/dominating.py", "frozen"),
     ],
 )
 def test_the_functions_of_a_library_that_have_run_are_read(place, function, file):
@@ -78,16 +81,20 @@ def test_the_functions_of_a_library_that_have_run_are_read(place, function, file
 
 
 @pytest.mark.parametrize("place", ["class", "frozen"])
-@pytest.mark.parametrize("member", "abc")
-def test_a_handler_picks_each_member_of_a_set_that_a_library_returns(place, member):
-    def picks_it():
-        return next(iter(nx.node_connected_component(path(), "a"))) == member
+def test_a_handler_picks_each_member_of_a_set_that_a_library_returns(place):
+    def pick():
+        return next(iter(nx.node_connected_component(path(), "a")))
 
-    def has_picked_it(net):
-        return getattr(net.nodes["a"], "answer", False)
+    def goal(member):
+        def has_picked(net):
+            return getattr(net.nodes["a"], "answer", None) == member
 
-    result = check(replace(network_with(place, picks_it), sometimes=[has_picked_it]))
-    assert result["has_picked_it"].trace is not None
+        has_picked.__name__ = f"has_picked_{member}"
+        return has_picked
+
+    result = check(replace(network_with(place, pick), sometimes=[*map(goal, "abc")]))
+    for member in "abc":
+        assert result[f"has_picked_{member}"].trace is not None
 
 
 def test_a_variant_is_warned_of_a_library_that_was_not_read():

@@ -57,5 +57,6 @@ def start(path):
 
 
 def start_if_asked():
-    if VARIABLE in os.environ:
+    """In a virtual environment, `site` reads each .pth file twice."""
+    if VARIABLE in os.environ and sys.monitoring.get_tool(sys.monitoring.COVERAGE_ID) is None:
         start(os.environ[VARIABLE])

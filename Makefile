@@ -1,9 +1,10 @@
 # make demo               set up .venv and find a lost event
 # make sweep              on Spark, check enumerated scenarios and hunt in up to 32 brokers; your variant: PROTOCOL=mine.py
-# make check              lint, types and the fast tests
-# make check-integration  the slower tests: Spark, browser, proofs, documented commands, samples of the long tables; then check-newest
+# make check              lint, types and the cheap tests
+# make check-integration  the other tests that CI runs, as tests/costs.txt lists them; then check-newest
 # make check-newest       the tests of the extension, nodes and guards on the newest supported Python, which is installed if it is missing
-# make check-all          both, with every row of every table and the long sweeps
+# make check-all          every test, in a fresh process for each folder
+# make measure            record what each new test costs and covers, and choose the tiers; to measure again: AGAIN='tests/spec'
 # make bench              time whole commands beside Spin and a naive BFS; options: ARGS='--help'
 # make docs               build the documentation in build/site; a broken link is an error
 # make install            reinstall
@@ -38,7 +39,7 @@ $(PIP) install $$($(DEPENDENCIES) $(1)) && wait
 @$(BIN)/python -m compileall -q build
 endef
 
-.PHONY: demo sweep check check-integration check-newest check-all bench docs install clean lint types fast-tests FORCE
+.PHONY: demo sweep check check-integration check-newest check-all measure bench docs install clean lint types fast-tests FORCE
 
 demo: $(VENV)/installed-for-use
 	@echo '$$ roamcheck check client-then-broker --property delivered'
@@ -116,8 +117,7 @@ NEWEST := $(abspath $(VENV))/python$(NEWEST_PYTHON)
 NEWEST_TESTS := tests/native tests/nodes tests/programs tests/model/classes tests/model/compiler/test_property_functions.py tests/compat/test_other_pythons.py
 NEWEST_TOOLS := import re, tomllib; tools = tomllib.load(open("pyproject.toml", "rb"))["project"]["optional-dependencies"]["dev"]; \
 	print(*filter(re.compile("pytest|hypothesis|h2").match, tools))
-# The longer tests of programs would take more time than all the rest, so only check-all repeats them.
-NEWEST_SELECTION := --rows=3 -k 'not (programs and integration)'
+NEWEST_SELECTION := -m 'not integration and not slow or newest_python'
 comma := ,
 
 # A failed compilation does not fail the installation: tests/native reports it. Optimizing would take longer than it saves.
@@ -134,9 +134,38 @@ else
 	'$(NEWEST)/bin/python' -m pytest -n auto --maxprocesses 8 --dist loadgroup $(NEWEST_SELECTION) $(NEWEST_TESTS)
 endif
 
+# A process grows with the tests that it has run, so each folder gets its own. The longest start first.
+LONGEST_FOLDERS := tests/programs tests/repository tests/checker/core
+FOLDERS := $(LONGEST_FOLDERS) $(filter-out $(LONGEST_FOLDERS) tests/checker tests/support %/__pycache__, \
+	$(patsubst %/,%,$(wildcard tests/checker/*/ tests/checker/test_*.py tests/*/)))
+ON_ALL_CORES = $(MAKE) --no-print-directory --keep-going --jobs $$(getconf _NPROCESSORS_ONLN)
+
 check-all: lint types
-	$(PYTEST) -m '' --hypothesis-profile random
-	@$(MAKE) --no-print-directory check-newest NEWEST_SELECTION=--rows=3
+	@+$(ON_ALL_CORES) $(FOLDERS:%=all-in/%)
+	@$(MAKE) --no-print-directory check-newest NEWEST_SELECTION=
+
+all-in/%: FORCE
+	$(BIN)/pytest -q -m '' --hypothesis-profile random --junitxml=build/durations/$*.xml $*
+
+# From this version on, sys.monitoring reports each way of a branch by itself.
+MEASURING_PYTHON := 3.14
+MEASURING := $(abspath $(VENV))/python$(MEASURING_PYTHON)
+MEASURING_PACKAGES := $(MEASURING)/lib/python$(MEASURING_PYTHON)/site-packages
+# Without bytecode, each subprocess of a test would compile what it imports.
+MEASURE := PYTHONDONTWRITEBYTECODE= '$(MEASURING)/bin/python'
+
+measure:
+	@mkdir -p $(VENV) && bash .ci/install-python $(MEASURING_PYTHON) '$(MEASURING)'
+	@ROAMCHECK_EXTENSION=required $(MEASURE) -m pip --disable-pip-version-check --quiet install \
+		--config-settings editable_mode=strict --editable '.[dev,guides,spark]' setuptools Cython
+	@cp tests/support/measuring/probe.py '$(MEASURING_PACKAGES)/roamcheck_probe.py'
+	@echo 'import roamcheck_probe; roamcheck_probe.start_if_asked()' > '$(MEASURING_PACKAGES)/roamcheck_probe.pth'
+	@cd tests && $(MEASURE) -c 'from support.measuring import branches; branches.number_branches()'
+	@+$(ON_ALL_CORES) $(addprefix measure-in/,$(or $(AGAIN),$(FOLDERS)))
+	@$(MEASURE) -m pytest -qqq -m '' --collect-only -p support.measuring.choosing
+
+measure-in/%: FORCE
+	$(MEASURE) -m pytest -q -m '' -p support.measuring.recorder $(if $(AGAIN),--again) $*
 
 lint: $(VENV)/installed-for-work
 	$(BIN)/ruff check

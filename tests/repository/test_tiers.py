@@ -1,67 +1,64 @@
-"""The tiers share out the rows of a table, and CI skips nothing unless it is told to."""
+"""The tiers follow from the record, and CI skips nothing unless it is told to."""
 
-import os
 import re
 import subprocess
-import sys
 from pathlib import Path
 from shutil import which
 
 import pytest
 
-from support import sampling
-
-pytestmark = pytest.mark.integration
+from support.measuring.choosing import cover, sample
+from support.measuring.recorder import Measurement, pack
+from support.tiers import Cost, assign_tiers, key_of, read_costs, write_costs
 
 ROOT = Path(__file__).parents[2]
 CI_TOOLS = {"bash": "bash", "dirname": "dirname", "make": "true"}
-CONFTEST = """
-import pytest
-from sampling import assign_tiers
-
-@pytest.hookimpl(tryfirst=True)
-def pytest_collection_modifyitems(items):
-    assign_tiers(items)
-"""
-TABLES = """
-import pytest
-
-@pytest.mark.parametrize("seed", range(10))
-def test_unmarked(seed): ...
-
-@pytest.mark.sample(3, fast=2)
-@pytest.mark.parametrize("engine", "abc")
-@pytest.mark.parametrize("seed", [*range(10), pytest.param(10, marks=pytest.mark.slow)])
-def test_sampled(seed, engine): ...
-"""
 
 
-def selected(folder, marks):
-    """Return the parameters of the unmarked and of the sampled test that `marks` selects."""
-    folder.mkdir(exist_ok=True)
-    (folder / "sampling.py").write_bytes(Path(sampling.__file__).read_bytes())
-    (folder / "conftest.py").write_text(CONFTEST)
-    (folder / f"test_{folder.name}.py").write_text(TABLES)
-    command = [sys.executable, "-m", "pytest", "--collect-only", "-q", "--disable-warnings"]
-    environment = {**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
-    lines = subprocess.check_output([*command, "-m", marks], cwd=folder, env=environment, text=True)
-    return [
-        [line.partition("[")[2][:-1] for line in lines.splitlines() if f"::{name}[" in line]
-        for name in ("test_unmarked", "test_sampled")
-    ]
+@pytest.mark.parametrize(
+    ("recorded", "mark", "tiers"),
+    [
+        (None, None, []),
+        ("integration", None, ["integration"]),
+        ("slow", None, ["slow"]),
+        ("slow", "in_ci", ["integration"]),
+        (None, "unfit_for_ci", ["slow"]),
+    ],
+)
+def test_a_row_gets_the_tier_of_its_record_unless_it_is_marked(recorded, mark, tiers, request):
+    item = pytest.Function.from_parent(request.node.parent, name="test_new", callobj=lambda: None)
+    if mark:
+        item.add_marker(mark)
+    assign_tiers([item], {key_of(item.nodeid): Cost(recorded, 1)} if recorded else {})
+    assert [each.name for each in item.own_markers if each.name != mark] == tiers
 
 
-def test_each_tier_runs_its_share_of_a_table(tmp_path):
-    tiers = ("not integration and not slow", "not slow", "")
-    sizes = [[*map(len, selected(tmp_path / "tests", marks))] for marks in tiers]
-    assert sizes == [[1, 2], [10, 3], [10, 33]]
+def test_the_record_is_read_as_it_was_written(tmp_path):
+    costs = {key_of("a.py::t[x y]"): Cost("slow", None), key_of("a.py::u"): Cost("slow", 1.5)}
+    write_costs(costs, tmp_path / "costs.txt")
+    assert read_costs(tmp_path / "costs.txt") == costs
 
 
-def test_sample_varies_every_parameter_and_survives_a_move(tmp_path):
-    _, rows = selected(tmp_path / "here", "not slow")
-    seeds, engines = zip(*(row.split("-") for row in rows), strict=True)
-    assert (len({*seeds}), sorted(engines)) == (3, ["a", "b", "c"])
-    assert selected(tmp_path / "there", "not slow")[1] == rows
+def test_the_record_names_only_files_that_exist():
+    assert [file for file in {file for file, _ in read_costs()} if not (ROOT / file).exists()] == []
+
+
+def test_ci_gets_the_cheapest_rows_that_reach_new_branches():
+    rows = {
+        "given": Measurement(9, {}, pack([0, 1])),
+        "nothing new": Measurement(0.1, {}, pack([1])),
+        "covered later": Measurement(0.1, {}, pack([2, 3])),
+        "wide": Measurement(1, {}, pack(range(2, 9))),
+        "wide and slower": Measurement(2, {}, pack(range(2, 9))),
+        "costly fixture": Measurement(0.1, {"cluster": 60}, pack([9])),
+    }
+    branches = {row: each.branches for row, each in rows.items()}
+    assert cover(rows, branches, given={"given"}) == {"wide"}
+
+
+def test_an_oracle_keeps_a_row_even_if_all_are_costly():
+    assert sample({"a::t[1]": 30, "a::t[2]": 20}) == ["a::t[2]"]
+    assert len(sample({f"a::t[{seed}]": 0.5 for seed in range(100)})) == 4
 
 
 def run_with_only(tools, command, folder, skip):

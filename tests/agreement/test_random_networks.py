@@ -98,7 +98,7 @@ def test_exhaustive_check_finds_every_violation_seen_in_tcp_runs(seed, tmp_path)
         assert set(run["breaches"]) <= witnessed(verdicts(seed, world="real", early=ALL))
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_reference_memoized_and_compiled_engines_agree(seed):
     network = random_network(seed)

@@ -99,7 +99,7 @@ def require_agreement(plain, network, expected, **options):
         assert result.stats.states == without.stats.states
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("family", FAMILIES)
 @pytest.mark.parametrize("first", [0, 8])
 def test_local_engines(family, first, monkeypatch):

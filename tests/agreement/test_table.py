@@ -143,7 +143,7 @@ def test_example_network_gives_the_stored_state_counts_and_verdicts(example, eng
     assert {**row, "properties": verdicts} == NETWORKS[example]
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize(
     ("keys", "engine"),
     [*cases("compiled", keys=TABLE), *cases("plain", "reference")],
@@ -187,7 +187,7 @@ def test_reductions_keep_the_quiescent_states_and_every_verdict(monkeypatch, key
             assert not (is_quiescent_only and prop in longer), (key, prop)
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("key", sorted(EXPECTED))
 def test_independent_implementation_has_the_same_verdicts_and_no_shorter_trace(key):
     result = check(load_row(f"ideal {key}"))

@@ -130,7 +130,7 @@ def random_history(specification, rng):
     return notes
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("count", [12, 80])
 @pytest.mark.parametrize("specification", OPERATIONS)
 def test_random_histories_get_the_verdict_of_brute_force(specification, count):

@@ -64,6 +64,7 @@ def write(tmp_path):
     return write_model
 
 
+@pytest.mark.in_ci
 @every_kind
 @pytest.mark.parametrize(
     ("body", "results"),

@@ -108,6 +108,8 @@ def gate(program, prop=is_right, **options):
     return check(Network({"a": program}, always=[prop]), deviations=1, first=True, **options)
 
 
+@pytest.mark.newest_python
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize(
     "limit", [counted, remainder, truth, ranged, deadline, whole_seconds, date, age, timer]
 )
@@ -166,6 +168,7 @@ class Leaking(Program):
             self.leaked += leak
 
 
+@pytest.mark.in_ci
 def test_an_execution_awaits_a_count_that_its_deviation_has_started():
     def is_small(a):
         return a.leaked < 30

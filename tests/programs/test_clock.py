@@ -116,6 +116,7 @@ def test_the_horizon_stops_an_idle_clock_whose_absolute_time_counts():
     assert warning(result, "set clock_limit instead")
 
 
+@pytest.mark.in_ci
 def test_a_clock_limit_stops_an_idle_clock_without_a_warning():
     result = checked("stamps_once", use="int", tick=1, clock_limit=2)
     assert result.ok

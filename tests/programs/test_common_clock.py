@@ -42,6 +42,7 @@ def log(trace, name):
     return trace.states[-1].nodes[name].log
 
 
+@pytest.mark.in_ci
 def test_a_clock_moves_without_timers_of_its_own():
     trace, enabled = run({"a": Sleeper([2], peer="b"), "b": Sleeper()}, "wait; deliver(a, b)")
     assert log(trace, "b") == [("start", 0), ("message", 2)]

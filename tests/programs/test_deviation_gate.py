@@ -63,6 +63,7 @@ def test_a_long_check_advises_once_and_repeats_what_is_left(beats, monkeypatch, 
     assert ("Endless timers from gated.py:" in note) == beats
 
 
+@pytest.mark.newest_python
 def test_the_command_finds_a_bug_at_its_level_and_saves_a_trace_that_replays(tmp_path):
     def run(level):
         options = ["--deviations", level, "--json", "-", "--traces", str(tmp_path)]

@@ -33,7 +33,7 @@ def outcomes(family, seed, allowed=None, **options):
     return frozenset(SEEN)
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("family", FAMILIES)
 @pytest.mark.parametrize("seed", [1, 2])
 def test_the_levels_reach_exactly_the_outcomes_of_an_exhaustive_check(family, seed, monkeypatch):

@@ -90,7 +90,7 @@ def file_steps(draw):
     yield "c['f'].close(), c['g'].close()"
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
 @pytest.mark.parametrize("seed", range(3))
 def test_random_operations_have_the_results_of_real_ones(seed, real_folder, tmp_path, monkeypatch):

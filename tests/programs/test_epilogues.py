@@ -88,6 +88,7 @@ def gate(*arguments, **options):
     return check(network, deviations=0)
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("work", "seconds", "patient"),
     [(rotation, 200, False), (third_rotation, 150, False), (lease, 120, False), (lease, 120, True)],

@@ -108,6 +108,7 @@ def test_a_datagram_and_its_answer(target, bound, expected):
     assert result.ok, result
 
 
+@pytest.mark.in_ci
 def test_a_sample_finds_the_wrong_family_and_its_trace_replays(tmp_path):
     wrong = network(Client("127.0.0.1"), Server("::"), expected=True)
     (path := tmp_path / "trace.jsonl").write_text(search(wrong, examples=2)["agrees"].trace.dumps())

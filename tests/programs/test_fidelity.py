@@ -114,6 +114,7 @@ def closing(folder, case, context="context(ssl.PROTOCOL_TLS_SERVER)", results=No
     return written(folder, module, CLOSE.format(before=before), results or real)
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("case", CLOSES)
 def test_a_close_of_tls_ends_as_a_real_one(case, tmp_path):
     assert_exactly(closing(tmp_path, case))
@@ -196,6 +197,7 @@ ORDERS = {
 }
 
 
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("deviations", [None, 1])
 @pytest.mark.parametrize("case", ORDERS)
 def test_each_order_of_a_wait_is_tried(case, deviations, tmp_path):
@@ -289,6 +291,7 @@ THREADS = {
 }
 
 
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("deviations", [None, 1])
 @pytest.mark.parametrize("case", THREADS)
 def test_a_job_has_the_values_of_its_thread(case, deviations, tmp_path):
@@ -358,6 +361,7 @@ OWN_LISTENERS = {
 }
 
 
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("case", OWN_LISTENERS)
 def test_a_listener_hears_only_its_own_program(case, tmp_path):
     pytest.importorskip("sqlalchemy")

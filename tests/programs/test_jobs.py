@@ -219,6 +219,7 @@ await asyncio.to_thread(dial)
         checked(tmp_path, body, [""])
 
 
+@pytest.mark.in_ci
 def test_a_job_whose_dial_depends_on_a_later_change_is_refused(tmp_path):
     body = """
 def dial():

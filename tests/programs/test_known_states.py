@@ -347,6 +347,7 @@ async def relapsing(program):
             await asyncio.sleep(1)
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("work", [idling, relapsing, giving_up])
 def test_a_cycle_with_an_unmet_goal_is_a_violation(work):
     result = check(Network({"node": Looping(work)}, eventually_always=[is_done]), deviations=0)

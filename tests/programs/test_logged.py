@@ -116,6 +116,7 @@ def assert_warns(result, kind="KeyError"):
     assert kind in str(result.warning_traces["logged_exception"])
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "run",
     [
@@ -189,6 +190,7 @@ def dispatch(handlers):
 """
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("handlers", "passes"),
     [({}, True), ({"key": raise_key_error}, False), ({"key": lambda missing: None}, False)],

@@ -57,6 +57,7 @@ SETTINGS = {
 }
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("setting", SETTINGS)
 def test_a_setting_is_part_of_the_state(setting):
     result = check(Network({"node": Deciding(*SETTINGS[setting], False)}, always=[is_right]))

@@ -88,7 +88,7 @@ def test_scripted_conversation(name, style):
     assert_explored(style, *SCRIPTS[name])
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("seed", SEEDS)
 def test_random_conversation(seed):
     rng = random.Random(seed)

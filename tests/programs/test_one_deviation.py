@@ -109,13 +109,13 @@ def test_a_crash_ends_a_read_in_both_ways_and_outlasts_any_number_of_retries():
     assert {log.count("refused") for log in logs} == {*range(attempts + 1)}
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("seed", [0, *range(2, 9), *range(10, 15)])  # 1 and 9 are compared above
 def test_level_1_reaches_every_outcome_of_the_oracle(seed):
     compare(draw_service(seed))
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("seed", ENDLESS_SEEDS)
 def test_level_1_reaches_every_outcome_near_the_limit_of_an_endless_loop(seed, monkeypatch):
     # Shorter executions are faster, and can only reach fewer outcomes.

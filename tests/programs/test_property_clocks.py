@@ -21,6 +21,7 @@ def violated(result):
     return {name for name, each in result.properties.items() if each.status == "violated"}
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("clock", CLOCKS)
 def test_the_time_counts_although_no_attribute_changes(clock):
     result = checked("one", clock=clock)

@@ -153,7 +153,7 @@ def check_denials(nodes, outcomes, max_states=None, **settings):
     return statuses, [bound for bound, words in WORDING.items() if words in assumed]
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("seed", range(10))
 def test_each_real_outcome_is_reached_or_its_bound_is_named(seed):
     nodes = draw_nodes(seed)

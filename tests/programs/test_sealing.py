@@ -188,6 +188,7 @@ def stamping_program(call):
     return OneProgram(body, "not subject.result", "import stamps", options="sealed=['stamps']")
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("options", [{}, {"deviations": 0}])
 def test_a_trace_replays_with_the_caches_of_a_sealed_package_empty(
     options, stamping_library, tmp_path

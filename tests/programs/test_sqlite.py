@@ -40,7 +40,7 @@ def checked(tmp_path):
     )
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
 @pytest.mark.parametrize("batch", range(4))
 def test_statements_have_the_results_of_real_ones(batch, tmp_path, monkeypatch):
@@ -63,6 +63,7 @@ def test_statements_have_the_results_of_real_ones(batch, tmp_path, monkeypatch):
         OneProgram(body, module=source).check(tmp_path)
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "body",
     [
@@ -101,6 +102,7 @@ def test_states_differ_by_the_position_of_a_cursor(last, checked):
     assert not checked(body, f"subject.result != ({last},)").ok
 
 
+@pytest.mark.in_ci
 def test_a_cursor_sees_rows_that_are_inserted_meanwhile(checked):
     body = """
         db = connect()

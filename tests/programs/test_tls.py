@@ -235,6 +235,7 @@ def test_a_callback_that_would_never_run_is_refused(tmp_path):
         asking("None", before="own.sni_callback = print").check(tmp_path)
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("mistake", "error"),
     [

@@ -52,7 +52,7 @@ publish = 1
 """
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize(("protocol", "kind"), ROWS)
 def test_the_judge_agrees_with_scenarios(protocol, kind, tmp_path):
     rng = Random(f"{protocol} {kind}")

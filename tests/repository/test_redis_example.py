@@ -182,7 +182,8 @@ def normalized(data):
     return re.sub(rb"(?m)^(-[A-Z]+) [^\r]*", rb"\1", data).replace(b"*-1\r\n", b"$-1\r\n")
 
 
-@pytest.mark.oracle
+@pytest.mark.in_ci
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("protocol", [2, 3])
 @pytest.mark.parametrize("name", SCRIPTS)
 def test_the_replies_are_those_of_a_real_server(example, real_port, name, protocol):

@@ -98,7 +98,7 @@ def test_logs_of_tcp_runs_pass_validation_against_the_model(name, tmp_path):
         assert result.ok, result
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("seed", range(40))
 def test_logs_of_lossy_tcp_runs_of_random_networks_conform_to_the_model(seed, tmp_path):
     network = random_network(seed, early=ALL)

@@ -176,7 +176,7 @@ def random_timing(net):
     return Timing(latency, notice=(0, 2), moves=3, loss=0.2 if net.losses else 0, most=8)
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("seed", range(30))
 def test_check_finds_every_simulated_violation(seed):
     net = replace(random_network(seed), capacity=ALL)

@@ -63,6 +63,7 @@ def trace_url(tmp_path_factory: pytest.TempPathFactory) -> str:
     return written.as_uri()
 
 
+@pytest.mark.in_ci
 def test_arrow_keys_step_through_a_counterexample(tab: Any, trace_url: str) -> None:
     tab.goto(trace_url)
     assert tab.locator("h1").inner_text() == "Event e1 never reaches subscriber s1."

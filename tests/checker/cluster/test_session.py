@@ -339,6 +339,7 @@ print(os.environ.get("PYSPARK_PYTHON"))
 """
 
 
+@pytest.mark.in_ci
 def test_references_in_the_settings_that_we_read_are_substituted(tmp_path, monkeypatch):
     python = tmp_path / "python"
     python.write_text(f'#!/bin/sh\nWRAPPED=yes exec {sys.executable} "$@"\n')

@@ -53,7 +53,7 @@ def statuses(result):
     return {name: result[name].status for name in result}
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("first", range(0, 120, 40))
 def test_random_networks_get_the_verdicts_of_exact_ticks(first, monkeypatch):
     assert compare_with_exact_ticks(range(first, first + 40), monkeypatch) >= 2

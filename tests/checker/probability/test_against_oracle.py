@@ -75,7 +75,7 @@ def assert_holding_means_zero(seed):
             assert odds[name].max == (0, 0), name  # `assert_agrees` ties this to the product
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("seed", SEEDS)
 def test_random_networks_have_the_oracles_odds(seed):
     assert_agrees(seed)

@@ -63,6 +63,7 @@ def test_hunts_and_scopes_warn_too():
     assert strays(roamcheck.check(**options))
 
 
+@pytest.mark.in_ci
 def test_the_trace_shows_a_stray(away):
     def has_not_moved(broker: Broker):
         return all(stamp.t < 2 for _, stamp in broker.timestamps)
@@ -77,6 +78,7 @@ class Talkative(Broker):
         return Reaction(super().unlinked(z), ())
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "hook",
     [

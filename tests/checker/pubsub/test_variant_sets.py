@@ -81,6 +81,7 @@ def answer(variant):
     return result, [*linked.guards.warnings()]
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "expression",
     [

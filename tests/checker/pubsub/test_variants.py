@@ -247,6 +247,7 @@ def test_proof_is_about_the_variant(mine):
     assert verdicts(mine) == {"mft-pubsub+mine": "unknown"}
 
 
+@pytest.mark.in_ci
 def test_a_variant_whose_code_names_it_is_hashed_and_shipped(tmp_path):
     file = tmp_path / "namesake.py"
     file.write_text(

@@ -45,6 +45,7 @@ def searched(without=(), max_states=None, **keywords):
     return scope_search.latest
 
 
+@pytest.mark.in_ci
 def test_the_default_bound_has_a_whole_hand_over_during_a_publication():
     def always_queue(i, y, m, rules):
         return Reaction(i.enqueued(m.event, y))
@@ -90,6 +91,7 @@ def with_sessions(next_count, drops):
     )
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(("drops", "exit_code"), [(2, 1), (None, 0)])
 def test_the_publisher_stays_if_its_departure_changes_a_broker(drops, exit_code):
     result = with_sessions(lambda count: min(count + 1, 2), drops)

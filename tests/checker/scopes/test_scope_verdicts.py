@@ -124,6 +124,7 @@ def test_frame_numbers_may_only_be_subtracted_and_compared():
     assert "compares 500 with a frame number" in result.scopes[0].refuted[Reduction.FRAMES]
 
 
+@pytest.mark.in_ci
 def test_a_fault_of_the_frames_is_found_by_a_loss():
     def receive(line, frame):
         line = replace(line, expected=max(line.expected, frame.number))

@@ -72,7 +72,7 @@ def with_normal_steps(model, form):
     return replace(model, steps=tuple(map(normal, model.steps)), properties=())
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize(
     "keywords",
     [
@@ -264,7 +264,7 @@ def random_move(network, rng, brokers, event):
     return rng.choice(moves)
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize(
     "keywords",
     [

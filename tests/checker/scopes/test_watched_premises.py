@@ -80,6 +80,7 @@ def test_a_use_without_a_witness_only_warns(close, limit, exit_code):
     assert (result.exit_code, result.passes_strict) == (exit_code, False)
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "statement",
     [
@@ -104,6 +105,7 @@ def test_a_use_of_finished_events_is_seen(close, statement):
     assert "`received`" in why_refuted(close(ON_EVENT.format(statement)), Reduction.EVENTS)
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "expression",
     [
@@ -171,6 +173,7 @@ def test_names_may_sort_events_but_not_select_one(close):
     assert "the order of the names" in why_refuted(result, Reduction.EVENTS)
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "condition",
     [

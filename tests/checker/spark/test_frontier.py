@@ -321,6 +321,7 @@ def test_full_disk_is_reported_and_search_resumes(
     assert comparable(explore(model, tmp_path, resume=True)) == comparable(compiled.explore(model))
 
 
+@pytest.mark.in_ci
 def test_each_partition_may_merge_the_blocks_of_another_attempt(tmp_path):
     """Spark retries a lost task for only those partitions that have not read its output yet."""
 

@@ -99,7 +99,7 @@ def assert_agrees(target, **options):
     return result
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("seed", range(6))
 def test_random_network_matches_reference_engine(seed, monkeypatch):
     if seed % 3 == 0:

@@ -49,6 +49,7 @@ def baseline(tmp_path_factory: pytest.TempPathFactory) -> LocalStore:
     return sweep_into(tmp_path_factory.mktemp("plain") / "out", small_plan(SCENARIO))
 
 
+@pytest.mark.in_ci
 def test_sweep_gives_the_same_results_on_spark_and_in_process(
     session: Any, baseline: LocalStore, tmp_path: Path
 ) -> None:

@@ -153,7 +153,7 @@ def test_two_programs_agree():
     assert {compare(seed, "tabled") for seed in (7, 9)} == {True, False}
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 def test_programs_agree_on_every_engine(engine):
     assert {compare(seed, engine) for seed in range(3, 18)} == {True, False}
 

@@ -247,6 +247,7 @@ def test_a_driver_is_refused_with_a_stub_that_works(run, listener, name):
     assert not is_dialled(listener)
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("name", OTHER_DIALS)
 def test_any_c_code_is_refused_before_it_dials(run, listener, name):
     code, output = run(*OTHER_DIALS[name])

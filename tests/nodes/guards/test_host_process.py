@@ -95,6 +95,7 @@ def run(tmp_path_factory):
     return run
 
 
+@pytest.mark.in_ci
 def test_the_hosts_threads_work_during_and_after_a_check(run):
     run("""
         def step():
@@ -133,6 +134,7 @@ def test_a_thread_that_works_for_the_model_never_dials(run, held, call, retry):
     """)
 
 
+@pytest.mark.in_ci
 def test_a_preloaded_wrapper_sees_each_call(run):
     script = """
         def dial():
@@ -146,6 +148,7 @@ def test_a_preloaded_wrapper_sees_each_call(run):
     run(script, LD_PRELOAD="./wrapper.so")
 
 
+@pytest.mark.in_ci
 def test_a_check_that_ends_early_restores_everything(run):
     run("""
         def slots():

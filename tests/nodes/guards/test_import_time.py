@@ -192,6 +192,7 @@ def warnings_from_source():
     return [*Guards([importlib.import_module("shared_model").Reader], ()).doubts()]
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(("setup", "read", "line"), VARYING)
 def test_a_value_that_varies_is_named_with_its_line(write, setup, read, line):
     write(setup, read)
@@ -261,6 +262,7 @@ def test_only_strict_fails_and_the_advice_works(write, tmp_path, style, setup, r
 CATALOG = "class Catalog:\n    def info(self, x):\n        self.x = x\n"
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("setup", "members", "owner", "count"),
     [

@@ -59,6 +59,7 @@ def network_with(place, function):
     )
 
 
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize(
     ("function", "file", "place"),
     [

@@ -85,6 +85,7 @@ def run(tmp_path, monkeypatch):
     return check_model
 
 
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize(("setup", "code"), WRITES)
 @pytest.mark.parametrize("kind", ["node", "program"])
 def test_a_write_from_c_is_refused(kind, setup, code, run):
@@ -92,6 +93,7 @@ def test_a_write_from_c_is_refused(kind, setup, code, run):
         run(kind, code, setup)
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "code",
     [

@@ -55,6 +55,7 @@ def flag_on_logger(node):
     return LOG.has_warned
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("work", "name"),
     [

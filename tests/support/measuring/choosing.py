@@ -86,7 +86,7 @@ def rows_for_ci(items, measurements, branches):
             unfit.add(row)
         elif is_required(item):
             given.add(row)
-        elif item.get_closest_marker("oracle"):
+        elif item.get_closest_marker("sampled_in_ci"):
             oracles[item.parent, item.originalname][row] = measurements[row].seconds
     given.update(*map(sample, oracles.values()))
     given -= unfit

@@ -44,7 +44,7 @@ def test_the_audit_agrees_on_a_bundled_model(file):
     assert audit.steps > 200
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("kind", GENERATORS)
 @pytest.mark.parametrize("seed", range(4))
 def test_the_audit_agrees_on_a_random_network(kind, seed):

@@ -329,7 +329,7 @@ def missed_forms(resolution, seed):
     return builder.with_model(compare)
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize(("gap", "modulus"), [(3, 2), (1, 1), (2, 1), (2, 3), (5, 4)])
 def test_random_runs_with_ints_visit_only_forms_that_were_seen(gap, modulus):
     assert not missed_forms(Resolution(gap, modulus), seed=gap)

@@ -204,7 +204,7 @@ def fair_cycles(
                     yield visited
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @examples(60)
 @given(models())
 def test_eventually_always_matches_naive_oracle(model: Model) -> None:

@@ -285,7 +285,7 @@ def agree_with_fire(latency, *keys):
     return missing
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("row", SINGLES, ids=str)
 def test_each_step_agrees_with_fire(row):
     assert not agree_with_fire(*row)
@@ -467,6 +467,7 @@ def test_a_trigger_that_is_answered_again_and_again_passes(latency):
         assert (run.failures, run.judged) == ((), {"is_one leads to is_zero"})
 
 
+@pytest.mark.in_ci
 def test_a_timeout_that_changes_only_a_duration_is_not_idle():
     class Slowing(Echo):
         def start(self):

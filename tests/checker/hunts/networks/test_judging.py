@@ -118,6 +118,7 @@ def assert_never_judged(result):
     assert "never judged" in str(result[name].verdict)
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("kind", "keywords"),
     [
@@ -172,6 +173,7 @@ def test_the_longest_runs_overflow_a_byte():
     assert hunt(Clock, keywords, steps=None, seed=SEEDS[MOST_ROUNDS]).exit_code == 1
 
 
+@pytest.mark.in_ci
 def test_a_late_relapse_is_found_and_shrunk():
     model = network_of(Dial, eventually_always=[small])
     result = api.search(model, nodes=6, examples=1, seed=SEEDS[MORE_ROUNDS], strategy="swarm")
@@ -196,6 +198,7 @@ def test_a_sweep_and_its_report_name_what_no_seed_has_judged(tmp_path):
     assert warning in " ".join(command("report", out).stdout.split())
 
 
+@pytest.mark.in_ci
 def test_shrinking_keeps_a_node_outside_the_graph():
     def roaming(graph):
         nodes = {name: Peer([]) for name in graph} | {"phone": Phone([])}

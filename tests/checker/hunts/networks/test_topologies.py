@@ -164,6 +164,7 @@ def test_only_a_function_that_ignores_its_graph_is_hunted_on_its_own(function):
     assert ("--graph" in str(result.warnings)) == (function is ignoring)
 
 
+@pytest.mark.in_ci
 def test_a_finding_lists_the_links_that_ran(tmp_path):
     model = f"{__file__}:by_size", "--nodes=2"
     assert "start: p0–p1" in command("hunt", *model, "--first", cwd=tmp_path).stdout

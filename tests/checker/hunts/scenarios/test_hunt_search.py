@@ -137,6 +137,7 @@ def test_search_and_sweep_share_the_spellings_of_radio():
     assert json.loads(command(*sweep.split()).stdout)["hunts"][0]["radio"] == "silent:3"
 
 
+@pytest.mark.in_ci
 def test_a_run_counts_against_every_property_that_it_violates():
     process, record = hunt("--brokers 2-8 --examples 12 --seed 5 --tell all")
     counts = record["failing_runs"]

@@ -133,7 +133,7 @@ def compare(seeds=SEEDS, brokers=range(2, 6), **options):
                 break
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("world", WORLDS)
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_every_protocol_agrees(protocol, world):

@@ -119,6 +119,7 @@ def run(line):
     return process.returncode, json.loads(process.stdout)
 
 
+@pytest.mark.in_ci
 def test_a_schedule_that_the_base_survives_is_not_inherited():
     result = search(**LOST, seed=139, examples=1)
     [finding] = result.findings
@@ -167,6 +168,7 @@ def test_no_bug_of_the_base_excuses_an_own_property_or_an_exception(variant, nam
     assert (finding.name, finding.base, finding.blame) == (name, base, "own")
 
 
+@pytest.mark.in_ci
 def test_a_duplicate_of_the_base_does_not_excuse_a_loss():
     result = search(protocol="mine.py:deaf", **DOUBTFUL, first=True)
     assert [(each.name, each.blame) for each in result.findings] == [("delivered", "own")]

@@ -41,7 +41,7 @@ def test_small_networks_agree_with_the_oracle():
     assert count_agreeing(range(10, 20), max_states=60) >= 2
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("first", range(0, 200, BATCH))
 def test_networks_agree_with_the_oracle(first):
     assert count_agreeing(range(first, first + BATCH), max_states=300) >= 3

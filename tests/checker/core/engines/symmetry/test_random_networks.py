@@ -23,7 +23,7 @@ def counts(result):
     return result.stats.states, result.stats.transitions, result.stats.quiescent
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("seed", SEEDS)
 def test_both_engines_keep_verdicts_and_trace_lengths(seed):
     network = random_network(seed)

@@ -211,7 +211,7 @@ def test_faults_commute_only_if_they_share_no_key(budget, shared):
     assert shared or reduced.counts.states < unreduced.counts.states
 
 
-@pytest.mark.oracle
+@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("family", FAMILIES)
 def test_random_networks_keep_their_verdicts(family):
     results = [compare(FAMILIES[family](seed), 800) for seed in range(25)]

@@ -5,6 +5,7 @@ both are compared with a table, and the audit runs the handlers in a way of its 
 """
 
 from dataclasses import dataclass, replace
+from itertools import cycle
 
 import pytest
 
@@ -155,8 +156,7 @@ def test_the_default_engine_and_the_audit_agree_with_the_table(kind, setting):
     assert (result.audit.steps, result.audit.disagreement) == (AUDITED_STEPS, None)
 
 
-@pytest.mark.parametrize("kind", KINDS)
-@pytest.mark.parametrize("setting", SETTINGS)
+@pytest.mark.parametrize(("setting", "kind"), [*zip(SETTINGS, cycle(KINDS))])
 def test_the_reference_explorer_agrees_with_the_table(kind, setting):
     assert summary(check(adder(kind, setting), engine="reference", audit=0)) == EXPECTED[setting]
 

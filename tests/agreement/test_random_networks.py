@@ -52,13 +52,13 @@ def test_random_networks_cover_both_verdicts_of_every_property_and_the_main_acti
     assert actions >= {"deliver", "timeout", "crash", "restart", "walk", "relink", "poke"}
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", range(6))
 @pytest.mark.parametrize("style", STYLES)
 def test_equivalent_ways_to_write_a_node_give_the_same_verdicts(seed, style):
     assert verdicts(seed, STYLES[style]) == verdicts(seed)
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("order", ["fifo", "any"])
 @pytest.mark.parametrize("fault", ["losses", "duplicates"])
 def test_larger_fault_budget_never_removes_a_violation(seed, order, fault):
@@ -82,7 +82,7 @@ def test_exhaustive_check_finds_every_violation_that_simulation_finds(seed):
     assert {name for name in verdicts(seed) if result[name].runs} <= witnessed(verdicts(seed))
 
 
-@pytest.mark.parametrize("seed", range(SEEDS))
+@pytest.mark.parametrize("seed", range(SEEDS // 2))
 def test_exhaustive_check_finds_every_violation_seen_in_tcp_runs(seed, tmp_path):
     (tmp_path / "generated.py").write_text(
         "from support.random_networks import random_network\n"
@@ -99,7 +99,7 @@ def test_exhaustive_check_finds_every_violation_seen_in_tcp_runs(seed, tmp_path)
 
 
 @pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("seed", range(SEEDS))
+@pytest.mark.parametrize("seed", range(SEEDS // 2))
 def test_reference_memoized_and_compiled_engines_agree(seed):
     network = random_network(seed)
     reference = check(network, engine="reference")

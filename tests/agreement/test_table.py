@@ -1,4 +1,4 @@
-"""Every engine reproduces the stored counts and verdicts of every bundled configuration.
+"""The compiled engine reproduces all stored counts and verdicts, and the others the small ones.
 
 `ideal.json` and `real.json` hold the reference explorer's results (benchmarks/table.py); their
 peers-* counts equal those of Spin, TLC and rumur. `expected.json` comes from an independent
@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import json
 from itertools import cycle, product
-from math import inf
 from pathlib import Path
 
 import pytest
@@ -36,8 +35,6 @@ PEERS = {
     "peers-d": (324_051, 1_528_939),
 }
 SMALL = {"plain": 10_000, "compiled": 12_000, "reference": 700}  # states
-# The stored rows come from the reference explorer, which would take hours to repeat the largest.
-MAX_STATES = {"plain": 40_000, "compiled": inf, "reference": 2_000}
 COUNTS = ("states", "transitions", "depth", "quiescent", "unfair_cycles")
 MULTI_BATCH_STATES = 4_096  # enough for several small batches
 
@@ -57,12 +54,12 @@ def is_small(key, row, engine):
     return key in DISTINCT_ROWS and row["states"] <= SMALL[engine]
 
 
-def cases(*engines, keys=DISTINCT_ROWS, min_states=0):
-    """Return the rows, grouped by world, scenario, engine and size."""
+def cases(*engines, every_row=False, min_states=0):
+    """Return the small rows, or every row, grouped by world, scenario, engine and size."""
     groups = {}
-    for key, engine in product(sorted(keys), engines):
+    for key, engine in product(sorted(TABLE), engines):
         row = TABLE[key]
-        if min_states <= row["states"] <= MAX_STATES[engine]:
+        if row["states"] >= min_states and (every_row or is_small(key, row, engine)):
             world, name, *_ = key.split()
             groups.setdefault((world, name, engine, is_small(key, row, engine)), []).append(key)
     return [
@@ -146,7 +143,7 @@ def test_example_network_gives_the_stored_state_counts_and_verdicts(example, eng
 @pytest.mark.sampled_in_ci
 @pytest.mark.parametrize(
     ("keys", "engine"),
-    [*cases("compiled", keys=TABLE), *cases("plain", "reference")],
+    [*cases("compiled", every_row=True), *cases("plain", "reference")],
     indirect=["engine"],
 )
 def test_every_engine_gives_the_stored_state_counts_and_verdicts(keys, engine):

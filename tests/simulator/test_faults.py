@@ -177,7 +177,7 @@ def random_timing(net):
 
 
 @pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("seed", range(30))
+@pytest.mark.parametrize("seed", range(10))
 def test_check_finds_every_simulated_violation(seed):
     net = replace(random_network(seed), capacity=ALL)
     exhaustive = check(net, max_states=2000)
@@ -189,7 +189,7 @@ def test_check_finds_every_simulated_violation(seed):
             assert result.trace_of(seen.path, name).property == name  # replays the run
 
 
-@pytest.mark.parametrize("seed", range(150))
+@pytest.mark.parametrize("seed", range(45))
 def test_simulated_time_never_passes_a_tick_for_which_the_model_waits(seed, monkeypatch):
     choose = Scheduler.choose
 

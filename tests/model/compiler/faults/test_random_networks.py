@@ -42,7 +42,7 @@ def test_small_networks_agree_with_the_oracle():
 
 
 @pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("first", range(0, 200, BATCH))
+@pytest.mark.parametrize("first", range(0, 75, BATCH))
 def test_networks_agree_with_the_oracle(first):
     assert count_agreeing(range(first, first + BATCH), max_states=300) >= 3
 

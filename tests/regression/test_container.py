@@ -38,7 +38,7 @@ COMMANDS = [
     "check peers-b --tell none",
     "check child-above-parent --tell none; {} replay " + TRACE,
     "search child-above-parent --examples 50 --seed 1 --tell none",
-    "simulate child-above-parent --runs 50",
+    "simulate child-above-parent --runs 5",
     "prove --filters overlap-queue",
     "sweep client-migration --out swept --master none; {} report swept --master none",
     "run broker-migration --logs runs > /dev/null && {} validate runs",

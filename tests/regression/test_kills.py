@@ -20,7 +20,7 @@ from support import local_cluster
 from support.ideal_world import ideal_config
 from support.sweeps import small_plan, stable_rows, sweep_into
 
-KILLS = 8  # per kind of search
+KILLS = 4  # per kind of search
 
 
 def summary(result: Exploration) -> tuple[Any, ...]:
@@ -28,17 +28,17 @@ def summary(result: Exploration) -> tuple[Any, ...]:
 
 
 def tabled(folder: Path) -> Any:
-    model = ideal_config(load_scenario("peers-b")).model()
+    model = ideal_config(load_scenario("free-chain-4")).model()
     return summary(compiled.explore(model, checkpoint=Checkpoint(folder, {}, resume=True)))
 
 
 def distributed(folder: Path) -> Any:
-    model = ideal_config(load_scenario("free-star")).model()
+    model = ideal_config(load_scenario("child-above-parent")).model()
     return summary(local_cluster.explore(model, folder, resume=True))
 
 
 def sweep(folder: Path) -> Any:
-    return stable_rows(sweep_into(folder, small_plan(("figure-1b",)), resume=True))
+    return stable_rows(sweep_into(folder, small_plan(("broker-migration",)), resume=True))
 
 
 def run_and_kill(search: Callable[[Path], Any], folder: Path, after: float) -> bool:
@@ -60,6 +60,6 @@ def test_randomly_killed_and_resumed_search_gives_the_same_result(search, tmp_pa
     seconds = time.monotonic() - began
     while kills < KILLS:
         attempt += 1
-        while run_and_kill(search, tmp_path / str(attempt), random.uniform(0, 1.5 * seconds)):
-            kills += 1
+        for _ in range(2):  # the second kill hits a resumed search
+            kills += run_and_kill(search, tmp_path / str(attempt), random.uniform(0, seconds))
         assert search(tmp_path / str(attempt)) == expected

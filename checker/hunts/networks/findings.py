@@ -26,6 +26,7 @@ from .confirmation import confirm_run, trace_of_beginning
 from .hunt import GRAPH, NetworkHunt
 from .hunter import FastHunter
 from .long_runs import FEW_NODES_SIZES, LONGEST_RUN_SIZES, MOST_ROUNDS, has_few_nodes, rounds_of
+from .network import why_not_fast
 from .runs import FastRun, Graph
 from .searches import SearchedRun, result_of_failures, search_graph, shrink_by_searches, with_search
 from .shrinking import SMALL, Shrinker
@@ -122,7 +123,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
                 network = self.hunt.network(graph)
             except ModelError as error:
                 raise with_size(error, graph) from error
-            if self.fast.launcher.obstacle_of(network) is None:
+            if why_not_fast(network) is None:
                 running = self.fast.launcher.start(network, graph, rng)
                 lowest = sizes[:LONGEST_RUN_SIZES]
                 if rounds == MOST_ROUNDS and running.timed and len(graph) not in lowest:

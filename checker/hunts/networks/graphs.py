@@ -82,7 +82,8 @@ def dead_ends(graph: Graph, names: Iterable[str]) -> list[str]:
     towards_root: dict[str, str] = {}
     for name in sorted(graph.keys() - unneeded):
         if name not in towards_root:  # the first of its component
-            towards_root.update(nx.bfs_predecessors(whole, name, sort_neighbors=sorted))
+            edges = nx.bfs_edges(whole, name, sort_neighbors=sorted)
+            towards_root.update((child, parent) for parent, child in edges)
             continue
         while (name := towards_root[name]) in unneeded:
             unneeded.remove(name)

@@ -18,7 +18,7 @@ from .convergence import Patience
 from .driver import UNIFORM, Driver, GraphPlan, UntimedDriver, plan_of
 from .hunt import NetworkHunt
 from .long_runs import USUAL_ROUNDS
-from .network import Launcher, RunningNetwork
+from .network import Launcher, RunningNetwork, why_not_fast
 from .runs import FastRun, Graph, GraphStep
 from .timed import TimedNetwork
 from .timed_driver import TimedDriver
@@ -93,7 +93,7 @@ class FastHunter:
     def try_start(self, graph: Graph, rng: Random) -> RunningNetwork | None:
         try:
             network = self.hunt.network(graph)
-            if self.launcher.obstacle_of(network) is not None:
+            if why_not_fast(network) is not None:
                 return None
             running = self.launcher.start(network, graph, rng)
         except RoamcheckError:  # such as a move or a property that names a deleted node

@@ -39,7 +39,9 @@ from roamcheck.spec.messages import (
     Sub,
     Timestamp,
     Uns,
+    describe,
 )
+from roamcheck.spec.messages import kind as kind_of
 from roamcheck.spec.state import Broker
 from support import naive
 from support.ideal_world import ideal_config
@@ -300,3 +302,23 @@ def test_distinct_states_have_distinct_digests() -> None:
         states = naive.explore(model).depth
         assert len({digest(state) for state in states}) == len(states)
         json.dumps([to_data(value) for state in states for value in state], allow_nan=False)
+
+
+@pytest.mark.parametrize(
+    ("message", "field", "problem"),
+    [
+        (Mig("s1", "b1"), "anew", "not a boolean"),
+        (Mig("s1", "b1"), "previous", "not a name"),
+        (Filters(("f1",)), "filters", "not a list"),
+    ],
+)
+def test_a_number_is_refused_in_a_field_of_another_type(message, field, problem):
+    with pytest.raises(InvalidMessage, match=problem):
+        message_from_data({**to_data(message), field: 1})
+
+
+def test_a_stored_message_of_a_variant_is_shown_without_its_class():
+    data = {"kind": "PARCEL", "fields": {"events": ["e1", "e2"], "hops": 2}}
+    message = message_from_data(data)
+    assert (kind_of(message), describe(message)) == ("PARCEL", "PARCEL(events=[e1, e2], hops=2)")
+    assert to_data(message) == data

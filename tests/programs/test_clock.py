@@ -369,3 +369,14 @@ def test_only_a_use_that_can_notice_gets_the_warning_about_tick(use, is_absolute
     result = run(body, tmp_path)
     assert result.ok
     assert bool(warning(result, "reads the clock")) == USES[use]
+
+
+@pytest.mark.parametrize("test", ["(age + 1) / 2 < 2", "3 - age > 0", "abs(-age) - 3 < 0"])
+def test_arithmetic_on_an_age_does_not_hide_that_it_reaches_its_limit(test, tmp_path):
+    body = f"""
+        began = time.monotonic()
+        while (lambda age: {test})(time.monotonic() - began):
+            await asyncio.sleep(1)
+        self.result = "expired"
+    """
+    assert OneProgram(body, "subject.result == 'expired'").check(tmp_path).ok

@@ -366,3 +366,23 @@ def test_a_trace_shows_what_a_step_does_to_files(tmp_path):
     result = OneProgram(body, module="from pathlib import Path").check(tmp_path)
     text = str(result["no_exception"].trace)
     assert all(line in text for line in ("a now holds b'1'", "renames a to b", "deletes b"))
+
+
+def test_rarely_used_calls_act_like_real_ones(tmp_path):
+    body = """
+        fd = os.open("x", os.O_RDWR | os.O_CREAT, 0o600)
+        twin = os.dup(fd)
+        assert os.writev(twin, [b"ab", b"c"]) == os.lseek(fd, 0, os.SEEK_CUR) == 3
+        assert fcntl.fcntl(fd, fcntl.F_GETFL) & os.O_ACCMODE == os.O_RDWR
+        os.link("x", "y")
+        os.chown("y", -1, -1)
+        status = os.stat("y")
+        assert status == os.fstat(fd) and (len(status), status[3], status[6]) == (10, 2, 3)
+        assert status.st_blocks > 0
+        assert os.access("x", os.W_OK) and not os.access("x", os.X_OK)
+        assert not os.access("missing", os.F_OK) and os.readlink("link") == "d"
+        (entry,) = [entry for entry in os.scandir() if entry.name == "x"]
+        assert entry.is_file() and entry.inode() == status.st_ino
+        self.result = Path(entry).read_text()
+    """
+    assert program(body, "subject.result == 'abc'").check(tmp_path).ok

@@ -3,6 +3,7 @@
 import pytest
 
 from roamcheck import ModelError, check
+from support.one_program import OneProgram
 
 TEMPLATE = """
 import asyncio, contextvars, itertools, random, socket, threading, time
@@ -249,3 +250,17 @@ def test_jobs_dial_on_live_objects(body, results, deviations, tmp_path):
 def test_cycles_close_while_a_program_holds_a_pool(tmp_path):
     body = "pool = ThreadPoolExecutor()\nwhile True:\n    await loop.run_in_executor(pool, int)"
     assert checked(tmp_path, body, [None]).ok
+
+
+def test_shutting_down_the_default_executor_awaits_its_jobs(tmp_path):
+    body = """
+        loop = asyncio.get_running_loop()
+        done = []
+        loop.run_in_executor(None, done.append, 1)
+        await loop.shutdown_default_executor()
+        try:
+            loop.run_in_executor(None, done.append, 2)
+        except RuntimeError:
+            self.result = [*done]
+    """
+    assert OneProgram(body, "subject.result == [1]").check(tmp_path).ok

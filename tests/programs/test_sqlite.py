@@ -159,3 +159,19 @@ def test_what_would_differ_is_refused(body, message, checked, tmp_path, monkeypa
     monkeypatch.chdir(tmp_path)
     with pytest.raises(ModelError, match=message):
         checked(body)
+
+
+def test_an_image_has_the_commits_of_other_connections(checked):
+    body = """
+        reader = connect()
+        writer = connect()
+        writer.execute("insert into t values ('news')")
+        self.result = b"news" in reader.serialize(), writer.total_changes, reader.total_changes
+    """
+    assert checked(body, "subject.result == (True, 1, 0)").ok
+
+
+@pytest.mark.parametrize("call", ["blobopen('t', 'x', 1)", "deserialize(b'')"])
+def test_a_write_without_a_statement_is_refused(checked, call):
+    with pytest.raises(ModelError, match=call.partition("(")[0]):
+        checked(f"connect().{call}")

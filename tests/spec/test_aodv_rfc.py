@@ -112,3 +112,10 @@ def has_loop(kind, careful, seed):
 @pytest.mark.parametrize("kind", [Router, RfcRouter])
 def test_random_runs_loop_only_if_expiry_keeps_the_sequence_number(kind, raises):
     assert any(has_loop(kind, Careful(raises=raises), seed) for seed in range(30)) != raises
+
+
+def test_a_used_route_gets_exactly_one_more_lifetime():
+    router = Router("a", ("b",)).with_route("x", Route("b", 2, 1)).uses("x")
+    router = router.timeout("route to x")
+    assert router.route("x") == Route("b", 2, 1)
+    assert not router.timeout("route to x").route("x").valid

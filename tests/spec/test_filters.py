@@ -323,3 +323,10 @@ def test_event_filter_round_trips_through_a_toml_table(
 def test_filter_with_a_repeated_operator_cannot_become_a_toml_table() -> None:
     with pytest.raises(ValueError, match="a has two constraints !=; a table can hold only one"):
         filter_table(Filter((Constraint("a", "!=", 1), Constraint("a", "!=", 2))))
+
+
+def test_an_attribute_needs_a_name_also_outside_a_file():
+    with pytest.raises(FilterError, match="not an attribute name"):
+        Constraint("two words", "=", 1)
+    with pytest.raises(FilterError, match="not an attribute name"):
+        parse_attributes({1: 1})

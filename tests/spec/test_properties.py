@@ -16,6 +16,7 @@ from roamcheck import check, load
 from roamcheck.checker.core.verdicts.verdict import Holds, Violated
 from roamcheck.model.interface import Model, PropertyKind, State
 from roamcheck.model.scenario import parse_scenario
+from roamcheck.spec import own
 from roamcheck.spec.messages import (
     LOST,
     Bmig,
@@ -716,3 +717,14 @@ def test_only_invariants_over_event_history_are_marked_as_staying_violated():
         if prop.kind is PropertyKind.EVERY_STATE and not prop.violation_persists
     }
     assert recoverable == {"well-formed", "one-next-hop", "timestamp-bound"}
+
+
+@pytest.mark.parametrize("direction", [("s9", "b1"), ("s1", "s2"), ("s1", "b9")])
+def test_a_next_hop_for_or_to_a_stranger_is_ill_formed(direction):
+    (message,) = violations("well-formed", REPAIRED, {"b4": set_fields(directions=(direction,))})
+    assert message.startswith("a next hop leads to a broker, to its own subscriber or nowhere")
+
+
+def test_a_field_of_a_variant_is_shown_in_a_fixed_order():
+    value = frozenset({"e2", "e1"}), Entry("f1", "b1", "s1"), Fmig(), PropertyKind.RUN
+    assert own.show(value) == "[{e1, e2}, (f1, b1, s1), (), RUN]"

@@ -389,3 +389,12 @@ print("PING(t=1)" in str(result.traces["unpinged"]))
         command, input=shipped, capture_output=True, cwd=Path(tmp_path), check=False
     )
     assert done.stdout.decode().splitlines() == ["['t', 'pings']", "True"], done.stderr.decode()
+
+
+def test_a_hunt_shows_the_messages_in_flight_to_a_property_of_the_net():
+    def silent(net):
+        return not net.in_flight
+
+    options = {"properties": ["silent"], "examples": 3, "first": True, "strategy": "swarm"}
+    result = roamcheck.search(protocol=variant(BASE, always=[silent]), brokers=2, **options)
+    assert result["silent"].failed

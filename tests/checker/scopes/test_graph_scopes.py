@@ -8,7 +8,7 @@ import pytest
 from roamcheck import Network, Program, check, hunt, replay, search
 from roamcheck.checker.scopes import ladder
 from roamcheck.checker.scopes.networks import rungs
-from roamcheck.checker.scopes.networks.groups import Grouping, every_graph
+from roamcheck.checker.scopes.networks.groups import Grouping, content, every_graph
 from roamcheck.checker.scopes.networks.system import load_graph_scopes
 from roamcheck.nodes.errors import ModelError, UsageError
 from support.commands import roamcheck as command
@@ -159,3 +159,22 @@ def test_a_hunt_only_warns_of_a_failure_beyond_at_most():
 
 def test_search_has_no_ladder():
     assert not hasattr(search(f"{MODELS}:pokes", nodes=2, seconds=0.01), "scopes")
+
+
+def test_graphs_share_no_search_if_their_settings_differ_in_hidden_parts():
+    cycles = [[], []]
+    for cycle in cycles:
+        cycle.append(cycle)
+    values = [1, True, 1.0, object(), object(), {"a": 1}, {"a": 2}, *cycles]
+    assert len({*map(content, values)}) == len(values)
+
+
+@pytest.mark.parametrize("nodes", [99, range(2, 5, 2)])
+def test_sizes_that_cannot_be_listed_are_refused(nodes):
+    with pytest.raises(UsageError, match="a check takes 1-"):
+        checked("pokes", nodes)
+
+
+def test_too_many_concurrent_moves_are_refused():
+    with pytest.raises(UsageError, match="must be at most"):
+        check(f"{MODELS}:pokes", nodes=2, concurrent_moves=999)

@@ -183,3 +183,21 @@ def test_set_order_is_explored_or_reported_in_every_handler(event, member):
     except ModelError as error:
         outcome = str(error)
     assert outcome == "violated" or "order of a set" in outcome or "its orders" in outcome
+
+
+def test_an_exception_shows_the_choice_that_led_to_it():
+    class Divider(Node):
+        def receive(self, sender, message):
+            self.share = 1 / self.choose([1, 0])
+
+    result = check(Network({"a": Divider()}, moves=[Tell("a", 1)]))
+    assert "chooses 0" in str(result["no_exception"].trace)
+
+
+def test_a_generator_cannot_be_sent():
+    class Lazy(Node):
+        def receive(self, sender, message):
+            self.send("a", (n for n in range(2)))
+
+    with pytest.raises(ModelError, match="generator"):
+        check(Network({"a": Lazy()}, moves=[Tell("a", 1)]))

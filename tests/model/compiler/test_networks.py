@@ -495,3 +495,41 @@ def test_network_is_not_quiescent_while_a_settling_action_is_enabled() -> None:
     result = check(net)
     assert result.stats.states == 3
     assert result.stats.quiescent == 1
+
+
+def stays_lit(before: Lamp, after: Lamp) -> bool:
+    return after.on
+
+
+@pytest.mark.parametrize(
+    ("keywords", "message"),
+    [
+        ({"nodes": []}, "has no nodes"),
+        ({"nodes": [{"a": Reader()}, {"b": Reader()}]}, "must have the same node names"),
+        ({"nodes": dict.fromkeys("abcdefghijklm", Reader()), "partitions": 1}, "supports at most"),
+        ({"links": [1]}, "must contain pairs"),
+        ({"links": [("a", "a", "a")]}, "must contain pairs"),
+        ({"links": [("a", 1)]}, "there is no node 1"),
+        ({"links": {"a": [1]}}, "must be a list of node names"),
+        ({"harmless": [SEEN]}, "harmless must contain names"),
+        ({"sealed": [pytest]}, "sealed must name whole packages"),
+        ({"sealed": ["os.path"]}, "sealed must name whole packages"),
+        ({"background": [1]}, "must contain names of timers"),
+        ({"describe": "short"}, "describe must be a function"),
+        ({"at_most": -1}, "non-negative integer"),
+        ({"leads_to": [(done,)]}, "must contain pairs"),
+        ({"every_step": [stays_lit]}, "no node is a Lamp"),
+        ({"every_step": [lambda a, b: True]}, "one node before and after a step"),
+        ({"moves": [lambda a: None]}, "must return a Change or a string"),
+        ({"moves": [lambda a: Change(cuts=[("a",)])]}, "expected tuples of 2 items"),
+        ({"moves": [lambda a: Change(cuts=["a"])]}, "expected tuples of 2 items"),
+        ({"nodes": {"a": node(start=lambda self: (self, [Close("a")]))}}, "its link to itself"),
+        (
+            {"nodes": {"a": node(restart=lambda self: (self, [("a", 1)]))}, "crashes": 1},
+            "must not send",
+        ),
+    ],
+)
+def test_an_invalid_keyword_is_refused(keywords: dict[str, Any], message: str) -> None:
+    with pytest.raises(ModelError, match=message):
+        check(Network(**{"nodes": {"a": Reader()}, **keywords}))

@@ -44,7 +44,7 @@ from roamcheck.model.scenario import (
 )
 from roamcheck.nodes.interface import Close, NodeState, Open
 from roamcheck.spec.filters import parse_filter
-from roamcheck.spec.heartbeats import Heartbeat, Member, Station, priority
+from roamcheck.spec.heartbeats import Heartbeat, Member, Station, priority, spanning_tree
 from roamcheck.spec.messages import Pub, Sub
 from roamcheck.spec.pubsub import BrokerNode, family
 from roamcheck.spec.readings import PRINTED
@@ -524,3 +524,10 @@ def test_events_are_delivered_after_leader_failure_in_simulation(next_hop: str) 
     air.call_broker("b2", "receive", "p", Pub("e"))  # type: ignore[arg-type]
     air.run(2)
     assert ("b10", "s", Pub("e")) in air.delivered  # type: ignore[arg-type]
+
+
+@pytest.mark.parametrize("hop", [None, "b3", "b1"])
+def test_a_dead_end_a_cycle_or_a_lost_link_is_no_spanning_tree(hop: Any) -> None:
+    members = [Member("b3", "b1", "b2", 0), Member("b2", "b1", hop, 0), Member("b1", "b1", None, 0)]
+    assert str(spanning_tree(members, [("b2", "b3")])).endswith("path = b3 → b2")
+    assert (spanning_tree(members, [("b2", "b3"), ("b1", "b2")]) is None) == (hop == "b1")

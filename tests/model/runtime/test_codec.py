@@ -11,6 +11,7 @@ import pytest
 
 from roamcheck.model.runtime.codec import MessageCodec
 from roamcheck.model.runtime.definitions import definitions
+from roamcheck.model.runtime.object_codec import ObjectCodec
 from roamcheck.nodes.errors import ModelError
 
 
@@ -57,3 +58,26 @@ def test_message_encoding_rejects_values_that_cannot_be_decoded(value: Any) -> N
 def test_decode_rejects_unknown_types_and_fields(data: Any) -> None:
     with pytest.raises(ValueError, match=r"kind|has"):
         CODEC.decode(data)
+
+
+@dataclass
+class Box:
+    item: Any
+
+
+@pytest.mark.parametrize(
+    ("data", "problem"),
+    [
+        ({"$same": 1}, "no earlier object"),
+        ({"kind": "Box"}, "the field item is missing"),
+        ({"kind": "Box", "item": 1, "__dict__": {}}, "__dict__ cannot be set"),
+    ],
+)
+def test_a_damaged_mutable_message_is_refused(data: Any, problem: str) -> None:
+    with pytest.raises(ValueError, match=problem):
+        ObjectCodec([Box]).decode(data)
+
+
+def test_a_mutable_message_needs_a_class_that_the_receiver_knows() -> None:
+    with pytest.raises(ModelError, match="Box cannot be sent"):
+        ObjectCodec([]).encode(Box(1))

@@ -15,7 +15,9 @@ from roamcheck.spec.messages import LOST, Ack, Done, Frame, Pub, PubFor
 from roamcheck.spec.readings import REPAIRED
 from roamcheck.spec.repaired import custody, frames
 from roamcheck.spec.repaired.frames import FRESH, Line, Receipt, apply_ack, receive, send
+from roamcheck.spec.repaired.mftr_alg2_events import resend_from_custody
 from roamcheck.spec.repaired.state import ArrowBroker, Kept
+from roamcheck.spec.rules import Reaction
 from roamcheck.spec.state import Send
 from support.ideal_world import ideal_config
 from support.messages import turn_message
@@ -232,3 +234,12 @@ def test_reliability_layers_are_rejected_outside_the_repaired_protocol(layer: st
         for v in check_layer("broker-migration", layer).verdicts.values()
         if not hasattr(v, "why")
     )
+
+
+def test_a_returned_event_is_queued_once_unless_it_was_acknowledged() -> None:
+    empty = ArrowBroker("b1", ("b2",), (), ())
+    assert resend_from_custody(empty, "e1", ["s1"], "b3") == Reaction(empty)
+    held = custody.hold(empty, "e1", "s1", "b2", "b3")
+    queued = custody.hold(empty, "e1", "s1", "b2", LOST).enqueued("e1", "s1")
+    for broker in held, held.enqueued("e1", "s1"):
+        assert resend_from_custody(broker, "e1", ["s1"], "b3") == Reaction(queued)

@@ -9,7 +9,7 @@ import pytest
 from roamcheck.checker.hunts.interface import Failure
 from roamcheck.checker.hunts.networks import shrinking
 from roamcheck.checker.hunts.networks.graph_edits import graph_size
-from roamcheck.checker.hunts.networks.graphs import draw_graph, literal, node_names
+from roamcheck.checker.hunts.networks.graphs import dead_ends, draw_graph, literal, node_names
 from roamcheck.checker.hunts.networks.hunt import NetworkHunt
 from roamcheck.checker.hunts.networks.runs import FastRun, GraphStep
 from roamcheck.checker.hunts.networks.searches import shrink_searched
@@ -133,3 +133,8 @@ def test_searched_graph_shrinks_although_small_graphs_pass():
     assert (graph_size(graph), found) == ((10, 9), "on 10")
     assert_drawable(tried, 3)
     assert len({*map(repr, tried)}) == len(tried)
+
+
+def test_a_node_between_two_kept_ones_is_no_dead_end():
+    line = {"a": ["b"], "b": ["a", "c"], "c": ["b", "d"], "d": ["c"]}
+    assert dead_ends(line, ["b", "d"]) == ["d"]

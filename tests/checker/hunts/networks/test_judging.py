@@ -207,3 +207,63 @@ def test_shrinking_keeps_a_node_outside_the_graph():
 
     [finding] = api.search(roaming, nodes=6, first=True, strategy="swarm").findings
     assert ([*finding.graph], finding.moves) == (["n00", "n01"], 2)
+
+
+@pytest.mark.parametrize(
+    "read",
+    [
+        lambda nodes: nodes.copy(),
+        lambda nodes: nodes | {},
+        lambda nodes: {} | nodes,
+        lambda nodes: {name: nodes[name] for name in reversed(nodes)},
+        lambda nodes: nodes.get("nobody", nodes),
+    ],
+    ids=["copy", "or", "ror", "reversed", "get"],
+)
+def test_a_property_may_use_the_nodes_as_a_dict(read):
+    def none_touched(net):
+        return all(map(untouched, read(net.nodes).values()))
+
+    def sound(net):
+        return all(map(anything, read(net.nodes).values()))
+
+    result = hunt(Peer, {"always": [sound, none_touched]})
+    assert [name for name in result if result[name].failed] == ["none_touched"]
+
+
+@pytest.mark.parametrize(
+    ("options", "problem"),
+    [
+        ({"brokers": 0}, "brokers"),
+        ({"brokers": range(2, 8, 2)}, "a number or a range"),
+        ({"brokers": 2, "params": {"n": 1}}, "params does not apply"),
+        ({"brokers": 2, "kinds": ["link-up"]}, "use merge"),
+        ({"brokers": 2, "losses": 1}, "needs an unreliable radio"),
+        ({"brokers": 2, "regressions": True}, "needs a variant"),
+    ],
+)
+def test_a_hunt_refuses_options_that_it_would_ignore(options, problem):
+    with pytest.raises(api.UsageError, match=problem):
+        api.hunt(examples=1, **options)
+
+
+def never_counts(before: Peer, after: Peer):
+    return after.count == before.count
+
+
+class Lazy(Peer):
+    def __init__(self, near):
+        super().__init__(near)
+        self.tickets = (n for n in range(3))
+
+
+def test_a_step_property_sees_the_former_state_of_a_node_that_cannot_be_copied():
+    assert hunt(Lazy, {"every_step": [never_counts]})["never_counts"].failed
+
+
+@pytest.mark.parametrize("kind", [Beacon, Clock])
+def test_a_step_property_is_asked_only_about_steps_that_change_a_node(kind):
+    def refuses(before, after):
+        return False
+
+    assert hunt(kind, {"every_step": [refuses]}, steps=10)["refuses"].failed == (kind is Clock)

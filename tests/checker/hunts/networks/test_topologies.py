@@ -191,3 +191,35 @@ def test_a_sweep_replays_and_resumes_only_on_the_same_graph(tmp_path):
     assert "b.2" in command("replay", tmp_path / "out" / finding["trace"], "--model", model).stdout
     assert sweep("c-3;b.2\na 1;b.2").returncode == 1
     assert "its graph_checksum is" in " ".join(sweep("a 1,b.2\na 1,c-3").stderr.split())
+
+
+@pytest.mark.parametrize(
+    ("text", "cause"),
+    [
+        ("source target\nNew York Boston", "more columns than the header"),
+        ("link,cost\na,1\nb,2", "only one column of nodes"),
+        ("a,?", "for a name"),
+        ("0 2 5\n2 0 3\n5 3 0", "matrix"),
+        ("x y z\n0 2 5\n2 0 3\n5 3 0", "matrix"),
+        ("a\0 b\0", "known encoding"),
+        ("a\a b", "printable name"),
+        ("<graphml><graph></graph><graph></graph></graphml>", "several graphs"),
+        ("graph [ node", "not valid GML"),
+    ],
+)
+def test_a_file_that_would_give_another_graph_is_refused(read, text, cause):
+    with pytest.raises(UsageError, match=cause):
+        read(text)
+
+
+@pytest.mark.parametrize("text", [",a,b\n,b,c", "'a' 'b'\n'b' 'c'", "a|b||\nb|c||"])
+def test_empty_columns_and_single_quotes_are_dropped(read, text):
+    assert read(text) == LINE
+
+
+def test_a_source_that_is_no_graph_is_refused(tmp_path):
+    for source in [("a", "b")], {"a": "bc"}:
+        with pytest.raises(UsageError, match="expected a file"):
+            read_topology(source)
+    with pytest.raises(UsageError, match="cannot be read"):
+        read_topology(tmp_path / "missing")

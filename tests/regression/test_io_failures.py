@@ -171,16 +171,8 @@ def test_oversized_input_is_refused_before_the_search(args, message, tmp_path):
 
 
 def test_killed_jvm_gives_one_warning_and_a_resumable_checkpoint(tmp_path):
-    args = [
-        "check",
-        "free-crash",
-        "--json",
-        "result.json",
-        "--checkpoint",
-        "kept",
-        "--engine",
-        "spark",
-    ]
+    args = ["check", "loss-silent-event", "--json", "result.json", "--checkpoint", "kept"]
+    args += ["--engine", "spark"]
     search = subprocess.Popen([*ROAMCHECK, *args], cwd=tmp_path, stderr=subprocess.PIPE, text=True)
     while not (tmp_path / "kept" / "checkpoint.json").exists():
         assert search.poll() is None
@@ -188,8 +180,8 @@ def test_killed_jvm_gives_one_warning_and_a_resumable_checkpoint(tmp_path):
     os.kill(next(pid for pid, parent, _ in processes() if parent == search.pid), signal.SIGKILL)
     _, stderr = search.communicate(timeout=300)
     assert stderr.splitlines() == [
-        "roamcheck: warning: free-crash: the search ended early: Spark: the JVM has exited;"
-        " --resume continues from the last level"
+        "roamcheck: warning: loss-silent-event: the search ended early:"
+        " Spark: the JVM has exited; --resume continues from the last level"
     ]
     again = run(*args, "--resume", cwd=tmp_path, stdout=subprocess.PIPE)
     assert (search.returncode, again.returncode) == (3, 1)

@@ -3,6 +3,7 @@
 import json
 import os
 import pty
+import re
 import subprocess
 import sys
 import time
@@ -102,12 +103,17 @@ def debugged(folder, *commands, options=()):
     return result.stdout
 
 
+def stops(output):
+    """Return the function of each stop. Python 3.13 stops a line earlier: on `breakpoint()`."""
+    return re.findall(r"> .*\.py\(\d+\)(\w+)\(\)", output)
+
+
 def test_a_program_stops_once_for_each_pass(program):
     printing = "p seen, LIMIT, now > 0, open('journal').read()"
     output = debugged(
         program, printing, "p now", "p time.sleep(0), asyncio.run(0)", "c", printing, "c", "c"
     )
-    assert output.count("-> seen = following(seen)") == 2
+    assert stops(output) == ["serve", "serve"]
     assert "(0, 7, True, 'x')" in output
     assert "(0, 7, True, 'xx')" in output
     assert not (program / "journal").exists()
@@ -124,7 +130,7 @@ def test_stepping_stays_in_the_users_code_and_passes_an_await(program):
 @pytest.mark.parametrize("commands", [["q", "p 6 * 7"], []])
 def test_quitting_or_the_end_of_the_input_ends_cleanly(program, commands):
     output = debugged(program, *commands)
-    assert output.count("-> seen") == 1
+    assert stops(output) == ["serve"]
     assert "(Pdb) 42" not in output
     assert sys.gettrace() is None
     assert sys.breakpointhook is sys.__breakpointhook__
@@ -153,7 +159,7 @@ def test_a_class_node_stops_only_with_the_choices_of_the_trace(tmp_path):
         "(Pdb) (0, 6)",
         "(Pdb) (6, 6)",
     ]
-    assert debugged(tmp_path, *commands, options=["--step", "2"]).count("-> self.total") == 1
+    assert stops(debugged(tmp_path, *commands, options=["--step", "2"])) == ["timeout"]
 
 
 @pytest.mark.parametrize("command", ["check", "search"])
@@ -181,5 +187,5 @@ def test_waiting_at_a_terminal_is_no_timeout(program):
                 output += data
     os.close(ours)
     assert process.returncode == 0
-    assert output.count(b"-> seen = following(seen)") == 2
+    assert stops(output.decode()) == ["serve"] * 3  # two passes, and one `n`
     assert b"roamcheck: " not in output

@@ -156,7 +156,9 @@ class AcknowledgedLink:
     def rejecting_bad_input(self) -> Iterator[None]:
         try:
             yield
-        except (json.JSONDecodeError, UnicodeDecodeError, RecursionError) as error:
+        except RecursionError:  # Python 3.14 would tell the peer of a "stack overflow"
+            self.reject("invalid JSON: nested beyond the recursion limit")
+        except (json.JSONDecodeError, UnicodeDecodeError) as error:
             self.reject(f"invalid JSON: {error}")
         except ValueError as error:
             self.reject(str(error))

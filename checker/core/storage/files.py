@@ -38,15 +38,16 @@ def read_text(name: str, limit: int = 16 << 20) -> str:
     where = printable(name)
     path = Path(name)
     try:
+        size = path.stat().st_size  # first, since `is_file` hides every error from Python 3.14
         if path.is_dir():
             raise FileError(f"{where}: is a folder; expected a file")
         if not path.is_file():
-            raise FileError(
-                f"{where}: {'is not a regular file' if path.exists() else 'no such file'}"
-            )
-        if path.stat().st_size > limit:
-            raise FileError(f"{where}: {path.stat().st_size:,} bytes; at most {limit:,} are read")
+            raise FileError(f"{where}: is not a regular file")
+        if size > limit:
+            raise FileError(f"{where}: {size:,} bytes; at most {limit:,} are read")
         return path.read_text(encoding=detect_encoding(path)).removeprefix("\ufeff")
+    except (FileNotFoundError, NotADirectoryError):
+        raise FileError(f"{where}: no such file") from None
     except UnicodeDecodeError as error:
         raise FileError(f"{where}: not UTF-8 text (byte {error.start})") from None
     except (OSError, ValueError) as error:

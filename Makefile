@@ -164,8 +164,9 @@ measure:
 	@+$(ON_ALL_CORES) $(addprefix measure-in/,$(or $(AGAIN),$(FOLDERS)))
 	@$(MEASURE) -m pytest -qqq -m '' --collect-only -p support.measuring.choosing
 
+# roamcheck is a plugin of pytest, which would rewrite each function with an `assert`. The probe would not recognize those.
 measure-in/%: FORCE
-	$(MEASURE) -m pytest -q -m '' -p support.measuring.recorder $(if $(AGAIN),--again) $*
+	$(MEASURE) -m pytest -q --assert=plain -m '' -p support.measuring.recorder $(if $(AGAIN),--again) $*
 
 lint: $(VENV)/installed-for-work
 	$(BIN)/ruff check

@@ -1,5 +1,6 @@
 """The stored traces of programs depend on what these do, and not on the runtime's private names."""
 
+import asyncio
 import os
 import re
 import shutil
@@ -25,10 +26,10 @@ RENAMED = (
 RECORD_AND_REPLAY = """
 import sys, roamcheck
 from roamcheck.programs.runtime.loop import LoopRenamed
-model, edited, *traces = sys.argv[1:]
+model, *paths = sys.argv[1:]
 system = roamcheck.load(model, params={"holds_socket": True})
 roamcheck.check(system, first=True)["is_small"].trace.save("again.jsonl")
-print([len(roamcheck.replay(trace, edited).warnings) for trace in traces])
+print([len(roamcheck.replay(*pair).warnings) for pair in zip(paths[::2], paths[1::2])])
 """
 
 
@@ -43,6 +44,15 @@ def recorded(tmp_path_factory):
 def edited(folder, old="", new=""):
     path = folder / MODEL.name
     path.write_text("# A comment.\n" + MODEL.read_text().replace(old, new))
+    return path
+
+
+def edited_as_released(folder, old="", new=""):
+    """Keep the connection open. The samples are from before asyncio closed a dropped writer."""
+    (folder / "released").mkdir()
+    path = edited(folder / "released", old, new)
+    if hasattr(asyncio.StreamWriter, "__del__"):
+        path.write_text(path.read_text().replace(".encode())", ".encode()); await reader.read()"))
     return path
 
 
@@ -67,7 +77,8 @@ def copy_with_other_names(folder):
 def test_traces_depend_on_neither_private_names_nor_the_working_folder(tmp_path, recorded):
     copy_with_other_names(tmp_path / "package")
     (working := tmp_path / "working").mkdir(mode=0o710)
-    arguments = MODEL, edited(working), recorded, RELEASED, RELEASED_WITH_SOCKET
+    former = edited_as_released(working)
+    arguments = MODEL, recorded, edited(working), RELEASED, former, RELEASED_WITH_SOCKET, former
     output = subprocess.check_output(
         [sys.executable, "-c", RECORD_AND_REPLAY, *arguments],
         cwd=working,
@@ -81,8 +92,8 @@ def test_traces_depend_on_neither_private_names_nor_the_working_folder(tmp_path,
 
 
 def test_an_added_comment_only_warns(tmp_path, recorded):
-    for trace in (recorded, RELEASED):
-        assert roamcheck.replay(trace, edited(tmp_path)).warnings == (EDITED,)
+    assert roamcheck.replay(recorded, edited(tmp_path)).warnings == (EDITED,)
+    assert roamcheck.replay(RELEASED, edited_as_released(tmp_path)).warnings == (EDITED,)
 
 
 @pytest.mark.parametrize("word", ["global", "file", "local", "message"])
@@ -94,7 +105,7 @@ def test_changed_data_is_noticed_wherever_it_is(tmp_path, recorded, word):
 @pytest.mark.parametrize("trace", [RELEASED, RELEASED_WITH_SOCKET], ids=["plain", "socket"])
 def test_a_released_trace_notices_a_changed_attribute(tmp_path, trace):
     with pytest.raises(ReplayMismatch):
-        roamcheck.replay(trace, edited(tmp_path, "[1, 2, 3]", "[1, 2, 4]"))
+        roamcheck.replay(trace, edited_as_released(tmp_path, "[1, 2, 3]", "[1, 2, 4]"))
 
 
 def test_a_released_trace_says_when_its_states_cannot_be_compared():

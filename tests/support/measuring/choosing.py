@@ -20,7 +20,7 @@ CHEAP_SECONDS = 0.1  # all such rows together fit into `make check`
 CHEAP_FIXTURE_SECONDS = 1
 SAMPLE_SECONDS = 2  # for the rows of each oracle
 # The last hundredth of the branches would cost as much as all the others.
-MOST_SECONDS_PER_BRANCH = 0.6
+MOST_SECONDS_PER_BRANCH = 0.5
 
 
 def is_cheap(measurement):

@@ -304,14 +304,10 @@ def encoding_errors(files: Iterable[Path]) -> Iterator[None]:
 
 def forget_directory_listings() -> None:
     """Make imports see new files, without reading archives again: a Spark worker has large ones."""
-    # `importlib.invalidate_caches` would also import `importlib.metadata`, which slows the start.
-    for path, finder in [*sys.path_importer_cache.items()]:
-        if isinstance(finder, zipimporter):
-            continue
-        if finder is None or not os.path.isabs(path):  # the working directory may have changed
-            del sys.path_importer_cache[path]
-        elif hasattr(finder, "invalidate_caches"):
-            finder.invalidate_caches()
+    finders = sys.path_importer_cache
+    archives = {p: finders.pop(p) for p, f in [*finders.items()] if isinstance(f, zipimporter)}
+    importlib.invalidate_caches()
+    finders.update(archives)
 
 
 def is_outdated(module: ModuleType | None, file: Path) -> bool:

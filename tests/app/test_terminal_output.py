@@ -2,6 +2,8 @@
 
 import logging
 import re
+from contextlib import nullcontext
+from dataclasses import replace
 from itertools import count
 
 import click
@@ -13,6 +15,7 @@ from roamcheck.app import report
 from roamcheck.app.commands import check as check_command
 from roamcheck.app.commands.papers import lists
 from roamcheck.app.output import CheckedStream
+from roamcheck.checker.core.verdicts.verdict import Progress
 from support.commands import roamcheck
 
 
@@ -94,3 +97,14 @@ def test_check_help_lists_every_visible_option_once_with_model_options_first():
     options = [param for param in check_command.check.params if isinstance(param, click.Option)]
     assert sorted(listed) == sorted(option.opts[0] for option in options if not option.hidden)
     assert listed[0] == "--set"
+
+
+def test_progress_line_shows_the_task_or_else_the_speed_of_the_search(monkeypatch):
+    shown = []
+    monkeypatch.setattr(report, "status", lambda _: nullcontext(lambda *line: shown.append(line)))
+    searching = Progress(states=10, transitions=20, frontier=0, depth=3, seconds=2)
+    with report.progress("model") as observe:
+        observe(searching)
+        observe(replace(searching, task="saving", share_done=0.5))
+    assert shown[0][0].startswith("10 states, 5 states/s, depth 3, ")
+    assert shown[1] == ("10 states, saving", 0.5)

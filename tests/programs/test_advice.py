@@ -247,3 +247,17 @@ def test_other_timers_may_be_silenced_by_one_line_for_the_class():
     dormant, limit = timers(Ticking, is_named).stats.diagnosis.cycle.fixes
     assert limit == "clock_limit = 3"
     assert timers(with_line(Ticking, dormant), is_named).stats.complete
+
+
+def test_the_proposed_limit_is_rounded_up_to_whole_seconds():
+    class Counting(Program):
+        overlaps = 0
+        rounds = 0
+
+        async def main(self):
+            while True:
+                await asyncio.sleep(0.5)
+                self.rounds += 1
+
+    cycle = check(Network({"a": Counting()}), max_states=5).stats.diagnosis.cycle
+    assert "clock_limit = 2" in cycle.fixes

@@ -70,3 +70,18 @@ def test_a_commit_by_a_fetch_or_a_script_waits_for_a_reader(tmp_path):
         self.result = len(await b.execute_fetchall("SELECT * FROM t"))
     """
     assert OneProgram(body, "subject.result == 4", "import aiosqlite").check(tmp_path).ok
+
+
+def test_a_commit_by_closing_a_cursor_waits_for_a_reader(tmp_path):
+    body = """
+        a = await aiosqlite.connect("db", isolation_level=None)
+        b = sqlite3.connect("db")
+        b.execute("CREATE TABLE t AS VALUES (1), (2)")
+        reader = b.execute("SELECT * FROM t")
+        writer = await a.execute("INSERT INTO t VALUES (3) RETURNING *")
+        asyncio.get_running_loop().call_later(1, reader.close)
+        await writer.close()
+        self.result = len(b.execute("SELECT * FROM t").fetchall())
+    """
+    result = OneProgram(body, "subject.result == 3", "import aiosqlite, sqlite3").check(tmp_path)
+    assert result.ok, result

@@ -380,3 +380,15 @@ def test_arithmetic_on_an_age_does_not_hide_that_it_reaches_its_limit(test, tmp_
         self.result = "expired"
     """
     assert OneProgram(body, "subject.result == 'expired'").check(tmp_path).ok
+
+
+def test_scaling_an_age_leaves_the_states_finite(tmp_path):
+    body = """
+        began = time.monotonic()
+        while True:
+            await asyncio.sleep(1)
+            self.result = (time.monotonic() - began) * 1000 > 1500
+    """
+    result = check(OneProgram(body, "subject.result is True").write(tmp_path), max_states=30)
+    assert result.ok, result
+    assert result.stats.complete

@@ -89,3 +89,15 @@ def test_connect_is_judged_by_running_and_finished_tasks(notes, monkeypatch):
     assert not notes
     with pytest.raises(SparkJobError):
         wait(watch, 301)
+
+
+def test_an_action_is_cancelled_again_until_it_ends():
+    """The first request may come before its Spark job has started."""
+    action = MagicMock(has_ended=False)
+
+    def cancel():
+        action.has_ended = action.jobs.cancel.call_count == 2
+
+    action.jobs.cancel.side_effect = cancel
+    actions.cancel_all([action])
+    assert action.jobs.cancel.call_count == 2

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import deque
 
 import pytest
+import z3
 
 from roamcheck.checker.explorer.reach.conditions import (
     REACHED,
@@ -13,7 +14,7 @@ from roamcheck.checker.explorer.reach.conditions import (
     parse_condition,
     steps_until_reached,
 )
-from roamcheck.checker.explorer.reach.interleavings import InterleavingSearch
+from roamcheck.checker.explorer.reach.interleavings import InterleavingSearch, RecordedRun, RunEvent
 from roamcheck.checker.explorer.reach.query import NOT_FOUND, REACHABLE, UNREACHABLE, reach
 from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.scenario_files import load_scenario
@@ -127,3 +128,15 @@ def test_invalid_reachability_condition_is_rejected_in_one_line(text: str, messa
     with pytest.raises(ReachConditionError, match=message) as error:
         parse_condition(text, load_config("child-above-parent").world())
     assert "\n" not in str(error.value)
+
+
+def test_a_run_without_the_related_messages_is_proposed_only_in_another_order() -> None:
+    scenario, text = CASES[0]
+    config = load_config(scenario)
+    world = config.world()
+    search = InterleavingSearch(world, config.model(), parse_condition(text, world))
+    search.add_seed(RecordedRun([RunEvent(step, touched=frozenset()) for step in (0, 1)]))
+    [reorderings] = search.runs
+    first, second = reorderings.position
+    assert reorderings.solver.check(second < first) == z3.sat
+    assert reorderings.solver.check(first < second) == z3.unsat

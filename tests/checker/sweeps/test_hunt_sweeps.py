@@ -2,10 +2,12 @@
 
 import json
 from collections import defaultdict
+from contextlib import nullcontext
 
 import pytest
 
 import roamcheck as api
+from roamcheck.app import report
 from roamcheck.checker.sweeps.hunts import plan, results
 from roamcheck.checker.sweeps.hunts.worker import HuntWorker
 from roamcheck.checker.sweeps.parquet import table_rows, to_table
@@ -191,3 +193,10 @@ class TestOnSpark:
             table = api.sweep(brokers="2-5", seeds=SEEDS, spark=spark).toArrow()
             assert results.tally(LocalStore(finished, spark)) == results.tally(LocalStore(finished))
         assert by_job(table_rows(table)) == by_job(LocalStore(finished).rows())
+
+
+def test_progress_counts_the_seeds_from_the_first_one(tmp_path, monkeypatch):
+    lines = []
+    monkeypatch.setattr(report, "status", lambda: nullcontext(lines.append))
+    hunt(tmp_path, "--brokers=2", "--protocol=mft-pubsub-r", "--seed=7", "--seeds=2")
+    assert any(line.startswith("first 2 of 2 seeds: ") for line in lines), lines

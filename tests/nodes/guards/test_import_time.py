@@ -285,3 +285,9 @@ CATALOG = "class Catalog:\n    def info(self, x):\n        self.x = x\n"
 def test_a_logger_is_known_by_its_object(write, setup, members, owner, count):
     write(f"X = os.getpid()\n{setup}", f"{owner}.info(X)", members=members)
     assert len(warnings_from_source()) == count
+
+
+def test_a_logger_may_be_an_attribute_of_a_parameter(write):
+    members = "def attach(self, surroundings): self.out = surroundings.out"
+    write("X = os.getpid()", "self.out.info(X)", members=members)
+    assert not warnings_from_source()

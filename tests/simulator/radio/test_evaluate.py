@@ -9,6 +9,7 @@ from pathlib import Path
 import pyarrow.parquet as pq
 import pytest
 
+from roamcheck.app.commands.papers import radio_simulation
 from roamcheck.app.commands.papers.radio_simulation import medians, run_record
 from roamcheck.checker.core.storage import sources
 from support.commands import roamcheck
@@ -157,3 +158,12 @@ def test_unused_reading_gets_a_warning(command, reading, subject, tmp_path) -> N
     assert result.returncode == 0
     assert result.stderr.count("has no effect") == 1
     assert f"has no effect on {subject}\n" in result.stderr
+
+
+def test_simulated_runs_are_saved_before_they_are_printed(tmp_path, monkeypatch) -> None:
+    """Printing may block for as long as a pager is open."""
+    path = tmp_path / "runs.jsonl"
+    saved = []
+    monkeypatch.setattr(radio_simulation, "print_runs", lambda *_: saved.append(path.exists()))
+    assert roamcheck("simulate", "C2", "--runs=1", "--set=lasts=5", "--json", path).returncode == 0
+    assert saved == [True]

@@ -572,3 +572,14 @@ def test_a_node_may_change_its_class_and_gain_handlers():
 
     pair = {"n00": ["n01"], "n01": ["n00"]}
     assert confirmed_failure(network(Changer, pair, always=[early])).failure.property == "early"
+
+
+def test_a_costly_invariant_is_called_once_in_as_many_steps_as_there_are_nodes():
+    def is_untouched(net):
+        return not any(node.total for node in net.nodes.values())
+
+    leaves = [f"n{k:02}" for k in range(1, 10)]
+    star = {"n00": leaves, **{leaf: ["n00"] for leaf in leaves}}
+    run = random_run(launcher(network(Frozen, star, always=[is_untouched])), 0)
+    assert [failure.property for failure in run.failures] == ["is_untouched"]
+    assert len(run.steps) == len(star)

@@ -1,7 +1,7 @@
 """Give each test its tier, from the record that `make measure` writes.
 
 A *row* is a test with one choice of its parameters. The record lists only the rows that are not
-cheap, so a new or renamed one runs in every tier until it has been measured. It names them by a
+quick, so a new or renamed one runs in every tier until it has been measured. It names them by a
 checksum, since their names would take a megabyte.
 """
 

@@ -16,16 +16,17 @@ from . import FOLDER
 from .branches import UNUSED, number_branches, read_starts
 from .recorder import COLLECTION, read_measurements
 
-CHEAP_SECONDS = 0.1  # all such rows together fit into `make check`
+QUICK_SECONDS = 0.05  # all such rows together fit into `make check`
+CHEAP_SECONDS = 0.1  # CI runs such a row even if it adds no branch
 CHEAP_FIXTURE_SECONDS = 1
 SAMPLE_SECONDS = 2  # for the rows of each oracle
 # The last hundredth of the branches would cost as much as all the others.
 MOST_SECONDS_PER_BRANCH = 0.5
 
 
-def is_cheap(measurement):
+def is_cheap(measurement, seconds=CHEAP_SECONDS):
     shared = sum(measurement.fixtures.values())
-    return measurement.seconds < CHEAP_SECONDS and shared < CHEAP_FIXTURE_SECONDS
+    return measurement.seconds < seconds and shared < CHEAP_FIXTURE_SECONDS
 
 
 def sample(seconds):
@@ -126,7 +127,7 @@ def pytest_collection_finish(session):
     unmeasured = {key_of(item.nodeid) for item in session.items} - {*map(key_of, rows)}
     costs = {key: cost for key, cost in read_costs().items() if key in unmeasured}
     for row in rows:
-        if not is_cheap(measurements[row]):
+        if not is_cheap(measurements[row], QUICK_SECONDS):
             tier = "integration" if row in in_ci else "slow"
             costs[key_of(row)] = Cost(tier, measurements[row].seconds)
     write_costs(costs)

@@ -135,6 +135,10 @@ def summarize_error(error: BaseException) -> str:
         match = re.search(pattern, text, re.DOTALL)
         if match is not None:
             return hint.format(*match.groups())
+    # PySpark may wrap the error of a dead JVM in its own, as in "Unable to parse datatype".
+    is_wrapper = type(error).__module__.startswith("pyspark.")
+    if is_wrapper and error.__context__ and summarize_error(error.__context__) == JVM_EXITED:
+        return JVM_EXITED
     # Py4J prints the Java exception after ": ", and then each nested one after "Caused by: ".
     causes = re.findall(r"^(?:\s*Caused by)?: (.*)$", text, re.MULTILINE)
     lines = [line.strip() for line in text.splitlines() if line.strip()]

@@ -243,6 +243,18 @@ def test_a_fault_that_resuming_cannot_cure_is_a_setup_error(text, ending):
     assert str(error).endswith(ending)
 
 
+@pytest.mark.in_ci
+@pytest.mark.parametrize(
+    ("inner", "is_dead"), [("Error while sending or receiving", True), ("bad type", False)]
+)
+def test_a_dead_jvm_is_recognized_within_an_error_of_pyspark(inner, is_dead):
+    from pyspark.errors import PySparkValueError
+
+    error = PySparkValueError(f"Unable to parse datatype. {inner}.")
+    error.__context__ = RuntimeError(inner)
+    assert summarize_error(error) == ("the JVM has exited" if is_dead else str(error))
+
+
 # ---- with a real JVM -----------------------------------------------------------------------------
 
 SESSION_SCRIPT = """

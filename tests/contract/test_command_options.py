@@ -124,8 +124,14 @@ FORMS = [
         reaches={SESSION: "master conf"},
         needs={"--master local[2]": "master conf"},
     ),
-    Form("replay TRACE", refused="model protocol", values="--model NETWORK"),
-    Form("replay TRACE --model MODEL", "network", required="model", refused="protocol"),
+    Form("replay TRACE", refused="model protocol set", values="--model NETWORK"),
+    Form(
+        "replay TRACE --model MODEL",
+        "network",
+        required="model",
+        refused="protocol",
+        needs={"--steps-only": "set"},
+    ),
     *forms_for_both_inputs(
         "explore MODEL", reaches={SERVER: "protocol world set port"}, refused="model"
     ),

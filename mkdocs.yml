@@ -52,11 +52,8 @@ nav:
       - Findings: FINDINGS.md
       - Scenarios: docs/guides/scenarios.md
       - What is transcribed: docs/reference/papers.md
-      - Hunts of the papers' protocols: docs/reference/protocol-hunts.md
       - Scopes: docs/reference/scopes.md
-      - Comparing a variant: docs/reference/comparisons.md
       - A table of several models: docs/reference/tables.md
-      - A variant in each tool: docs/reference/variant-tools.md
       - Declaring a variant: docs/reference/variant.md
       - Scenario semantics: docs/semantics.md
       - The published bugs: docs/findings/protocols.md
@@ -101,7 +98,6 @@ nav:
       - Contributing: CONTRIBUTING.md
       - Tests: tests/README.md
   - Appendix:
-      - Help texts: docs/appendix/help.md
       - Verdicts: docs/appendix/verdicts.md
       - Readings: docs/appendix/readings.md
       - Tables of the findings: docs/appendix/findings.md

@@ -40,7 +40,6 @@ GENERATORS: dict[str, Callable[..., str]] = {
     "fault": transcripts.counterexample_chart,
     "file": transcripts.source_file,
     "payment": asyncio_tutorial.transcript,
-    "help": transcripts.command_help,
     "keywords": transcripts.keyword_table,
     "readings": verdicts.readings_table,
     "verdicts": verdicts.verdict_table,

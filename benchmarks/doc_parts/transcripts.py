@@ -9,18 +9,11 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from unittest.mock import patch
 
-import click
-
-from roamcheck.app.cli import commands
-from roamcheck.checker.questions.entries import KINDS, Entry
+from roamcheck.checker.questions.entries import Entry
 from roamcheck.checker.questions.question import PYTHON
 from support.commands import roamcheck
 
 from .tables import ROOT
-
-# An option's first line, then the more deeply indented rest of its description.
-HELP_OPTION = re.compile(r"^  (-h|--[\w-]+)(?:\n|[ ,].*\n)(?:   .*\n)*", re.MULTILINE)
-EMPTY_HELP_GROUP = re.compile(r"^\S.*:\n\n", re.MULTILINE)
 
 
 def run(*arguments: str, cwd: str = ".") -> str:
@@ -76,25 +69,6 @@ def executed_lines(replay_output: str) -> set[str]:
     return lines
 
 
-def command_help() -> str:
-    """Return a section with the help text of each command and subcommand.
-
-    An option that several commands describe in the same words is shown only for the first.
-    """
-    context = click.Context(commands)
-    sections = []
-    first_shown: dict[str, str] = {}
-    for name in commands.list_commands(context):
-        command = commands.get_command(context, name)
-        subcommands = sorted(command.commands) if isinstance(command, click.Group) else []
-        for path in [[name], *([name, subcommand] for subcommand in subcommands)]:
-            heading = f"{'#' * (len(path) + 1)} {' '.join(path)}"
-            text = run(*path, "--help-all" if name in KINDS else "--help")
-            body = help_without_repeats(" ".join(path), text, first_shown)
-            sections.append(f"{heading}\n\n{body}")
-    return "\n\n".join(sections)
-
-
 def keyword_table() -> str:
     """Return a row for each keyword, or several if the functions describe it differently."""
     functions: dict[tuple[str, str], list[str]] = {}
@@ -104,24 +78,6 @@ def keyword_table() -> str:
     by_name = sorted(functions.items(), key=lambda item: item[0][0])
     rows = (f"| `{name}` | {', '.join(verbs)} | {text} |" for (name, text), verbs in by_name)
     return "\n".join(["| Keyword | Of | Meaning |", "|---|---|---|", *rows])
-
-
-def help_without_repeats(command: str, text: str, first_shown: dict[str, str]) -> str:
-    """Return a help text in which the options of earlier commands are only linked.
-
-    `first_shown` maps each option's description to the command that shows it, and is extended.
-    """
-    links = []
-    for option in HELP_OPTION.finditer(text):
-        name = option[1]
-        owner = first_shown.setdefault("".join(option[0].split()), command)
-        if owner == command:
-            continue
-        text = text.replace(option[0], "", 1)
-        if name not in ("-h", "--help-all"):
-            links.append(f"[`{name}`](#{owner.replace(' ', '-')})")
-    block = f"```text\n{EMPTY_HELP_GROUP.sub('', text)}\n```"
-    return f"{block}\n\nAlso: {', '.join(links)}." if links else block
 
 
 def source_file(path: str) -> str:

@@ -19,7 +19,6 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).parent.parent / "tests"))
 
 import libraries
-import roaming
 from doc_parts import (
     accuracy,
     asyncio_tutorial,
@@ -43,7 +42,6 @@ GENERATORS: dict[str, Callable[..., str]] = {
     "keywords": transcripts.keyword_table,
     "readings": verdicts.readings_table,
     "verdicts": verdicts.verdict_table,
-    "worlds": verdicts.world_comparison,
     "sweep": verdicts.sweep_table,
     "sweep-command": verdicts.sweep_command,
     "speed-headlines": speed.headlines,
@@ -60,20 +58,12 @@ GENERATORS: dict[str, Callable[..., str]] = {
     "evaluation": evaluation.delivery_rate_table,
     "deliveries": evaluation.overall_rate_table,
     "equal-links": evaluation.equal_links_table,
-    "radio-summary": accuracy.distance_summary,
     "radio-distance": accuracy.distance_table,
     "radio-fitted": accuracy.fitted_table,
-    "radio-replays": accuracy.replay_table,
-    "radio-costs": evaluation.cost_table,
     "runs": evaluation.tcp_run_table,
-    "listing": repaired.pseudocode,
     "families": repaired.family_table,
-    "large": repaired.large_network_table,
     "costs": repaired.cost_table,
-    "ablations": repaired.ablation_table,
     "odds": odds.odds_table,
-    "roaming": roaming.differences,
-    "handoffs": roaming.handoffs,
     "libraries": libraries.release_table,
 }
 

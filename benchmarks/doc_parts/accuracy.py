@@ -1,6 +1,6 @@
 """Tables of the radio simulation's distance from the data that the papers' authors published."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from itertools import product
 from typing import NamedTuple
 
@@ -55,7 +55,6 @@ ROWS = {
     "AODV: frames per node, times": Measure("aodv", "sent", "times"),
 }
 
-SUMMARIZED = (RATE, DELAY, HOPS, MIGRATIONS, FRAMES, AODV_RATE)
 
 JOINT_FIT = "fitted"
 # By parameter: its meaning, and what its value was chosen to match.
@@ -103,21 +102,12 @@ def distance_range(measure: Measure, cells: Cells) -> str:
     return " to ".join(format_distance(end(distances), measure.unit) for end in (min, max))
 
 
-def distance_rows(measures: Collection[Measure], groups: Mapping[str, Cells]) -> str:
-    rows = [
-        [label, *(distance_range(measure, cells) for cells in groups.values())]
-        for label, measure in ROWS.items()
-        if measure in measures
-    ]
-    return table(["simulated against published", *groups], rows, 1)
-
-
-def distance_summary() -> str:
-    return distance_rows(SUMMARIZED, {"fitted": FITTED_CELLS, "held out": HELD_OUT_CELLS})
-
-
 def distance_table() -> str:
-    return distance_rows(ROWS.values(), GROUPS)
+    rows = [
+        [label, *(distance_range(measure, cells) for cells in GROUPS.values())]
+        for label, measure in ROWS.items()
+    ]
+    return table(["simulated against published", *GROUPS], rows, 1)
 
 
 def fitted_table() -> str:
@@ -126,18 +116,3 @@ def fitted_table() -> str:
         for name, (meaning, target) in FITTED.items()
     ]
     return table(["Parameter", "Value", "Meaning", "Evidence"], rows)
-
-
-def replay_table() -> str:
-    """Compare how subscribers received their events, in the published and the simulated runs."""
-    formats = ("{pub:,.0f}", "{rep:,.1f}", "{share:.0%}", "{without_rep:.0%}", "{sent:,.0f}")
-    rows = []
-    for cell in load_results("published_data")["replays"]:
-        sides = [
-            {**side, "share": side["rep"] / (side["pub"] + side["rep"])}
-            for side in (cell["published"], cell["simulated"])
-        ]
-        values = (" → ".join(spec.format_map(side) for side in sides) for spec in formats)
-        rows.append([f"{cell['configuration']}, {cell['speed']} m/s", *values])
-    columns = ["PUB", "REP", "share of REP", "subscribers without REP", "frames sent"]
-    return table(["published → simulated", *columns], rows, 1)

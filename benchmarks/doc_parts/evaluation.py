@@ -72,21 +72,6 @@ def equal_links_table() -> str:
     return table(["", *code(protocols), WINS, "duplicates, looped: printed / repaired"], rows, 1)
 
 
-def cost_table() -> str:
-    """Compare the printed and the repaired protocol with AODV by delay, hops and frames."""
-    protocols = ("mft-pubsub", "mft-pubsub-r", "aodv")
-    formats = {"delay": ".3f", "hops": ".1f", "max_hops": "g", "sent": ",.0f"}
-    rows = []
-    for label, results in results_by_setting().items():
-        cells = (
-            " / ".join(format(results[protocol][key], spec) for protocol in protocols)
-            for key, spec in formats.items()
-        )
-        rows.append([label, *cells])
-    columns = ["delay, s", "mean hops", "maximum hops", "frames per node"]
-    return table([" / ".join(code(protocols)), *columns], rows, 1)
-
-
 def tcp_run_table() -> str:
     """Return the share of runs over TCP that violate each property, by protocol."""
     properties = ("delivered", "no-duplicate", "no-routing-loop", "routing-converged")

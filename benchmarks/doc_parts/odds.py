@@ -5,7 +5,7 @@ import json
 from .tables import table
 from .transcripts import run
 
-RATES = ("0", "0.001", "0.01", "0.1")
+RATES = ("0", "0.01", "0.1")
 SHARED = f"--property delivered --client-links instant --world both --loss {','.join(RATES)}"
 ROWS = (  # the protocol in words, the radio, and the options that select the protocol
     ("printed", "silent", "--protocol mft-pubsub"),

@@ -2,7 +2,6 @@
 
 import json
 from functools import cache
-from itertools import product
 
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.spec.properties import PROPERTIES, not_applicable
@@ -42,9 +41,9 @@ def shortest_counterexamples(readings: str) -> dict[tuple[str, str], tuple[int, 
     return {pair: (length, scenario) for pair, (length, _, scenario) in best.items()}
 
 
-def verdict_table(readings: str) -> str:
-    """Return the shortest counterexample, if any, for each property and protocol."""
-    shortest = shortest_counterexamples(readings)
+def verdict_table() -> str:
+    """Return the shortest counterexample, if any, for each property and printed protocol."""
+    shortest = shortest_counterexamples("printed")
 
     def cell(protocol: str, prop: str) -> str:
         if not_applicable(PROPERTIES[prop], PROTOCOLS[protocol]):
@@ -52,9 +51,7 @@ def verdict_table(readings: str) -> str:
         if (protocol, prop) not in shortest:
             return "holds"
         length, scenario = shortest[protocol, prop]
-        if readings == "printed":
-            return f"[{length}](../../traces/{protocol}.{prop}.jsonl) {scenario}"
-        return f"{length} {scenario}"
+        return f"[{length}](../../traces/{protocol}.{prop}.jsonl) {scenario}"
 
     rows = [
         [property_label(name), *(cell(protocol, name) for protocol in PROTOCOLS)]
@@ -62,31 +59,6 @@ def verdict_table(readings: str) -> str:
         if info.only != OVERLAY and info.reading is None
     ]
     return table(["property", *code(PROTOCOLS)], rows)
-
-
-def world_comparison() -> str:
-    """Count the scenarios in which a required property holds only in the ideal world."""
-    real, ideal = agreement_table("real"), agreement_table("ideal")
-    rows = []
-    for protocol, readings in product(PROTOCOLS, ("printed", "amended")):
-        keys = [
-            key
-            for key in real
-            if key.split()[1:] == [protocol, readings] and not has_heartbeats(key.split()[0])
-        ]
-        violations = [
-            (length, real[key]["states"], key.split()[0], prop)
-            for key in keys
-            for prop, length in real[key]["violated"].items()
-            if PROPERTIES[prop].required and prop not in ideal[key]["violated"]
-        ]
-        if violations:
-            length, _, scenario, prop = min(violations)
-            count = len({name for _, _, name, _ in violations})
-            example = f"{length} steps: `{scenario}`, `{prop}`"
-            rows.append([f"`{protocol}`", readings, f"{count} of {len(keys)}", example])
-    header = ["protocol", "readings", "scenarios", "shortest counterexample"]
-    return f"{table(header, rows)}\n\nThe other protocols and readings have no such scenario."
 
 
 def readings_table() -> str:
@@ -102,12 +74,12 @@ def readings_table() -> str:
 
 
 def sweep_table() -> str:
-    """Count the stored sweep's violating scenarios by property, protocol and radio."""
+    """Count the stored sweep's violating scenarios on a reliable radio, by property and protocol."""
     sweep = load_results("sweep_table")
     counts = {
-        (row["protocol"], row["property"], row["radio"], row["readings"]): row
+        (row["protocol"], row["property"], row["readings"]): row
         for row in sweep["rows"]
-        if row["asked"]
+        if row["asked"] and row["radio"] == "reliable"
     }
 
     def format_count(row: Record | None) -> str:
@@ -117,21 +89,18 @@ def sweep_table() -> str:
             return f"{row['violated']} ({row['undecided']})"
         return str(row["violated"] or "holds")
 
-    def cell(protocol: str, prop: str, radio: str) -> str:
-        printed = format_count(counts.get((protocol, prop, radio, "printed")))
-        amended = format_count(counts.get((protocol, prop, radio, "amended")))
+    def cell(protocol: str, prop: str) -> str:
+        printed = format_count(counts.get((protocol, prop, "printed")))
+        amended = format_count(counts.get((protocol, prop, "amended")))
         return printed if printed == amended else f"{printed} → {amended}"
 
-    tables = []
-    for radio in sweep["radios"]:
-        totals = [counts[name, "well-formed", radio, "printed"]["asked"] for name in PROTOCOLS]
-        rows = [[f"*{total}*" for total in ("scenarios", *totals)]]
-        for prop in PROPERTIES:
-            cells = [cell(protocol, prop, radio) for protocol in PROTOCOLS]
-            if set(cells) != {"–"}:
-                rows.append([property_label(prop), *cells])
-        tables.append(table([f"`--radio {radio}`", *code(PROTOCOLS)], rows))
-    return "\n\n".join(tables)
+    totals = [counts[name, "well-formed", "printed"]["asked"] for name in PROTOCOLS]
+    rows = [[f"*{total}*" for total in ("scenarios", *totals)]]
+    for prop in PROPERTIES:
+        cells = [cell(protocol, prop) for protocol in PROTOCOLS]
+        if set(cells) != {"–"}:
+            rows.append([property_label(prop), *cells])
+    return table(["property", *code(PROTOCOLS)], rows)
 
 
 def sweep_command() -> str:

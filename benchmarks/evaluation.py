@@ -27,12 +27,7 @@ ROOT = Path(__file__).parent.parent
 RESULTS = ROOT / "benchmarks" / "results"
 ACKS = ("publisher_acks", "replay_acks")
 SHOWN_SPEEDS = ("2", "10")  # m/s
-SHOWN = (
-    "figure-5-delivery-rate",
-    "overall-delivery-rate",
-    "figure-8b-max-hops",
-    "figure-9-messages",
-)
+SHOWN = ("figure-5-delivery-rate", "overall-delivery-rate")
 
 
 def write_medians(file_name: str, records: Sequence[Mapping[str, Any]]) -> None:

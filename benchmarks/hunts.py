@@ -24,12 +24,12 @@ from time import process_time
 from typing import Any, NamedTuple
 
 from harness import RESULTS, ROOT, conditions, round_count, save_results
-from large import FirstViolationSampler
 
 from roamcheck import check, load
 from roamcheck.checker.core.support.options import SamplingOptions
 from roamcheck.checker.core.system.system import System, Uses
 from roamcheck.checker.explorer.sampling.live_runs import Memory, live_runs, sampling_of
+from roamcheck.checker.explorer.sampling.sampler import Run, Sampler, StopSampling
 from roamcheck.checker.explorer.sampling.search import import_hypothesis_guide, run_strategy
 from roamcheck.model.interface import Model
 
@@ -37,6 +37,15 @@ MODELS = ROOT / "benchmarks" / "models"
 RAFT = ROOT / "examples" / "classes" / "raft.py"
 MAX_RUNS = 5_000  # of one search
 MAX_STATES = 200_000  # of `check --first`
+
+
+class FirstViolationSampler(Sampler):
+    """A sampler that stops at the first violation."""
+
+    def record(self, run: Run) -> None:
+        super().record(run)
+        if self.counterexamples:
+            raise StopSampling
 
 
 class Hunt(NamedTuple):

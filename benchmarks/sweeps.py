@@ -2,7 +2,6 @@
 
     python benchmarks/sweeps.py [--jobs N] [--rounds N] [--memory-jobs SMALL LARGE] [--keep]
     python benchmarks/sweeps.py --only seeds [--seeds SMALL LARGE] [--keep]
-    python benchmarks/sweeps.py --table DIR    summarize a finished sweep for the docs
 
 Throughput: whole `roamcheck sweep` commands alternate, and each Spark run is compared with the mean
 of the single-process runs before and after it. Every job checks two-phase commit with five
@@ -41,12 +40,10 @@ from distributed import sample_usage
 from harness import processor
 
 from roamcheck.checker.sweeps.parquet import count_rows, read_rows
-from roamcheck.checker.sweeps.report.migration import open_sweep
-from roamcheck.checker.sweeps.storage import LocalStore, Store, open_store
+from roamcheck.checker.sweeps.storage import LocalStore, open_store
 
 ROOT = Path(__file__).resolve().parent.parent
 RESULTS = ROOT / "benchmarks" / "results" / "sweeps.json"
-TABLE = RESULTS.with_name("sweep_table.json")
 SEEDS = RESULTS.with_name("sweep_seeds.json")
 TYPICAL = """
 from two_phase_commit import two_phase_commit
@@ -213,48 +210,6 @@ def require_each_seed_once(store: LocalStore, report: Path, seeds: int) -> None:
         )
 
 
-def summarize(store: Store) -> dict[str, Any]:
-    """Count the violating and undecided scenarios by protocol, readings, radio and property.
-
-    A violation counts whether the exhaustive search or any seed found it. A scenario without one is
-    undecided if its exhaustive search was incomplete.
-    """
-    manifest = store.manifest()
-    assert manifest is not None
-    radios, seeds = tuple(manifest["asked"]["radios"]), manifest["asked"]["seeds"]
-    names = ("protocol", "readings", "radio", "property")
-    explored, searches, groups = 0, Counter[int](), dict[tuple[str, ...], dict[int, set[str]]]()
-    for row in store.rows(
-        ["number", "seed", "complete", "outcome", "error", "verdicts", *names[:3]]
-    ):
-        assert row["error"] is None, row
-        explored += row["seed"] is None and row["outcome"] != "not-applicable"
-        if row["seed"] is not None or not row["complete"]:
-            searches[row["number"]] += row["seed"] is not None
-        if row["radio"] in radios:
-            for verdict in row["verdicts"]:
-                key = (*(row[name] for name in names[:3]), verdict["property"])
-                groups.setdefault(key, {}).setdefault(row["number"], set()).add(verdict["verdict"])
-    assert {*searches.values()} <= {seeds}, "the sweep is unfinished; use --resume"
-    rows = []
-    for key, verdicts in sorted(groups.items()):
-        applicable = [outcomes for outcomes in verdicts.values() if outcomes != {"not-applicable"}]
-        violated = sum("violated" in outcomes for outcomes in applicable)
-        undecided = sum(
-            "violated" not in outcomes and "holds" not in outcomes for outcomes in applicable
-        )
-        rows.append(
-            {
-                **dict(zip(names, key, strict=True)),
-                "asked": len(applicable),
-                "violated": violated,
-                "undecided": undecided,
-            }
-        )
-    summary = {"asked": manifest["asked"], "radios": radios, "questions": manifest["questions"]}
-    return {**summary, "apply": explored, "searched": len(searches), "rows": rows}
-
-
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
@@ -266,7 +221,6 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--cores", type=int, default=2, metavar="N", help="use local[N]")
     parser.add_argument("--only", choices=("throughput", "memory", "seeds"))
     parser.add_argument("--keep", action="store_true")
-    parser.add_argument("--table", metavar="DIR")
     args = parser.parse_args()
     if min(args.jobs, args.rounds, args.cores, *args.memory_jobs, *args.seeds) < 1:
         parser.error("all numbers must be positive")
@@ -275,12 +229,6 @@ def parse_arguments() -> argparse.Namespace:
 
 def main() -> None:
     args = parse_arguments()
-    if args.table:
-        with open_sweep(args.table, None) as store:
-            table = summarize(store)
-        rows = ",\n".join(json.dumps(row) for row in table.pop("rows"))
-        TABLE.write_text(f'{json.dumps(table)[:-1]}, "rows": [\n{rows}\n]}}\n', encoding="utf-8")
-        return
     master = f"local[{args.cores}]"
     record: dict[str, Any] = {
         "master": master,

@@ -36,14 +36,11 @@ PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 PART = re.compile(r"<!-- generated: (.*?) -->\n.*?<!-- end -->", re.DOTALL)
 GENERATORS: dict[str, Callable[..., str]] = {
     "$": transcripts.transcript,
-    "fault": transcripts.counterexample_chart,
     "file": transcripts.source_file,
     "payment": asyncio_tutorial.transcript,
     "keywords": transcripts.keyword_table,
     "readings": verdicts.readings_table,
     "verdicts": verdicts.verdict_table,
-    "sweep": verdicts.sweep_table,
-    "sweep-command": verdicts.sweep_command,
     "speed-headlines": speed.headlines,
     "speed-table": speed.published_times,
     "speed-rates": speed.published_rates,

@@ -6,8 +6,8 @@ from .tables import Record, code, load_results, table
 
 PUBLISHED_PROTOCOLS = ("mft-pubsub", "aodv")  # those that the papers measured
 SPEEDS = ("2", "10")  # m/s
-FAILURES = "{twice:.1f}, {rounds:.0f}"
 WINS = "seeds with `aodv` above `mft-pubsub-r`"
+FAILURES = "{twice:.1f}, {rounds:.0f}"
 
 
 def results_by_setting(name: str = "evaluation") -> dict[str, dict[str, Record]]:
@@ -35,8 +35,7 @@ def format_wins(first: Record, second: Record) -> str:
 
 
 def delivery_rate_table() -> str:
-    settings = results_by_setting()
-    protocols = list(next(iter(settings.values())))
+    settings, protocols = results_by_setting(), ("mft-pubsub", "mft-pubsub-r")
     rows = [
         [
             label,
@@ -50,13 +49,12 @@ def delivery_rate_table() -> str:
 
 def overall_rate_table() -> str:
     """Return the share of all published events that each protocol delivers."""
-    settings = results_by_setting()
-    protocols = list(next(iter(settings.values())))
+    settings, protocols = results_by_setting(), ("mft-pubsub", "mft-pubsub-r", "aodv")
     rows = []
     for label, results in settings.items():
         rates = (format_rate(results[protocol], "overall_rate") for protocol in protocols)
-        rows.append([label, *rates, format_wins(results["aodv"], results["mft-pubsub-r"])])
-    return table(["", *code(protocols), WINS], rows, 1)
+        rows.append([label, *rates])
+    return table(["", *code(protocols)], rows, 1)
 
 
 def equal_links_table() -> str:
@@ -67,9 +65,8 @@ def equal_links_table() -> str:
         aodv = baseline[label]["aodv"]
         rates = (results[protocol]["overall_rate"] for protocol in protocols)
         cells = (f"{rate:.1%} ({100 * (rate - aodv['overall_rate']):+.1f})" for rate in rates)
-        failures = " / ".join(FAILURES.format_map(results[protocol]) for protocol in protocols)
-        rows.append([label, *cells, format_wins(aodv, results["mft-pubsub-r"]), failures])
-    return table(["", *code(protocols), WINS, "duplicates, looped: printed / repaired"], rows, 1)
+        rows.append([label, *cells, format_wins(aodv, results["mft-pubsub-r"])])
+    return table(["", *code(protocols), WINS], rows, 1)
 
 
 def tcp_run_table() -> str:

@@ -1,6 +1,6 @@
 """Tables that compare the repaired protocol with the published one."""
 
-from .tables import Record, code, load_results, table
+from .tables import Record, load_results, table
 
 VARIANTS = {  # "protocol:readings" → column title
     "mft-pubsub-r:printed": "`mft-pubsub-r`",

@@ -1,6 +1,5 @@
-"""Command output, counterexample charts and source files, as Markdown code blocks."""
+"""Command output and source files, as Markdown code blocks."""
 
-import json
 import os
 import re
 import shlex
@@ -39,34 +38,6 @@ def transcript(program: str, *arguments: str) -> str:
             Path(scratch, folder).symlink_to(ROOT / folder)
         output = reproducible(run(*arguments, cwd=scratch))
     return f"```\n$ roamcheck {shlex.join(arguments)}\n{output}\n```"
-
-
-def counterexample_chart(scenario: str, prop: str, cited_lines: str, *options: str) -> str:
-    """Return the command, length and Mermaid chart of a shortest counterexample.
-
-    The trace must execute `cited_lines` ("Alg. 6 l.28, Alg. 4 l.20"), which the prose blames.
-    """
-    command = ["check", scenario, "--property", prop, *options]
-    with TemporaryDirectory() as scratch:
-        output = run(*command, "--no-reduction", "--traces", ".", "--json", "-", cwd=scratch)
-        result = json.loads(output)["properties"][prop]
-        assert result["verdict"] == "violated", command
-        executed = executed_lines(run("replay", result["trace"], cwd=scratch))
-        chart = run("replay", result["trace"], "--to", "mermaid", cwd=scratch)
-    for line in filter(None, cited_lines.split(", ")):
-        assert line in executed, f"{scenario}: the counterexample does not execute {line}"
-    caption = f"`roamcheck {shlex.join(command)}`: {result['length']} steps."
-    return f"{caption}\n\n```mermaid\n{chart}\n```"
-
-
-def executed_lines(replay_output: str) -> set[str]:
-    """Return the papers' lines in the legend of a replay, each in the form "Alg. 6 l.28"."""
-    lines = set()
-    legend = re.findall(r"^ +\d+[a-z]+  \w+ (Alg\. \d+) l\.([\d–, ]+)$", replay_output, re.M)
-    for algorithm, ranges in legend:
-        for first, last in re.findall(r"(\d+)(?:–(\d+))?", ranges):
-            lines |= {f"{algorithm} l.{n}" for n in range(int(first), int(last or first) + 1)}
-    return lines
 
 
 def keyword_table() -> str:

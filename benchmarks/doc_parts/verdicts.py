@@ -8,7 +8,7 @@ from roamcheck.spec.properties import PROPERTIES, not_applicable
 from roamcheck.spec.protocols import OVERLAY, PROTOCOLS
 from roamcheck.spec.readings import READINGS
 
-from .tables import ROOT, Record, code, load_results, table
+from .tables import ROOT, Record, code, table
 
 
 def agreement_table(world: str) -> dict[str, Record]:
@@ -71,48 +71,3 @@ def readings_table() -> str:
             [f"`{reading.name}`", reading.question + scope, *code(named), others, reading.source]
         )
     return table(["reading", "question", "printed", "amended", "other values", "source"], rows)
-
-
-def sweep_table() -> str:
-    """Count the stored sweep's violating scenarios on a reliable radio, by property and protocol."""
-    sweep = load_results("sweep_table")
-    counts = {
-        (row["protocol"], row["property"], row["readings"]): row
-        for row in sweep["rows"]
-        if row["asked"] and row["radio"] == "reliable"
-    }
-
-    def format_count(row: Record | None) -> str:
-        if row is None:
-            return "–"
-        if row["undecided"]:
-            return f"{row['violated']} ({row['undecided']})"
-        return str(row["violated"] or "holds")
-
-    def cell(protocol: str, prop: str) -> str:
-        printed = format_count(counts.get((protocol, prop, "printed")))
-        amended = format_count(counts.get((protocol, prop, "amended")))
-        return printed if printed == amended else f"{printed} → {amended}"
-
-    totals = [counts[name, "well-formed", "printed"]["asked"] for name in PROTOCOLS]
-    rows = [[f"*{total}*" for total in ("scenarios", *totals)]]
-    for prop in PROPERTIES:
-        cells = [cell(protocol, prop) for protocol in PROTOCOLS]
-        if set(cells) != {"–"}:
-            rows.append([property_label(prop), *cells])
-    return table(["property", *code(PROTOCOLS)], rows)
-
-
-def sweep_command() -> str:
-    """Return the stored sweep's command, and how much of it was searched exhaustively."""
-    sweep = load_results("sweep_table")
-    options = sweep["asked"]
-    radios = " ".join(f"--radio {radio}" for radio in options["radios"])
-    return (
-        f"```\n$ roamcheck sweep bundled --protocol all --readings all --world ideal {radios} \\\n"
-        f"    --max-states {options['max_states']} --seeds {options['seeds']}"
-        f" --examples {options['examples']} --out bundled.d\n```\n\n"
-        f"Of {sweep['questions']:,} configurations, {sweep['apply']:,} are applicable."
-        f" {sweep['apply'] - sweep['searched']:,} were searched exhaustively; the other"
-        f" {sweep['searched']:,} reached the state limit and were then sampled."
-    )

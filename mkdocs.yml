@@ -42,19 +42,18 @@ nav:
   - Contents: docs/README.md
   - Start:
       - Installation: docs/install.md
+      - Choosing a model and a search: docs/guides/choosing.md
       - Design a protocol: docs/guides/variants.md
       - Write a publish/subscribe protocol: docs/guides/pubsub.md
-      - Hunts: docs/guides/hunts.md
-      - "Tutorial: an asyncio service": docs/tutorial-asyncio.md
       - "Tutorial: a protocol": docs/tutorial.md
+      - Check a routing protocol: docs/guides/routing.md
       - Glossary: docs/reference/glossary.md
   - The papers:
       - Findings: FINDINGS.md
       - Scenarios: docs/guides/scenarios.md
       - What is transcribed: docs/reference/papers.md
       - Scopes: docs/reference/scopes.md
-      - A table of several models: docs/reference/tables.md
-      - Declaring a variant: docs/reference/variant.md
+      - Variants: docs/reference/variant.md
       - Scenario semantics: docs/semantics.md
       - The published bugs: docs/findings/protocols.md
       - The repair and its proof: docs/findings/repair.md
@@ -64,8 +63,8 @@ nav:
   - Guides:
       - Writing a model: docs/your-protocol.md
       - Faults, timers and time: docs/guides/faults.md
-      - Libraries, stubs and refusals: docs/guides/libraries.md
       - Recipes: docs/guides/recipes.md
+      - Hunts: docs/guides/hunts.md
       - pytest and CI: docs/guides/tests.md
       - Reading a counterexample: docs/guides/traces.md
       - When a search is too large: docs/guides/large.md
@@ -75,12 +74,11 @@ nav:
   - Reference:
       - Networks, faults and time: docs/reference/networks.md
       - Nodes, state and known holes: docs/reference/nodes.md
-      - Hunts of a network: docs/reference/hunts.md
+      - Hunts: docs/reference/hunts.md
       - Every small graph: docs/reference/graph-scopes.md
       - Publish/subscribe protocols: docs/reference/pubsub.md
+      - A table of several models: docs/reference/tables.md
       - Counters: docs/reference/counters.md
-      - Programs: docs/reference/programs.md
-      - Deviations: docs/reference/deviations.md
       - Probability: docs/reference/probability.md
       - Isolation: docs/reference/isolation.md
       - Python API: docs/reference/api.md
@@ -90,6 +88,11 @@ nav:
       - Clusters: docs/reference/clusters.md
       - Files: docs/reference/files.md
       - Performance: docs/performance.md
+  - Existing code:
+      - Libraries, stubs and refusals: docs/guides/libraries.md
+      - "Tutorial: an asyncio service": docs/tutorial-asyncio.md
+      - Programs: docs/reference/programs.md
+      - Deviations: docs/reference/deviations.md
       - Bugs found in libraries: docs/findings/libraries.md
   - Project:
       - Compatibility: docs/reference/compatibility.md

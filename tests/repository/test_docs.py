@@ -83,10 +83,14 @@ def test_every_docs_page_is_in_the_table_of_contents() -> None:
 
 
 def test_the_pages_that_are_read_from_start_to_end_are_short():
-    """The reference has no limit, which would only make its sentences denser."""
     names = ("README.md", "docs/tutorial", "docs/guides/")
     guides = [text for name, text in PAGES.items() if name.startswith(names)]
     assert sum(len(text.split()) for text in guides) <= 17_500
+
+
+def test_the_whole_manual_is_short():
+    """Meet this limit by leaving out and merging. Denser sentences only make the manual worse."""
+    assert sum(len(text.split()) for text in MANUAL.values()) <= 90_000
 
 
 def test_the_readme_is_short():
@@ -109,20 +113,48 @@ def test_the_readme_has_the_command_of_the_demo():
     assert f"\n$ {command}\n" in PAGES["README.md"]
 
 
-def test_the_guide_to_hunts_quotes_its_example():
-    source = (ROOT / "examples" / "classes" / "routing.py").read_text(encoding="utf-8")
-    assert blocks_of("docs/guides/hunts.md", "python")[0] in source
+def rows_of_table(page: str, heading: str) -> list[dict[str, str]]:
+    """Return each row of the page's first table with this heading, by column."""
+    table = next(part for part in PAGES[page].split("\n\n") if f"| {heading} |" in part)
+    table = re.sub(r"\[(.*?)\]\(.*?\)", r"\1", table)
+    lines = [[cell.strip() for cell in line.split("|")[1:-1]] for line in table.splitlines()]
+    columns = ["Protocol", *lines[0][1:]]
+    return [dict(zip(columns, cells, strict=True)) for cells in lines[2:]]
+
+
+def test_the_readmes_table_is_a_part_of_the_table_of_rivals():
+    shown = rows_of_table("README.md", "Silent hand-over")
+    published = rows_of_table("docs/findings/rivals.md", "Silent hand-over")
+    assert shown == [{column: row[column] for column in shown[0]} for row in published]
+
+
+@pytest.mark.parametrize(("guide", "example"), [("routing", "babel"), ("pubsub", "pubsub")])
+def test_a_guide_quotes_the_code_of_its_example(guide, example):
+    source = (ROOT / "examples" / "classes" / f"{example}.py").read_text(encoding="utf-8")
+    before_readers_files, _ = PAGES[f"docs/guides/{guide}.md"].split("Save this as", 1)
+    excerpts = [text for kind, text in FENCED.findall(before_readers_files) if kind == "python"]
+    assert excerpts
+    for excerpt in excerpts:
+        assert " ".join(excerpt.split()) in " ".join(source.split())
 
 
 HUNTS = pytest.mark.unfit_for_ci("another version of Hypothesis may plan other runs")
+TAKES_SECONDS = pytest.mark.unfit_for_ci("it takes seconds, only to confirm what a page says")
+
+
+def marks_of(transcript: str) -> list[pytest.MarkDecorator]:
+    if "roamcheck hunt" in transcript:
+        return [HUNTS]
+    if any(part in transcript for part in ("--nodes 3", "roamcheck sweep", "test_babel.py")):
+        return [TAKES_SECONDS]
+    return []
 
 
 def quoted_sessions() -> Iterator[object]:
     """Yield the blocks in which excerpts of the output follow each `$ command`."""
-    for page in ("README.md", "docs/guides/hunts.md"):
+    for page in ("README.md", "docs/guides/hunts.md", "docs/guides/choosing.md"):
         for number, block in enumerate(blocks_of(page, "text")):
-            marks = HUNTS if "roamcheck hunt" in block else ()
-            yield pytest.param(block, id=f"{page}-{number}", marks=marks)
+            yield pytest.param(block, id=f"{page}-{number}", marks=marks_of(block))
 
 
 @pytest.fixture
@@ -131,8 +163,14 @@ def folder_with_variant(tmp_path):
     return tmp_path
 
 
+def copy_example(name: str, folder: Path) -> None:
+    (folder / name).write_bytes((ROOT / "examples" / "classes" / name).read_bytes())
+
+
 @pytest.mark.parametrize("block", [*quoted_sessions()])
 def test_commands_print_what_is_quoted(block, folder_with_variant):
+    if "babel.py" in block and "roamcheck init" not in block:
+        copy_example("babel.py", folder_with_variant)
     for session in re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]:
         command, _, shown = session.partition("\n")
         assert_prints(command, shown, folder_with_variant)
@@ -201,18 +239,49 @@ def test_the_failures_that_the_guide_to_variants_only_mentions_exist(options, tm
     assert run_in_shell(command, tmp_path).returncode == 1
 
 
+# ---- the guides that start from an example -------------------------------------------------------
+
+
+def transcripts_of(guide: str) -> list[tuple[str, str]]:
+    """Return each block of commands with their output, after the text that precedes it."""
+    text = PAGES[f"docs/guides/{guide}.md"]
+    blocks = [block for block in FENCED.finditer(text) if block[2].startswith("$ ")]
+    return [(text[: block.start()], block[2]) for block in blocks]
+
+
+def assert_reader_sees(transcript: str, before: str, example: str, folder: Path) -> None:
+    if "roamcheck init" not in transcript:
+        copy_example(example, folder)
+    follow_guide(before, folder)
+    for command, excerpt in SHOWN_COMMAND.findall(transcript):
+        assert_prints(command, excerpt, folder)
+
+
 @pytest.mark.parametrize(
-    "command", ["roamcheck check", pytest.param("roamcheck hunt", marks=HUNTS), "pytest"]
+    "command",
+    [
+        "roamcheck check",
+        pytest.param("roamcheck hunt", marks=HUNTS),
+        pytest.param("roamcheck sweep", marks=TAKES_SECONDS),
+        "pytest",
+    ],
 )
-def test_the_guide_to_pubsub_quotes_its_output(command, tmp_path):
-    guide = PAGES["docs/guides/pubsub.md"]
-    blocks = [block for block in FENCED.finditer(guide) if f"$ {command} " in block[2]]
-    assert blocks
-    for block in blocks:
-        example = ROOT / "examples" / "classes" / "pubsub.py"
-        (tmp_path / example.name).write_bytes(example.read_bytes())
-        follow_guide(guide[: block.start()], tmp_path)
-        assert_prints(*SHOWN_COMMAND.findall(block[2])[-1], tmp_path)
+def test_the_guide_to_pubsub_quotes_its_output(command, folder):
+    shown = [(before, text) for before, text in transcripts_of("pubsub") if f"$ {command} " in text]
+    assert shown
+    for before, transcript in shown:
+        assert_reader_sees(transcript, before, "pubsub.py", folder)
+
+
+@pytest.mark.parametrize(
+    ("before", "transcript"),
+    [
+        pytest.param(before, transcript, id=str(number), marks=marks_of(transcript))
+        for number, (before, transcript) in enumerate(transcripts_of("routing"))
+    ],
+)
+def test_the_guide_to_routing_quotes_its_output(before, transcript, tmp_path):
+    assert_reader_sees(transcript, before, "babel.py", tmp_path)
 
 
 # ---- links ---------------------------------------------------------------------------------------
@@ -331,7 +400,6 @@ def test_the_documented_scenario_is_valid(tmp_path):
         ("docs/guides/tests.md", 3),
         ("docs/guides/scenarios.md", 1),
         ("docs/guides/recipes.md", 1),
-        ("docs/guides/hunts.md", 1),
         ("docs/reference/nodes.md", 1),
     ],
 )
@@ -339,8 +407,6 @@ def test_documented_pytest_examples_pass(page, passed, tmp_path):
     blocks = [text for kind, text in FENCED.findall(PAGES[page]) if kind == "python"]
     tests = [text for text in blocks if "def test_" in text]
     (tmp_path / "test_shown.py").write_text("\n\n".join(tests), encoding="utf-8")
-    if "import payment" in PAGES[page]:
-        asyncio_tutorial.write_example(tmp_path, edits=2)  # with the lock
     process = subprocess.run(
         [sys.executable, "-m", "pytest", "-q", "--rootdir=."],
         env={**os.environ, "PYTHONPATH": str(ROOT / "examples")},
@@ -360,6 +426,12 @@ def test_the_gate_of_the_asyncio_tutorial_passes_only_with_the_fix(edits, outcom
     (tmp_path / "test_payment.py").write_text(tests, encoding="utf-8")
     process = run_in_shell("pytest -q --roamcheck-strict", tmp_path)
     assert outcome in process.stdout
+
+
+@TAKES_SECONDS
+def test_the_asyncio_tutorials_last_edit_lets_an_exhaustive_check_end(tmp_path):
+    asyncio_tutorial.write_example(tmp_path, edits=3)
+    assert_prints("roamcheck check payment.py --strict", "PASSED … states within", tmp_path)
 
 
 def test_semantics_page_names_every_property_network_assumption_and_preset():

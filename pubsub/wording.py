@@ -69,10 +69,10 @@ def assumptions(network: Network, learned: Learned) -> Iterator[str]:
         yield f"at most {moves}, {world.overlap} at a time"
         if world.overlap == 1 < world.moves:
             yield "the network rests between moves (overlap=1)"
-    if world.events == 1:
-        yield "one event cannot test in_order"
     else:
         yield "no moves"
+    if world.events == 1:
+        yield "one event cannot test in_order"
     if world.has_racing_joins:
         yield "first attachments may overlap moves"
     # Beside `concurrent_moves`, no limit would read as "any number of moves".

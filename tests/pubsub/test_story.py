@@ -111,3 +111,12 @@ def test_the_example_is_short_and_has_one_bug(tmp_path):
     assert "FAILED (1 violated" in found.stdout
     file = "roamcheck-traces/protocol.no_duplicate.jsonl"
     assert "twice, in steps" in run("replay", file, "--model", "pubsub.py", cwd=tmp_path).stdout
+
+
+@pytest.mark.parametrize("moves", [0, 1])
+@pytest.mark.parametrize("events", [1, 2])
+def test_the_verdict_states_the_bounds_on_moves_and_events(moves, events):
+    network = pubsub.model(Local, Reader)(**SMALL | {"moves": moves, "events": events})
+    text = str(check(network))
+    assert ("no moves" in text, "at most 1 move" in text) == (moves == 0, moves == 1)
+    assert ("one event cannot test in_order" in text) == (events == 1)

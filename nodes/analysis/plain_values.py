@@ -90,6 +90,16 @@ def contains(container: Any, member: Any) -> bool:
     return plain(member) in shallow(container)
 
 
+def unpacked(value: Any, targets: list[ast.expr]) -> list[Any]:
+    """Return the items of a tuple, with those of a starred target gathered in one list."""
+    items = [*tuple.__iter__(value)]
+    for start, target in enumerate(targets):
+        if type(target) is ast.Starred and len(items) >= len(targets) - 1:
+            end = start + len(items) - len(targets) + 1
+            items[start:end] = [items[start:end]]
+    return items
+
+
 class Evaluator:
     """Evaluates expressions in the scope of a frame.
 
@@ -106,8 +116,10 @@ class Evaluator:
             case ast.Name(name):
                 self.variables[name] = value
             case ast.Tuple(parts) if type(value).__iter__ is tuple.__iter__:
-                for part, item in zip(parts, value, strict=True):
+                for part, item in zip(parts, unpacked(value, parts), strict=True):
                     self.bind(part, item)
+            case ast.Starred(inner):
+                self.bind(inner, value)
             case _:
                 raise NotPlain
 

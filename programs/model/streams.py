@@ -98,7 +98,8 @@ class Sockets(Tcp):
         for move in net.all_moves():
             if isinstance(move, Walk) and not programs.isdisjoint(nodes_of_move(move)):
                 raise ModelError(
-                    f"{move}: a Program makes its own connections; use disconnects or Partition"
+                    f"a move changes a link of {move.who}, but a Program makes its own"
+                    " connections; use disconnects or Partition"
                 )
         initial = [link for link in plan.initial if programs.isdisjoint(link)]
         possible = [(u, v) for u, v in plan.possible if (u in programs) == (v in programs)]

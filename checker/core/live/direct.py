@@ -25,6 +25,7 @@ from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import State, Step
 from roamcheck.nodes.class_node import CURRENT, DEFAULT_SECONDS
 from roamcheck.nodes.connection_parameter import connection_passing
+from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import LATER, HandlerCall, Outcome
 from roamcheck.nodes.sends import ResetTimer
@@ -383,6 +384,8 @@ def outcomes_of(state: LiveState, call: HandlerCall, choose: Chooser) -> list[Ou
     token = CURRENT.set(effects)
     try:
         result = handler(*arguments, argument)  # type: ignore[misc]
+    except ModelError as error:
+        raise ModelError(live.definition.guards.refusal or f"{call}: {error}") from None
     except BaseException:
         with reporting_failures(call):
             raise

@@ -583,3 +583,19 @@ def test_a_costly_invariant_is_called_once_in_as_many_steps_as_there_are_nodes()
     run = random_run(launcher(network(Frozen, star, always=[is_untouched])), 0)
     assert [failure.property for failure in run.failures] == ["is_untouched"]
     assert len(run.steps) == len(star)
+
+
+class Misnaming(Node):
+    def __init__(self, peers):
+        self.peers = peers
+
+    def start(self):
+        self.broadcast(self.peers, "hello")
+
+    def receive(self, sender, message):
+        self.set_timer(("expiry", sender))
+
+
+def test_a_refusal_names_the_handler():
+    with pytest.raises(ModelError, match=r"n0\d\.receive\(.*\): a timer's name must be a string"):
+        random_run(launcher(network(Misnaming)), seed=0)

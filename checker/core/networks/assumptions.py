@@ -49,4 +49,5 @@ def timer_assumptions(net: Network) -> Iterator[str]:
     if timed and net.early_timeouts:
         yield at_most(net.early_timeouts, "early timeout", "early timeouts")
     elif any(has_user_method(kind, "timeout") for kind in timed):
-        yield "peer timers never fire early"  # only the user's own handlers have such timers
+        # Only the user's own handlers have such timers.
+        yield "a timer that is named after a neighbour never fires early"

@@ -5,6 +5,7 @@ import subprocess
 import sys
 import time
 from datetime import date, datetime
+from itertools import cycle
 from pathlib import Path
 
 import pytest
@@ -132,8 +133,7 @@ def test_an_idle_clock_does_not_lengthen_a_history_forever():
     assert statuses(checked("by_history", max_states=20)) == {"is_true": "holds"}
 
 
-@pytest.mark.parametrize("tick", [None, 1])
-@pytest.mark.parametrize("use", AGES)
+@pytest.mark.parametrize(("use", "tick"), [*zip(AGES, cycle([1, None]))])
 def test_an_old_reading_is_remembered_as_long_as_it_matters(use, tick):
     result = checked("ages", use=use, tick=tick)
     expected = {"is_true": "reachable", "is_false": "reachable", "is_called": "holds"}

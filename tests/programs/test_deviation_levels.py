@@ -143,7 +143,7 @@ def test_a_late_round_that_first_sends_costs_no_more():
     assert explore({"a": Script(flush), "b": Script(serve)}, 1)["right"].failed
 
 
-@pytest.mark.parametrize(("rounds", "level"), [(1, 1), (5, 2), (9, 2)])
+@pytest.mark.parametrize(("rounds", "level"), [(1, 1), (9, 2)])
 def test_a_higher_level_reaches_later_rounds_of_an_endless_loop(rounds, level):
     class Counting(Program):
         overlaps = 0

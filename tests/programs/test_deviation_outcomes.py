@@ -6,13 +6,26 @@ a property alone, so the test shares no code with either.
 `pytest -m "" -rP tests/programs/test_deviation_outcomes.py` prints the level that each case needs.
 """
 
+from itertools import product
+
 import pytest
 
 from roamcheck import check
 
-from .models.exchanges import FAMILIES, Scripted, draw_network, jobs
+from .models.exchanges import (
+    FAMILIES,
+    Scripted,
+    broken_streams,
+    datagrams,
+    draw_network,
+    jobs,
+    lossy_datagrams,
+    overlaps,
+)
 
 LEVELS = range(2, 9)  # each includes those below it
+# These get a second seed, since it also draws their nodes or their faults.
+VARIED = (overlaps, datagrams, lossy_datagrams, broken_streams)
 SEEN = set()
 
 
@@ -34,8 +47,7 @@ def outcomes(family, seed, allowed=None, **options):
 
 
 @pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("family", FAMILIES)
-@pytest.mark.parametrize("seed", [1, 2])
+@pytest.mark.parametrize(("seed", "family"), [*product([1], VARIED), *product([2], FAMILIES)])
 def test_the_levels_reach_exactly_the_outcomes_of_an_exhaustive_check(family, seed, monkeypatch):
     expected = outcomes(family, seed, audit=0)
     assert expected

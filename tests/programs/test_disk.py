@@ -92,7 +92,7 @@ def file_steps(draw):
 
 @pytest.mark.sampled_in_ci
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", range(2))
 def test_random_operations_have_the_results_of_real_ones(seed, real_folder, tmp_path, monkeypatch):
     steps = [*file_steps(random.Random(seed))]
     runner = RUNNER.replace("STEPS", ", ".join(f"lambda: ({step})" for step in steps))

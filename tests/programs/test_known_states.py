@@ -303,7 +303,7 @@ def has_short_logs(net):
     return all(len(node.log) < 4 for node in net.nodes.values())
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", [2, 13])  # a cut connection, and a crash while the client beats
 def test_drawn_services_get_the_same_result(seed, monkeypatch):
     drawn = draw_service(seed)
     beater = "client" if seed % 2 else None

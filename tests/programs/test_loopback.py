@@ -6,6 +6,7 @@ import os
 import random
 import socket
 import sys
+from itertools import cycle
 from math import inf
 
 import pytest
@@ -82,8 +83,11 @@ SCRIPTS = {
 }
 
 
-@pytest.mark.parametrize("style", STYLES)
-@pytest.mark.parametrize("name", SCRIPTS)
+# Streams are built on protocols, and both cost more than raw sockets, so these two take turns.
+@pytest.mark.parametrize(
+    ("name", "style"),
+    [*zip(SCRIPTS, cycle(["raw"])), *zip(SCRIPTS, cycle(["streams", "protocols"]))],
+)
 def test_scripted_conversation(name, style):
     assert_explored(style, *SCRIPTS[name])
 

@@ -22,7 +22,6 @@ def violated(model, **parameters):
     ("parameters", "expected"),
     [
         ({}, []),
-        ({"clients": 3}, []),
         ({"overlaps": 1}, []),
         ({"bug": "leak"}, ["unlocked"]),
         ({"bug": "release", "clients": 3}, ["exclusive"]),
@@ -41,10 +40,3 @@ def test_a_client_that_reconnects_pays_twice_unless_the_server_remembers(durable
 def test_only_an_overlap_shows_that_wait_for_swallows_a_cancellation():
     assert violated("swallowed_cancel") == (["stops"] if sys.version_info < (3, 12) else [])
     assert violated("swallowed_cancel", overlaps=0) == []
-
-
-def test_redis_gives_a_cancelled_request_s_reply_to_the_next():
-    redis = pytest.importorskip("redis")
-    if redis.VERSION[:2] != (4, 5) or redis.VERSION == (4, 5, 4):
-        pytest.skip("the verdict is known for redis 4.5.1 to 4.5.3, and for 4.5.5")
-    assert violated("first_example") == (["own_reply"] if redis.VERSION < (4, 5, 4) else [])

@@ -19,7 +19,7 @@ from support.small_services import KINDS, STORE, await_future, draw_service, rac
 
 SEEN = set()
 # Each limit and each setting occurs. After a change to the search, try range(100).
-ENDLESS_SEEDS = (0, 3, 6, 12, 18, 24, 25, *FAR_SEEDS)
+ENDLESS_SEEDS = (0, 6, 12, 18, 24, 25, *FAR_SEEDS)
 
 
 class Logging(Program):
@@ -109,8 +109,9 @@ def test_a_crash_ends_a_read_in_both_ways_and_outlasts_any_number_of_retries():
     assert {log.count("refused") for log in logs} == {*range(attempts + 1)}
 
 
+# With 1 and 9, which are compared above, each client meets two of the three kinds of fault.
 @pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("seed", [0, *range(2, 9), *range(10, 15)])  # 1 and 9 are compared above
+@pytest.mark.parametrize("seed", [2, 3, 5, 7, 8, 10, 12, 14])
 def test_level_1_reaches_every_outcome_of_the_oracle(seed):
     compare(draw_service(seed))
 

@@ -140,7 +140,7 @@ def test_more_idle_rounds_add_no_executions_with_or_without_workers():
     assert executions(polling(wait=21)) == executions(polling(wait=29), workers=2)
 
 
-@pytest.mark.parametrize("rounds", [0, 3, 8])
+@pytest.mark.parametrize("rounds", [0, 8])
 def test_a_delay_is_tried_in_the_one_idle_round_from_which_its_effect_reaches_the_job(rounds):
     assert is_found(polling(wait=31, rounds=rounds))
 

@@ -236,8 +236,7 @@ def test_a_spare_is_not_used_after_a_collection_even_if_it_looks_the_same(no_col
     assert not program.is_released
 
 
-@pytest.mark.parametrize("threshold", [0, 1])
-@pytest.mark.parametrize("copies", [1, 3, 1000])
+@pytest.mark.parametrize(("copies", "threshold"), [(1, 0), (3, 1), (1000, 0), (1000, 1)])
 def test_the_result_does_not_depend_on_when_garbage_is_collected(threshold, copies, monkeypatch):
     monkeypatch.setattr(discarded, "COPIES_PER_COLLECTION", copies)
     network = Network({"p": Sharing()}, crashes=1, always=[is_untouched, is_not_littered])

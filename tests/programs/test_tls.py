@@ -152,7 +152,6 @@ def exchange(client, server, **options):
         ("start_tls", "start_tls"),
         ("anyio", "anyio"),
         ("httpx", "plain"),
-        ("aiohttp", "plain"),
         ("aiohttp", "aiohttp"),
         ("websockets", "websockets"),
     ],

@@ -11,6 +11,7 @@ import sys
 import textwrap
 from contextlib import closing, redirect_stderr
 from functools import partial
+from itertools import cycle
 
 import pytest
 
@@ -224,10 +225,11 @@ def test_the_probe_for_vacuous_properties_changes_nothing(outside):
     assert done.returncode == 0, done.stderr
 
 
-@pytest.mark.parametrize("way", WAYS)
-@pytest.mark.parametrize(
-    "ending", ["harm()", "try: await asyncio.Future()\n        finally: harm()"]
-)
+ENDINGS = ["try: await asyncio.Future()\n        finally: harm()", "harm()"]
+
+
+# One barrier stands at both endings, so they take turns.
+@pytest.mark.parametrize(("ending", "way"), [*zip(cycle(ENDINGS), WAYS)])
 def test_sampled_programs_change_nothing_late_in_a_run_or_after_it(way, ending, outside):
     main = "\n        ".join(
         ["async def main(self):", "for _ in range(25): await asyncio.sleep(1)", ending]

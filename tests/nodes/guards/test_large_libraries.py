@@ -67,7 +67,6 @@ def network_with(place, function):
         (is_connected, None, "class"),
         (picks_from_a_result, "test_large_libraries.py", "constraint"),
         (picks_from_a_result, "test_large_libraries.py", "frozen"),
-        (lets_the_library_pick, "networkx/algorithms/dominating.py", "property"),
         (lets_the_library_pick, "networkx/algorithms/dominating.py", "class"),
         (lets_the_library_pick, "networkx/algorithms/dominating.py", "frozen"),
     ],

@@ -10,6 +10,7 @@ from roamcheck import ModelError, UsageError, check, load, replay, search
 from roamcheck.app.commands.check import check as check_command
 from roamcheck.checker.explorer.sampling import sampler
 from roamcheck.checker.explorer.sampling.search import search_system
+from roamcheck.programs.live.ending import SETTLING
 from roamcheck.programs.searches import interlude
 from roamcheck.programs.searches.deviations import progress
 
@@ -106,7 +107,8 @@ def test_a_premise_that_never_holds_fails_strict_mode():
     assert check(model, deviations=1).passes_strict
 
 
-def test_termination_needs_executions_that_come_to_rest():
+def test_termination_needs_executions_that_come_to_rest(monkeypatch):
+    monkeypatch.setattr(SETTLING, "least_steps", 100)  # no number of steps would bring rest
     assert check(network(terminates=True), deviations=0).ok
     assert check(network(Server(beats=True), terminates=True), deviations=0).exit_code == 3
 
@@ -147,7 +149,8 @@ def test_a_property_that_changes_its_node_hides_no_bug():
         server.received.sort()
         return len(server.received) < 2 or server.received[0] == b"a"
 
-    assert check(network(always=[starts_with_a, in_order]), deviations=1)["in_order"].failed
+    model = network(always=[starts_with_a, in_order])
+    assert check(model, deviations=1, first=True)["in_order"].failed
 
 
 def test_what_cannot_have_deviations_is_refused():

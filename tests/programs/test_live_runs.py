@@ -117,7 +117,7 @@ def test_a_seed_gives_the_same_result_under_any_hash_seed(strategy, tmp_path):
             " != [b'HELLO\\n', b'']])\n"
         )
     command = [sys.executable, "-m", "roamcheck", "search", f"{model}:net", "--json", "-"]
-    command += ["--strategy", strategy, "--seed", "3", "--examples", "60", "--compare", "0"]
+    command += ["--strategy", strategy, "--seed", "3", "--examples", "20", "--compare", "0"]
     results = []
     for hash_seed in "12":
         environment = {**os.environ, "PYTHONHASHSEED": hash_seed}

@@ -13,6 +13,7 @@ from click.testing import CliRunner
 
 from roamcheck import ModelError, Network, Program, RoamcheckError, check
 from roamcheck.app.commands.check import check as check_command
+from roamcheck.programs.live.ending import SETTLING
 from roamcheck.programs.searches.deviations import gate, workers
 from roamcheck.programs.searches.deviations.runner import PlanRunner
 
@@ -102,7 +103,9 @@ def own_plans(monkeypatch):
 
 
 @pytest.mark.parametrize("name", NETWORKS)
-def test_the_result_does_not_depend_on_the_workers(name):
+def test_the_result_does_not_depend_on_the_workers(name, monkeypatch):
+    # The server that beats would otherwise get a thousand steps to settle.
+    monkeypatch.setattr(SETTLING, "least_steps", 100)
     alone, shared = (check(NETWORKS[name](), deviations=1, workers=n) for n in (1, 3))
     assert described(alone) == described(shared)
 

@@ -10,7 +10,7 @@ from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum, IntEnum, IntFlag, StrEnum
 from fractions import Fraction
-from functools import cached_property, partial
+from functools import cache, cached_property, partial
 from ipaddress import ip_address, ip_network
 from pathlib import PurePosixPath
 from types import MappingProxyType
@@ -205,8 +205,13 @@ def network(route, first, second):
     return replace(net, sometimes=[has_first, has_second])
 
 
+@cache
+def stats_of_strings(route):
+    return roamcheck.check(network(route, "x", "y")).stats
+
+
 def assert_like_distinct_strings(route, pair):
-    control = roamcheck.check(network(route, "x", "y")).stats
+    control = stats_of_strings(route)
     for options in ENGINES:
         result = roamcheck.check(network(route, *pair), **options)
         assert result.exit_code == 0

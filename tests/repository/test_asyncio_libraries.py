@@ -91,7 +91,6 @@ def test_the_redis_example_gets_the_wrong_reply():
     ("release", "model", "params", "violated"),
     [
         ("aiohttp==3.14.5", "aiohttp_pool", {}, "finishes"),
-        ("aiohttp==3.14.5", "aiohttp_pool", {"repaired": True}, None),
         ("aiomysql==0.3.2", "aiomysql_pool", {}, "finishes"),
         ("aiomcache==0.8.2", "aiomcache_cancel", {}, "own_reply"),
         ("aiosmtplib==5.1.3", "aiosmtplib_cancel", {}, "own_reply"),
@@ -112,6 +111,14 @@ def test_a_library_has_its_documented_verdict(release, model, params, violated):
         result.assert_violated(violated)
     else:
         result.assert_holds()
+
+
+@pytest.mark.parametrize("repaired", [False, True])
+def test_one_deviation_hangs_aiohttp_unless_the_wake_up_is_passed_on(repaired):
+    require("aiohttp==3.14.5")
+    model = load(MODELS / "aiohttp_pool.py", params={"repaired": repaired})
+    result = check(model, deviations=1, first=True)
+    assert (result.ok, result["finishes"].failed) == (repaired, not repaired)
 
 
 @pytest.mark.parametrize(

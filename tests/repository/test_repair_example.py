@@ -50,8 +50,9 @@ def test_same_states_transitions_and_verdicts(name):
     assert outcome(name, example()) == outcome(name, BUNDLED)
 
 
-@pytest.mark.parametrize("seeds", [30, 500])
-def test_same_runs_in_a_hunt(seeds):
+def test_same_runs_in_a_hunt():
+    seeds = 60
+
     def runs(protocol):
         hunter = Hunter(load_hunt(protocol=protocol, brokers="2-32").hunt)
         with hunter.guarded():

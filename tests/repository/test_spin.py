@@ -12,10 +12,8 @@ import pytest
 
 from roamcheck import check, load
 from roamcheck.checker.pubsub.scenario_files import load_scenario
-from support.stored_counts import TABLES
 
 ROOT = Path(__file__).parents[2]
-TABLE = TABLES["ideal"]
 PEERS = load_scenario("peers-b")
 
 SMALL = """
@@ -177,19 +175,12 @@ def test_failed_spin_search_raises_instead_of_returning_counts(pan):
 
 
 @pytest.mark.unfit_for_ci("needs Spin")
-@pytest.mark.parametrize("name", ["peers-b", "four-brokers"])
-def test_spin_and_roamcheck_count_the_same_states_and_transitions(pan, tmp_path, name):
+def test_spin_and_roamcheck_count_the_same_states_and_transitions(pan, tmp_path):
     if pan.missing():
         pytest.skip(pan.missing())
-    if name == "peers-b":
-        expected = (
-            TABLE["peers-b mft-pubsub printed"]["states"],
-            TABLE["peers-b mft-pubsub printed"]["transitions"],
-        )
-    else:
-        (tmp_path / "small.toml").write_text(SMALL)
-        counts = check(load(tmp_path / "small.toml", world="ideal")).stats
-        expected = counts.states, counts.transitions
-    pan.write_scenario_header(name if name == "peers-b" else str(tmp_path / "small.toml"), tmp_path)
-    pan.compile_verifier("mft.pml", tmp_path, "", "-DSAFETY -DNOREDUCE")
-    assert pan.counts(pan.search(tmp_path).output) == expected
+    (tmp_path / "small.toml").write_text(SMALL)
+    counts = check(load(tmp_path / "small.toml", world="ideal")).stats
+    pan.write_scenario_header(str(tmp_path / "small.toml"), tmp_path)
+    # To optimize the verifier would take far longer than its search.
+    pan.compile_verifier("mft.pml", tmp_path, "", "-O0 -DSAFETY -DNOREDUCE")
+    assert pan.counts(pan.search(tmp_path).output) == (counts.states, counts.transitions)

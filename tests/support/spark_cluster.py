@@ -56,6 +56,8 @@ EXECUTOR_PROPERTIES = {
 SMALL_EXECUTORS = tuple(
     part for key, value in EXECUTOR_PROPERTIES.items() for part in ("--conf", f"{key}={value}")
 )
+# Each slot starts a Python worker, which imports roamcheck and compiles its own models.
+TWO_SLOT_EXECUTOR = (*SMALL_EXECUTORS, "--conf", "spark.cores.max=2")
 CLUSTER_MARKS = [pytest.mark.xdist_group("spark-cluster")]
 
 

@@ -116,11 +116,6 @@ class AnyDeployment:
         assert session_state(spark) == before
         assert len(spark.range(0, 3, 1, 1).collect()) == 3
 
-    def test_each_deadly_job_becomes_one_row(self, spark):
-        Path("deadly.py").write_text(DEADLY)
-        frame = roamcheck.sweep("deadly.py", params={"size": range(7)}, spark=spark)
-        assert outcomes(frame) == DEADLY_OUTCOMES
-
     def test_local_function_is_swept_without_changing_the_session(self, spark):
         @dataclass(frozen=True)
         class Cell:
@@ -244,6 +239,12 @@ class TestConnect(AnyDeployment):
     @pytest.fixture
     def master_args(self, connect_url):
         return "--master", connect_url
+
+    def test_each_deadly_job_becomes_one_row(self, spark):
+        """sweeps/test_spark_runner.py does the same in a classic session."""
+        Path("deadly.py").write_text(DEADLY)
+        frame = roamcheck.sweep("deadly.py", params={"size": range(7)}, spark=spark)
+        assert outcomes(frame) == DEADLY_OUTCOMES
 
     def test_slots_are_those_of_the_server(self, spark):
         assert task_slots(spark) == 2

@@ -14,22 +14,18 @@ import pytest
 from roamcheck.checker.cluster.gateway import FAST_START_FLAGS, find_java
 from support.spark_cluster import (
     CLUSTER_MARKS,
-    SMALL_EXECUTORS,
+    TWO_SLOT_EXECUTOR,
     StandaloneCluster,
 )
 from support.sweeps import stable_rows
 
 pytestmark = CLUSTER_MARKS
 ROOT = Path(__file__).parents[3]
+# The free scenarios exceed the limit, so a phase of random searches follows the first chunks.
 SWEEP_ARGS = (
-    "sweep",
-    "bundled",
-    "--max-states",
-    "300",
-    "--seeds",
-    "1",
-    "--examples",
-    "5",
+    *("sweep", "figure-1a", "figure-1b", "child-above-parent", "client-migration"),
+    *("free-crash", "free-merge", "free-star", "free-chain-4"),
+    *("--max-states", "100", "--seeds", "1", "--examples", "5"),
 )
 
 
@@ -77,7 +73,7 @@ def baseline(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def test_spark_sweep_resumes_after_driver_is_killed(
     standalone: StandaloneCluster, baseline: Path, tmp_path: Path
 ) -> None:
-    master_args = ("--master", standalone.master, *SMALL_EXECUTORS)
+    master_args = ("--master", standalone.master, *TWO_SLOT_EXECUTOR)
     process, folder = (
         start_command(*SWEEP_ARGS, "--out", "out", *master_args, cwd=tmp_path),
         tmp_path / "out",
@@ -170,7 +166,7 @@ def test_sweep_runs_under_spark_submit_from_a_wheel(
             str(wheel),
             "--conf",
             "spark.ui.enabled=false",
-            *SMALL_EXECUTORS,
+            *TWO_SLOT_EXECUTOR,
             "--conf",
             f"spark.executorEnv.PYTHONPATH={tmp_path / 'site'}",
             str(tmp_path / "run.py"),

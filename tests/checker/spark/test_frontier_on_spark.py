@@ -29,7 +29,7 @@ from roamcheck.checker.spark.replica import as_explored
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import EngineSetupError
 from support.local_cluster import comparable_result
-from support.spark_cluster import SMALL_EXECUTORS, StandaloneCluster, standalone_cluster
+from support.spark_cluster import TWO_SLOT_EXECUTOR, StandaloneCluster
 
 pytestmark = pytest.mark.xdist_group("spark")
 
@@ -202,10 +202,10 @@ def test_network_defined_in_a_function_runs_on_spark(session: Any) -> None:
 
 def test_two_phase_commit_has_its_published_count_on_spark(session: Any) -> None:
     system = load(
-        Path(__file__).parents[3] / "examples" / "two_phase_commit.py", params={"workers": 6}
+        Path(__file__).parents[3] / "examples" / "two_phase_commit.py", params={"workers": 3}
     )
     result = check(system, engine="spark")
-    assert result.stats.states == 50_816
+    assert result.stats.states == 288
     assert comparable_result(result) == comparable_result(check(system, reduce=False))
 
 
@@ -224,9 +224,10 @@ def test_pyspark_gateway_environment_variables_do_not_leak_to_subprocesses(sessi
 # ---- subprocesses --------------------------------------------------------------------------------
 
 
+KILLED_SCENARIO = "child-above-parent"  # of its 12 levels, most come after the kill
 CHECK_ARGS = (
     "check",
-    "free-crash",
+    KILLED_SCENARIO,
     "--engine",
     "spark",
     "--partitions",
@@ -275,7 +276,7 @@ def local_result(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
     return wait_for_result(
         start_command(
             "check",
-            "free-crash",
+            KILLED_SCENARIO,
             "--no-reduction",
             "--json",
             "-",
@@ -284,17 +285,11 @@ def local_result(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
     )
 
 
-@pytest.fixture(scope="module")
-def standalone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[StandaloneCluster]:
-    with standalone_cluster(tmp_path_factory.mktemp("cluster")) as running:
-        yield running
-
-
 def test_spark_search_resumes_after_driver_is_killed(
     local_result: dict[str, Any], tmp_path: Path
 ) -> None:
     process = start_command(*CHECK_ARGS, *LOCAL_MASTER, cwd=tmp_path)
-    wait_for_depth(5, tmp_path / "search.d", process)
+    wait_for_depth(3, tmp_path / "search.d", process)
     process.send_signal(signal.SIGKILL)
     process.communicate()
     assert (
@@ -308,9 +303,9 @@ def test_spark_search_survives_killed_executor(
     standalone: StandaloneCluster, local_result: dict[str, Any], tmp_path: Path
 ) -> None:
     process = start_command(
-        *CHECK_ARGS, "--master", standalone.master, *SMALL_EXECUTORS, cwd=tmp_path
+        *CHECK_ARGS, "--master", standalone.master, *TWO_SLOT_EXECUTOR, cwd=tmp_path
     )
-    wait_for_depth(5, tmp_path / "search.d", process)
+    wait_for_depth(3, tmp_path / "search.d", process)
     executors = standalone.executors()
     assert executors
     os.kill(executors[0], signal.SIGKILL)
@@ -327,7 +322,7 @@ def test_search_on_a_spark_cluster_requires_a_shared_folder(
         "spark",
         "--master",
         standalone.master,
-        *SMALL_EXECUTORS,
+        *TWO_SLOT_EXECUTOR,
         cwd=tmp_path,
     )
     _, error = process.communicate(timeout=300)

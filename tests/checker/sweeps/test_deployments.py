@@ -26,7 +26,8 @@ def session(request):
     if request.param == "connect":
         master, properties = request.getfixturevalue("connect_url"), {}
     else:
-        master, properties = request.getfixturevalue("standalone").master, EXECUTOR_PROPERTIES
+        master = request.getfixturevalue("standalone").master
+        properties = EXECUTOR_PROPERTIES | {"spark.cores.max": "2"}  # each slot starts a Python
     with spark_session(master, properties, fast_start=True) as started:
         yield started
 

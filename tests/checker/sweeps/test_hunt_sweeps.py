@@ -187,9 +187,11 @@ def test_api_refuses_keywords_that_do_not_apply(keywords, text):
 class TestOnSpark:
     pytestmark = CLUSTER_MARKS
 
-    def test_api_gives_the_rows_of_the_command_without_spark(self, finished, monkeypatch):
+    def test_api_gives_the_rows_of_the_command_without_spark(
+        self, connect_url, finished, monkeypatch
+    ):
         monkeypatch.setattr("roamcheck.checker.sweeps.local_store.MAX_DRIVER_ROWS", 0)
-        with sweep_session("local[2]") as spark:
+        with sweep_session(connect_url) as spark:
             table = api.sweep(brokers="2-5", seeds=SEEDS, spark=spark).toArrow()
             assert results.tally(LocalStore(finished, spark)) == results.tally(LocalStore(finished))
         assert by_job(table_rows(table)) == by_job(LocalStore(finished).rows())

@@ -111,13 +111,13 @@ def test_the_function_refuses_bad_rates_and_sampling(options):
 class TestOnSpark:
     pytestmark = CLUSTER_MARKS
 
-    def test_the_function_and_the_report_agree_with_the_formula(self, tmp_path):
+    def test_the_function_and_the_report_agree_with_the_formula(self, connect_url, tmp_path):
         losses = [0.1, {("a", "b"): 0.5}]
-        with sweep_session("local[2]") as spark:
+        with sweep_session(connect_url) as spark:
             jobs = api.sweep(
                 "repeating.py", params={"copies": [1, 2]}, loss=losses, spark=spark, out="out"
             )
             rows = jobs.orderBy("number").selectExpr("inline(probabilities)").collect()
-            on_spark = json.loads(roamcheck("report", "out", "--json=-").stdout)
+        on_spark = report_json(tmp_path / "out", master=connect_url)
         assert [row["max"] for row in rows] == pytest.approx([0.1, 0.5, 0.01, 0.25])
         assert on_spark["probabilities"] == report_json(tmp_path / "out")["probabilities"]

@@ -13,6 +13,8 @@ from support.sweeps import small_plan, sweep_into
 
 pytestmark = CLUSTER_MARKS
 MOUNT = "viewfs://reports/data"  # a Hadoop file system that is backed by a local folder
+# Both kinds of session run the same queries, so not every kind of report needs both.
+ONLY_CLASSIC = pytest.mark.parametrize("session", ["classic"], indirect=True)
 
 
 @pytest.fixture(scope="module")
@@ -44,10 +46,12 @@ def borrow_session(session, monkeypatch):
     monkeypatch.setattr("roamcheck.checker.cluster.session.active_session", lambda: session)
 
 
+@ONLY_CLASSIC
 def test_hunt_report_from_a_uri_matches_sqlite(root):
     assert report_json(f"{MOUNT}/hunt", master=None) == report_json(root / "hunt")
 
 
+@ONLY_CLASSIC
 def test_network_report_from_a_uri_matches_sqlite(root, tmp_path):
     options = ("--json=report.json", "--traces=roamcheck-traces", "--master=none")
     expected = roamcheck("report", root / "out", *options, cwd=root)

@@ -40,11 +40,13 @@ def test_missing_seeds_and_another_hypothesis_are_reported(kind, tmp_path):
 
 
 @pytest.mark.xdist_group("spark-cluster")
-def test_an_executor_with_another_hypothesis_is_named_once(tmp_path, monkeypatch, caplog):
+def test_an_executor_with_another_hypothesis_is_named_once(
+    connect_url, tmp_path, monkeypatch, caplog
+):
     monkeypatch.setattr(
         "roamcheck.checker.sweeps.sweep.seed_record", lambda *_: {"hypothesis": "6.0.0"}
     )
-    with sweep_session("local[1]") as spark:
+    with sweep_session(connect_url) as spark:
         api.sweep(MODEL, graph=nx.path_graph(2), seeds=4, out=tmp_path, spark=spark)
     assert caplog.text.count(f"an executor has Hypothesis {seed_record.hypothesis_version()}") == 1
     assert "no violation in 4 seeds" in roamcheck("report", tmp_path).stdout

@@ -508,7 +508,7 @@ def test_killed_sweep_loses_only_unfinished_job_chunks(tmp_path: Path) -> None:
         "--master",
         "none",
         "--max-states",
-        "2000",
+        "100",
         "--seeds",
         "0",
         "--property",

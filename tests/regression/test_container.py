@@ -42,7 +42,7 @@ COMMANDS = [
     "prove --filters overlap-queue",
     "sweep client-migration --out swept --master none; {} report swept --master none",
     "run broker-migration --logs runs > /dev/null && {} validate runs",
-    "evaluate C2 --runs 1 --out evaluated --master none",
+    "evaluate C2 --runs 1 --speeds 2 --set publishes=5 --set lasts=10 --out runs.d --master none",
     "scenarios --enumerate --brokers 2 --kinds migrate",
     "list protocols",
 ]

@@ -81,11 +81,12 @@ def test_every_command_loads_without_any_extra(tmp_path):
 
 
 def test_the_small_extra_runs_a_hunt_its_report_and_an_evaluation(tmp_path):
+    short_run = "--speeds 2 --seeds 1 --protocols aodv --set publishes=5 --set lasts=10"
     for command, code in [
         (f"{SWEEP} hunt.d --seeds 4", 2),
         (f"{SWEEP} hunt.d --seeds 4 --master none", 1),
         ("report hunt.d --html hunt.html", 0),
-        (f"{EVALUATE} runs.d --speeds 2 --seeds 1 --protocols aodv --master none", 0),
+        (f"{EVALUATE} runs.d {short_run} --master none", 0),
     ]:
         result = run_without(ONLY_IN_SPARK_EXTRA, tmp_path, "-m", "roamcheck", *command.split())
         assert result.returncode == code, result.stderr

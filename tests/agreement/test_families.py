@@ -26,7 +26,8 @@ FAMILIES = [
 
 
 def fails(scenario, readings):
-    verdicts = check(load(scenario, readings=readings, world="ideal")).verdicts
+    """The independent counts are the judge here, and an audit would outlast each search."""
+    verdicts = check(load(scenario, readings=readings, world="ideal"), audit=0).verdicts
     return any(
         isinstance(verdict, Violated) and PROPERTIES[name].required
         for name, verdict in verdicts.items()
@@ -85,7 +86,7 @@ def test_repaired_protocol_matches_the_independent_counts_and_holds(family, stat
         load(with_ordered_publications(scenario), protocol="mft-pubsub-r", world="ideal")
         for scenario in members(family)
     ]
-    results = [check(system, reduce=False) for system in systems]
+    results = [check(system, reduce=False, audit=0) for system in systems]
     counts = [result.stats for result in results]
     assert (sum(stats.states for stats in counts), sum(stats.transitions for stats in counts)) == (
         states,

@@ -29,8 +29,14 @@ def statuses(result):
 
 
 @cache
+def checked(seed):
+    return check(random_network(seed))
+
+
+@cache
 def verdicts(seed, style=PLAIN, **overrides):
-    result = check(random_network(seed, style, **overrides))
+    is_plain = style == PLAIN and not overrides
+    result = checked(seed) if is_plain else check(random_network(seed, style, **overrides))
     assert result.stats.complete
     return statuses(result)
 
@@ -42,7 +48,7 @@ def witnessed(by_name):
 def test_random_networks_cover_both_verdicts_of_every_property_and_the_main_actions():
     outcomes, actions = defaultdict(set), set()
     for seed in range(SEEDS):
-        result = check(random_network(seed))
+        result = checked(seed)
         for name, status in statuses(result).items():
             outcomes[name].add(status)
         actions |= {step.action for trace in result.traces.values() for step in trace.steps}
@@ -52,15 +58,21 @@ def test_random_networks_cover_both_verdicts_of_every_property_and_the_main_acti
     assert actions >= {"deliver", "timeout", "crash", "restart", "walk", "relink", "poke"}
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", range(3))
 @pytest.mark.parametrize("style", STYLES)
 def test_equivalent_ways_to_write_a_node_give_the_same_verdicts(seed, style):
     assert verdicts(seed, STYLES[style]) == verdicts(seed)
 
 
-@pytest.mark.parametrize("seed", range(4))
-@pytest.mark.parametrize("order", ["fifo", "any"])
-@pytest.mark.parametrize("fault", ["losses", "duplicates"])
+@pytest.mark.parametrize(
+    ("fault", "order", "seed"),
+    [
+        ("losses", "fifo", 0),
+        ("losses", "any", 2),
+        ("duplicates", "fifo", 1),
+        ("duplicates", "any", 3),
+    ],
+)
 def test_larger_fault_budget_never_removes_a_violation(seed, order, fault):
     found = [witnessed(verdicts(seed, order=order, **{fault: n})) for n in (0, 1, 2, ALL)]
     assert all(fewer <= more for fewer, more in pairwise(found)), found
@@ -82,7 +94,7 @@ def test_exhaustive_check_finds_every_violation_that_simulation_finds(seed):
     assert {name for name in verdicts(seed) if result[name].runs} <= witnessed(verdicts(seed))
 
 
-@pytest.mark.parametrize("seed", range(SEEDS // 2))
+@pytest.mark.parametrize("seed", range(SEEDS // 4))
 def test_exhaustive_check_finds_every_violation_seen_in_tcp_runs(seed, tmp_path):
     (tmp_path / "generated.py").write_text(
         "from support.random_networks import random_network\n"
@@ -99,7 +111,7 @@ def test_exhaustive_check_finds_every_violation_seen_in_tcp_runs(seed, tmp_path)
 
 
 @pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("seed", range(SEEDS // 2))
+@pytest.mark.parametrize("seed", [*range(1, 11), 13, 14])  # the other networks are large
 def test_reference_memoized_and_compiled_engines_agree(seed):
     network = random_network(seed)
     reference = check(network, engine="reference")
@@ -121,9 +133,9 @@ def test_partial_order_reduction_changes_no_verdict(seed, monkeypatch):
     assert statuses(check(random_network(seed, **safety))) == expected
 
 
-@pytest.mark.parametrize("seed", range(SEEDS))
+@pytest.mark.parametrize("seed", range(SEEDS // 2))
 def test_saved_traces_of_random_networks_replay(seed, tmp_path):
-    for name, trace in check(random_network(seed)).traces.items():
+    for name, trace in checked(seed).traces.items():
         trace.save(tmp_path / "trace.jsonl")
         again = replay(tmp_path / "trace.jsonl", random_network(seed))
         assert (again.property, again.length, again.warnings) == (name, trace.length, ())

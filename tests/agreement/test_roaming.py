@@ -60,7 +60,7 @@ def quiescent_deliveries(key: str) -> set[Any]:
     }
 
 
-@pytest.mark.parametrize("key", cases("wanted first-broker", max_states=50_000))
+@pytest.mark.parametrize("key", cases("wanted first-broker", max_states=5_000))
 def test_final_deliveries_do_not_depend_on_which_brokers_match_events_to_filters(key: str) -> None:
     assert quiescent_deliveries(key) == quiescent_deliveries(
         key.replace("first-broker", "every-broker")

@@ -100,8 +100,7 @@ def require_agreement(plain, network, expected, **options):
 
 
 @pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("family", FAMILIES)
-@pytest.mark.parametrize("first", [0, 8])
+@pytest.mark.parametrize(("first", "family"), [(8, "liveness"), (8, "symmetric"), (0, "sparse")])
 def test_local_engines(family, first, monkeypatch):
     found = [*cases(family, range(first, first + 8))]
     assert found

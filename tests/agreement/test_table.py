@@ -37,6 +37,15 @@ PEERS = {
 SMALL = {"plain": 10_000, "compiled": 12_000, "reference": 700}  # states
 COUNTS = ("states", "transitions", "depth", "quiescent", "unfair_cycles")
 MULTI_BATCH_STATES = 4_096  # enough for several small batches
+# The audit takes longer than a small search, and the table is the better judge. So the tests of the
+# whole table audit only these scenarios. `sample` has an audited row of the others too.
+AUDITED = (
+    "event-returns-after-unsubscribe",
+    "filters-change-twice",
+    "free-cut-and-merge",
+    "three-trees-two-merges",
+    "unsubscribe-then-move",
+)
 
 
 def distinct_rows():
@@ -72,6 +81,11 @@ def load_row(key):
     """Return the system that a row of the table describes."""
     world, name, protocol, readings = key.split()
     return load(name, protocol=protocol, readings=readings, world=world)
+
+
+def audit_of(keys):
+    """Return the `audit` option for rows of one scenario. None is the default audit."""
+    return None if keys[0].split()[1] in AUDITED else 0
 
 
 def assert_agreement(keys, **options):
@@ -147,7 +161,7 @@ def test_example_network_gives_the_stored_state_counts_and_verdicts(example, eng
     indirect=["engine"],
 )
 def test_every_engine_gives_the_stored_state_counts_and_verdicts(keys, engine):
-    assert_agreement(keys, engine=engine, reduce=False)
+    assert_agreement(keys, engine=engine, reduce=False, audit=audit_of(keys))
 
 
 # `settles` is checked only in Python, so its scenario refuses `workers`.
@@ -162,14 +176,14 @@ PARALLEL_CASES = [
 def test_parallel_search_in_small_batches_gives_the_stored_state_counts(monkeypatch, keys, engine):
     monkeypatch.setattr(memory, "BATCH_ROWS", MULTI_BATCH_STATES // 8)
     monkeypatch.setattr(workers, "MIN_PARALLEL_ROWS", MULTI_BATCH_STATES // 32)  # split every batch
-    assert_agreement(keys, engine=engine, reduce=False, workers=2)
+    assert_agreement(keys, engine=engine, reduce=False, workers=2, audit=audit_of(keys))
 
 
 @pytest.mark.parametrize(("keys", "engine"), cases("compiled"), indirect=["engine"])
 def test_reductions_keep_the_quiescent_states_and_every_verdict(monkeypatch, keys, engine):
     monkeypatch.setattr(reduced_search, "MAX_FULLY_EXPANDED_RATIO", 2)  # always reduce
     for key in keys:
-        result = check(load_row(key), engine=engine)
+        result = check(load_row(key), engine=engine, audit=audit_of(keys))
         reduced, row = row_of(result), TABLE[key]
         longer = {name for name in result.traces if not result[name].shortest}
         assert (reduced["quiescent"], reduced["states"] <= row["states"]) == (

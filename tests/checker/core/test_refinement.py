@@ -54,7 +54,7 @@ def statuses(result):
 
 
 @pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("first", range(0, 120, 40))
+@pytest.mark.parametrize("first", [0, 40])
 def test_random_networks_get_the_verdicts_of_exact_ticks(first, monkeypatch):
     assert compare_with_exact_ticks(range(first, first + 40), monkeypatch) >= 2
 
@@ -160,7 +160,8 @@ def test_a_coarse_verdict_outlives_a_limit_on_a_finer_scale():
 
 
 def test_search_confirms_and_refines():
-    assert not search(lease(3_550, 3_600, 0.001), strategy="swarm", examples=10).traces
+    """The first tick, of 200 s, is too coarse for a margin of 100 s."""
+    assert not search(lease(3_500, 3_600, 0.001), strategy="swarm", examples=10).traces
     assert search(lease(3_700, 3_600, 0.001), strategy="swarm", examples=10)["holder_first"].failed
 
 

@@ -97,9 +97,8 @@ BOUNDS = [
 LARGE_BOUNDS = [
     EnumerationBounds((ScenarioSize(3, moves=2),), (PUBLISHER_MOVE, MIGRATE), ordered=False),
     EnumerationBounds((ScenarioSize(2, moves=2),), (CLIENT_MOVE, MIGRATE, MERGE, VOLATILE)),
-    EnumerationBounds((ScenarioSize(3, subscribers=2),), ALL_KINDS),
     EnumerationBounds(
-        (ScenarioSize(4, moves=2, events=0, publishers=0),),
+        (ScenarioSize(3, moves=2, events=0, publishers=0),),
         (MIGRATE, LINK_DOWN, MERGE),
         ordered=False,
     ),

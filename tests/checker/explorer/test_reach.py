@@ -51,7 +51,7 @@ def goal_distance(config: ScenarioConfig, text: str) -> int | None:
 
 CASES = [
     ("client-then-broker", "MIG and BSUB for s1 with the same t reach one broker"),
-    ("child-above-parent", "MIG and BSUB for s1 with the same t reach one broker"),
+    ("client-migration", "MIG and BSUB for s1 with the same t reach one broker"),
     ("child-above-parent", "a BMIG is in flight when a link falls"),
     ("child-above-parent", "a BMIG of b4 is in flight when b3 migrates"),
     ("broker-migration-publish", "a PUB is in flight on the link that falls"),

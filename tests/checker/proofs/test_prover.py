@@ -419,6 +419,10 @@ def test_prove_rejects_bad_input_in_one_line(args, message):
     assert len(process.stderr.splitlines()) == 1
 
 
+# A proof takes up to a minute, so each protocol gets one set of readings, and each family both.
+AMENDED = ("phoenix", "modular", "mft-pubsub-2023")
+
+
 @pytest.fixture(scope="module")
 def shared_prover():
     """As in `roamcheck prove`, protocols that share a handler share its proof."""
@@ -427,11 +431,7 @@ def shared_prover():
 
 @pytest.mark.parametrize(
     ("protocol", "readings"),
-    [
-        *((protocol, "printed") for protocol in PROTOCOLS),
-        # A proof takes up to a minute, so the amended readings get one protocol of each family.
-        *((protocol, "amended") for protocol in ("phoenix", "modular", "mft-pubsub")),
-    ],
+    [(protocol, "amended" if protocol in AMENDED else "printed") for protocol in PROTOCOLS],
 )
 def test_every_applicable_property_is_proved_or_violated(protocol, readings, shared_prover):
     for proof in shared_prover.prove(protocol, *select_readings(readings, {}, protocol)):

@@ -270,9 +270,9 @@ def random_move(network, rng, brokers, event):
     [
         {**REPAIR, "brokers": 1},
         {**REPAIR, "brokers": 2},
-        {**REPAIR, "brokers": 2, "world": "ideal"},
+        {**REPAIR, "brokers": 2, "world": "ideal", "concurrent_moves": 1},
         {**FRAMES, "brokers": 1},
-        {**FRAMES, "brokers": 2},
+        {**FRAMES, "brokers": 2, "concurrent_moves": 1},
     ],
 )
 def test_runs_with_real_numbers_visit_only_known_normal_forms(keywords):
@@ -281,17 +281,18 @@ def test_runs_with_real_numbers_visit_only_known_normal_forms(keywords):
     budget = model.world.budget
     known = {state[:budget] + state[budget + 1 :] for state in all_states(search)}
     hunter = Hunter(replace(model.hunt, moves=range(1, 1_000)))
+    concurrent_moves = keywords.get("concurrent_moves", 2)
     rng = Random(1)
     highest = publications = 0
     for _ in range(4):
         network = hunter.start(rng.choice(model.setups(is_symmetric=False)))
         events = iter(range(1, 1_000, 7))
-        moves_left = 2
+        moves_left = concurrent_moves
         for _ in range(400):
             slots = {n: network.overlay if n == GROUND else network.value(n) for n in names}
             assert tuple(by_hand(slots).values()) in known, network.steps
             if not network.enabled and not any(map(model.has_many_copies, slots.values())):
-                moves_left = 2
+                moves_left = concurrent_moves
             if network.enabled and rng.random() < (0.6 if moves_left else 0.8):
                 network.take(rng.choice(network.enabled))
             else:

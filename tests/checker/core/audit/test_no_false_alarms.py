@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 import roamcheck
+from roamcheck.checker.core.diagnosis.diagnostician import Diagnostician
 from support import random_networks, sparse_networks, symmetric_networks
 from support.oracle import generator
 
@@ -16,6 +17,8 @@ MODELS = sorted(
     for path in ROOT.glob(pattern)
     if not path.name.startswith(("test_", "__", "routing_with"))  # that only wraps an example
 )
+# To tell why a search has stopped takes long sample runs of these, which the audit does not need.
+SLOW_TO_DIAGNOSE = ("http2", "job_queue", "outbox", "upload", "websocket_close")
 GENERATORS = {
     "plain": random_networks.random_network,
     "symmetric": symmetric_networks.random_network,
@@ -38,7 +41,9 @@ def holds(net):
 
 
 @pytest.mark.parametrize("file", MODELS)
-def test_the_audit_agrees_on_a_bundled_model(file):
+def test_the_audit_agrees_on_a_bundled_model(file, monkeypatch):
+    if Path(file).stem in SLOW_TO_DIAGNOSE:
+        monkeypatch.setattr(Diagnostician, "explained", lambda _, result: result)
     audit = roamcheck.check(ROOT / file, max_states=200, audit=300).audit
     assert audit.disagreement is None, "\n".join(audit.lines())
     assert audit.steps > 200

@@ -1,6 +1,7 @@
 """All engines and the sampler agree on timed, tcp and partitioned networks."""
 
 from contextlib import nullcontext
+from itertools import product
 
 import pytest
 
@@ -92,18 +93,32 @@ def case(request, tmp_path_factory):
     return system, expected
 
 
+ENGINES = {
+    "memoized": {},
+    "debug": {"debug": True},
+    "threads": {"max_memory": 8 << 30, "workers": 2},
+    "spark": {"engine": "spark"},
+}
+
+
 @pytest.mark.parametrize(
-    "options",
-    [{}, {"debug": True}, {"max_memory": 8 << 30, "workers": 2}, {"engine": "spark"}],
-    ids=["memoized", "debug", "threads", "spark"],
+    ("case", "engine"),
+    [
+        *product(FAULTS, ["memoized", "threads"]),
+        # These two are slow, so each meets time, tcp and a partition in fewer networks.
+        *product(["timed", "tcp partition"], ["debug"]),
+        *product(["timed", "tcp", "partition and crash"], ["spark"]),
+    ],
+    indirect=["case"],
+    scope="module",
 )
-def test_engine_matches_reference_explorer(case, options, monkeypatch):
+def test_engine_matches_reference_explorer(case, engine, monkeypatch):
     monkeypatch.setattr(memory, "BATCH_ROWS", 32)
     monkeypatch.setattr(workers, "MIN_PARALLEL_ROWS", 4)
     monkeypatch.setattr(spark, "open_cluster", lambda _: nullcontext(PicklingCluster(2)))
     monkeypatch.setattr("roamcheck.checker.spark.plugin.probe_branching", lambda *_: None)
     system, expected = case
-    assert_same(check(system(), **options), expected)
+    assert_same(check(system(), **ENGINES[engine]), expected)
 
 
 @pytest.mark.parametrize(

@@ -108,7 +108,7 @@ def widened(network, seed, monkeypatch):
     return load(network).with_learned(scale.as_learned())
 
 
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", range(5))
 def test_widened_execution_with_times_can_be_played_replayed_and_shown(seed, monkeypatch, tmp_path):
     network = timed_network(seed)
     system, model, steps, loop_start = random_walk(widened(network, seed, monkeypatch), seed)

@@ -1,6 +1,7 @@
 """Memoizing properties by the fields that they read changes no result."""
 
 from dataclasses import dataclass, replace
+from functools import cache
 
 import numpy as np
 import pytest
@@ -106,11 +107,16 @@ NETWORKS = {
 }
 
 
+@cache
+def reference_result(name):
+    return check(NETWORKS[name], engine="reference")
+
+
 @pytest.mark.parametrize("options", ENGINES)
 @pytest.mark.parametrize("name", NETWORKS)
 def test_engine_matches_reference_explorer(name, options, monkeypatch):
     monkeypatch.setattr(memory, "BATCH_ROWS", 8)
-    expected = check(NETWORKS[name], engine="reference")
+    expected = reference_result(name)
     assert expected.traces
     result = check(NETWORKS[name], reduce=False, **options)
     assert comparable_result(result) == comparable_result(expected)

@@ -20,8 +20,12 @@ KINDS = {
     "crash-volatile": ("crash", "volatile-crashes = 1\nmerges = 1"),
 }
 NAMES = {"no_loss": "delivered", "no_duplicate": "no-duplicate", "no_phantom": "no-phantom"}
+# The repair takes every kind. The others share most of their handlers, so they take kinds in turn.
 ROWS = [
-    (name, kind) for name, p in PROTOCOLS.items() for kind in KINDS if KINDS[kind][0] in p.moves
+    (name, kind)
+    for row, (name, protocol) in enumerate(PROTOCOLS.items())
+    for column, (kind, (move, _)) in enumerate(KINDS.items())
+    if move in protocol.moves and (name == "mft-pubsub-r" or (row + column) % 2)
 ]
 
 

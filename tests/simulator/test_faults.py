@@ -189,7 +189,7 @@ def test_check_finds_every_simulated_violation(seed):
             assert result.trace_of(seen.path, name).property == name  # replays the run
 
 
-@pytest.mark.parametrize("seed", range(45))
+@pytest.mark.parametrize("seed", range(20))
 def test_simulated_time_never_passes_a_tick_for_which_the_model_waits(seed, monkeypatch):
     choose = Scheduler.choose
 

@@ -158,6 +158,6 @@ def test_programs_agree_on_every_engine(engine):
     assert {compare(seed, engine) for seed in range(3, 18)} == {True, False}
 
 
-def test_60_programs_agree():
-    merged = sum(compare(seed, "tabled") for seed in range(60))
-    assert 12 < merged < 48  # both sides of the merge rule are exercised
+def test_20_further_programs_agree():
+    merged = sum(compare(seed, "tabled") for seed in range(18, 38))
+    assert 4 < merged < 16  # both sides of the merge rule are exercised

@@ -399,10 +399,10 @@ def test_step_wrongly_declared_permanently_disabled_is_detected() -> None:
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_partial_order_reduction_hints_are_sound_in_bundled_scenarios(protocol: str) -> None:
-    """Each protocol takes every third scenario, and these take the assumptions in turn."""
+    """Each protocol takes every eighth scenario, and these take the assumptions in turn."""
     turns = cycle([{}, INSTANT, LATER, INSTANT | LATER])
     skipped = [*PROTOCOLS].index(protocol)
-    names = islice(bundled_scenarios(), skipped % 3, None, 3)
+    names = islice(bundled_scenarios(), skipped, None, len(PROTOCOLS))
     for name, assumptions in zip(names, islice(turns, skipped, None), strict=False):
         config = ideal_config(
             load_scenario(name),

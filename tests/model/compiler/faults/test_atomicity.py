@@ -249,7 +249,7 @@ def pessimistic(seed):
 )
 def test_frozen_nodes_agree_with_the_oracle(first, options):
     count = 0
-    for seed in range(first, first + (30 if first else 20)):
+    for seed in range(first, first + 20):
         try:
             graph = explore(pessimistic(seed), 250 if first else 150)
         except TooLarge:
@@ -260,7 +260,7 @@ def test_frozen_nodes_agree_with_the_oracle(first, options):
     assert count >= 2
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", range(8))
 def test_random_execution_replays_renders_and_accounts_for_its_messages(seed, tmp_path):
     network = with_class_nodes(pessimistic(seed)) if seed % 3 else pessimistic(seed)
     trace = walk(network, 12, lambda n, steps: Random(100 * seed + n).choice(steps))

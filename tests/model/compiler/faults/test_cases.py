@@ -7,6 +7,7 @@ import json
 import re
 import runpy
 from ast import literal_eval
+from math import inf
 from pathlib import Path
 
 import pytest
@@ -16,13 +17,15 @@ from support.oracle.explorer import explore
 
 FOLDER = Path(__file__).with_name("cases")
 CASES = json.loads((FOLDER / "cases.json").read_text())
+# The oracle is slow. Each larger case has a smaller one of the same file.
+MAX_ORACLE_STATES = 10_000
 
 
-def cases_with(key):
+def cases_with(key, max_oracle_states=inf):
     return [
         pytest.param(case, id=" ".join([case["file"], *case["args"][1::2]]))
         for case in CASES
-        if key in case
+        if key in case and case.get("oracle_states", 0) <= max_oracle_states
     ]
 
 
@@ -45,7 +48,7 @@ def test_check_gives_the_expected_result(case, tmp_path):
         assert [{name: prop["verdict"] for name, prop in properties.items()}] == case["verdicts"]
 
 
-@pytest.mark.parametrize("case", cases_with("oracle_states"))
+@pytest.mark.parametrize("case", cases_with("oracle_states", MAX_ORACLE_STATES))
 def test_oracle_reproduces_the_verdicts_and_state_count(case):
     path, settings = FOLDER / case["file"], (arg.split("=") for arg in case["args"][1::2])
     build = runpy.run_path(str(path))[path.stem]

@@ -150,6 +150,13 @@ def open_workspace(bundle: Bundle) -> Workspace:
     return _unpacked[key]
 
 
+def with_driver_paths(text: str) -> str:
+    """Return a text that names the driver's files, where it named their copies in this process."""
+    for workspace in _unpacked.values():
+        text = text.replace(workspace.root, "")
+    return text
+
+
 @cache
 def install_audit_hook() -> None:
     """Report every `open` to the active workspace. Runs once, as a hook cannot be removed."""

@@ -19,7 +19,12 @@ from uuid import uuid4
 from roamcheck.checker import loader
 from roamcheck.checker.cluster.bundle import Bundle, BundleBuilder
 from roamcheck.checker.cluster.failures import ShippingError as ShippingError
-from roamcheck.checker.cluster.workspace import ProjectLayout, ShippedProject, open_workspace
+from roamcheck.checker.cluster.workspace import (
+    ProjectLayout,
+    ShippedProject,
+    open_workspace,
+    with_driver_paths,
+)
 from roamcheck.checker.core.loading.factories import as_params
 from roamcheck.checker.core.loading.projects import Project, model_errors
 from roamcheck.checker.core.networks.loading import LocatedTarget, locate, split_target
@@ -76,8 +81,8 @@ class ShippedFile(ShippedTarget):
     def load(self, **options: Any) -> System:
         try:
             return loader.load(self.unpack()[0], **options)
-        except ModelError as error:  # show the driver's paths
-            raise ModelError(str(error).replace(open_workspace(self.bundle).root, "")) from error
+        except ModelError as error:
+            raise ModelError(with_driver_paths(str(error))) from error
 
 
 @dataclass(frozen=True, repr=False)

@@ -13,6 +13,7 @@ from itertools import islice
 from time import monotonic
 from typing import Any, Generic, TypeVar
 
+from roamcheck.checker.cluster.workspace import with_driver_paths
 from roamcheck.checker.probability.rates import Loss
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
 
@@ -118,7 +119,9 @@ def run_job(execute: JobFunction, job: Job) -> Row:
         row = execute(job)
     except Exception as error:
         row = {"error": describe_job_error(error)}
-    return {**row, **bookkeeping(job, start_time)}
+    # A row must not depend on the executor that has made it.
+    texts = {name: with_driver_paths(cell) for name, cell in row.items() if isinstance(cell, str)}
+    return {**row, **texts, **bookkeeping(job, start_time)}
 
 
 def bookkeeping(job: Job, start_time: float) -> JobRow:

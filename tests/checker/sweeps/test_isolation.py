@@ -10,9 +10,11 @@ from pathlib import Path
 
 import pytest
 
+from roamcheck.checker.cluster.bundle import Bundle
+from roamcheck.checker.cluster.workspace import open_workspace
 from roamcheck.checker.sweeps import isolation
 from roamcheck.checker.sweeps.isolation import JobProcess
-from roamcheck.checker.sweeps.jobs import Job
+from roamcheck.checker.sweeps.jobs import Job, run_job
 from roamcheck.checker.sweeps.scenarios.worker import ScenarioChecker
 from support.commands import roamcheck
 from support.spark_cluster import processes
@@ -30,7 +32,7 @@ JOB = Job("a", 0, None)
 WAITING = """
 import os, time
 from roamcheck.checker.core.support.interrupts import install_signal_handlers
-from roamcheck.checker.sweeps.jobs import Job
+from roamcheck.checker.sweeps.jobs import Job, run_job
 from roamcheck.checker.sweeps.local_store import LocalStore
 from roamcheck.checker.sweeps.pipeline import run_jobs
 from pathlib import Path
@@ -158,3 +160,12 @@ def test_slow_jobs_are_spread_whichever_parameter_varies_fastest(order, tags, sl
 def test_estimated_jobs_keep_their_neighbours():
     jobs = [Job(str(n), n, None, cost=0.02) for n in range(100)]
     assert [job for chunk in make_chunks(jobs, 2) for job in chunk] == jobs
+
+
+def test_a_row_names_the_drivers_files_and_not_an_executors_copies():
+    files = {"/project/mine.py": b""}
+    bundle = Bundle(files, frozenset(), {}, frozenset(), "/project", "digest", "another driver")
+    copy = open_workspace(bundle).path("/project/mine.py")
+    assert copy != "/project/mine.py"
+    row = run_job(lambda _: {"result": f'{{"file": "{copy}"}}'}, Job("key", 0, None))
+    assert row["result"] == '{"file": "/project/mine.py"}'

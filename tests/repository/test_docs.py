@@ -83,7 +83,7 @@ def test_every_docs_page_is_in_the_table_of_contents() -> None:
 
 
 def test_the_pages_that_are_read_from_start_to_end_are_short():
-    names = ("README.md", "docs/tutorial", "docs/guides/")
+    names = ("README.md", "docs/tutorial", "docs/your-protocol.md", "docs/guides/")
     guides = [text for name, text in PAGES.items() if name.startswith(names)]
     assert sum(len(text.split()) for text in guides) <= 17_500
 

@@ -34,6 +34,8 @@ def global_names(code: CodeType, only_reads: bool = False) -> Iterator[str]:
 
 def assigned_attributes(code: CodeType) -> Iterator[str]:
     """Yield the names of the attributes that `code` assigns to."""
+    if STORE_ATTR not in code.co_code[::2]:
+        return
     prefix = 0
     for opcode, argument in zip(code.co_code[::2], code.co_code[1::2], strict=True):
         if opcode == STORE_ATTR:

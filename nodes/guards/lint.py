@@ -82,15 +82,21 @@ class Mentions:
         return scan
 
     @cached_property
-    def code(self) -> list[tuple[CodeType, dict[str, Any]]]:
-        # The scan does not enter standard or bundled classes, from which a node may inherit.
+    def method_code(self) -> list[tuple[CodeType, dict[str, Any]]]:
+        """The scan does not enter standard or bundled classes, from which a node may inherit."""
         bases = [base for root in self.roots if isinstance(root, type) for base in own_bases(root)]
         methods = [getattr(m, "fget", m) for base in bases for m in vars(base).values()]
         functions = [method for method in methods if isinstance(method, FunctionType)]
-        inherited = [(code, f.__globals__) for f in functions for code in nested_code(f.__code__)]
-        return [*self.scan.code.values(), *inherited]
+        return [(code, f.__globals__) for f in functions for code in nested_code(f.__code__)]
+
+    @cached_property
+    def code(self) -> list[tuple[CodeType, dict[str, Any]]]:
+        return [*self.scan.code.values(), *self.method_code]
 
     def __contains__(self, name: str) -> bool:
+        # The methods usually settle it, and the scan of a large library takes a second.
+        if any(name in code.co_names for code, _ in self.method_code):
+            return True
         if any(name in code.co_names for code, _ in self.code):
             return True
         # `getattr(self, "on_" + kind)` may name any method that begins with "on_".

@@ -10,7 +10,7 @@ import io
 import random
 import sys
 from collections import deque, namedtuple
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
 from functools import cache, cached_property, partial, partialmethod, singledispatchmethod
 from types import (
@@ -110,7 +110,7 @@ class Scan:
         self.watches: list[Watch] = []
         self.namespaces: dict[int, GlobalsWatch] = {}  # by the address of a module's globals
         self.modules: list[ModuleType] = []  # those that the code holds as values
-        self.user_modules: set[int] = set()  # the addresses of the user's among them
+        self.module_globals: list[tuple[dict[str, Any], bool]] = []  # of each: is it the user's?
         self.attributes: dict[str, bool] = {}  # the names that it uses in them: is one assigned?
         self.queue: deque[tuple[str, object]] = deque()  # (path, value) pairs still to visit
         self.is_in_handler = False
@@ -253,29 +253,28 @@ class Scan:
         origin = origin_of(vars(module))
         if origin.is_checked and not self.stops_at(vars(module).get("__name__")):
             self.modules.append(module)
-            if origin is Origin.USER:
-                self.user_modules.add(id(module))
-            self.add_module_attributes([module], self.attributes)
+            namespace = vars(module)
+            is_users = origin is Origin.USER
+            self.module_globals.append((namespace, is_users))
+            for name in self.attributes:
+                if name in namespace or (is_users and self.may_appear(name, namespace)):
+                    self.add_global(namespace, name)
 
     def add_attribute(self, name: str, is_assigned: bool = True) -> None:
         """Add an attribute name. Its owner is unknown, so it is looked up in every module met."""
         is_new = name not in self.attributes or (is_assigned and not self.attributes[name])
         if is_new and not name.endswith("__"):
             self.attributes[name] = is_assigned
-            self.add_module_attributes(self.modules, [name])
+            for namespace, is_users in self.module_globals:
+                if name in namespace or (is_users and self.may_appear(name, namespace)):
+                    self.add_global(namespace, name)
 
-    def add_module_attributes(self, modules: Iterable[ModuleType], names: Collection[str]) -> None:
-        """Watch these globals. In the user's modules, an assignment or `__getattr__` may add one.
+    def may_appear(self, name: str, namespace: dict[str, Any]) -> bool:
+        """In the user's modules, an assignment or `__getattr__` may add a global.
 
         To watch every name in every such module would take minutes for a large project.
         """
-        for module in modules:
-            namespace = vars(module)
-            is_users = id(module) in self.user_modules
-            for name in names:
-                may_appear = is_users and (self.attributes[name] or "__getattr__" in namespace)
-                if may_appear or name in namespace:
-                    self.add_global(namespace, name)
+        return self.attributes[name] or "__getattr__" in namespace
 
     def add_all_globals(self, code: CodeType, namespace: dict[str, Any]) -> None:
         """Add every global that `code` could look up or create by reflection."""

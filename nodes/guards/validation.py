@@ -90,7 +90,7 @@ def idle_timeout(kind: type[Node], mentions: Mentions) -> Iterator[Finding]:
     if isinstance(getattr(kind, "timers", None), property):
         yield Finding(f"{name}.timers is a property, so it is never called; write def timers(self)")
     # Whether a class that has `timers` as data sets any timer shows only in a search.
-    if not hasattr(kind, "timers") and "timers" not in mentions and "set_timer" not in mentions:
+    if not hasattr(kind, "timers") and "set_timer" not in mentions and "timers" not in mentions:
         yield Finding(f"{name}.timeout is not used as a handler: {NO_TIMER}", is_error=False)
 
 

@@ -1,5 +1,6 @@
 """A hunt says which properties it has judged, and some of its runs go on for long."""
 
+import copy
 import json
 
 import pytest
@@ -217,8 +218,13 @@ def test_shrinking_keeps_a_node_outside_the_graph():
         lambda nodes: {} | nodes,
         lambda nodes: {name: nodes[name] for name in reversed(nodes)},
         lambda nodes: nodes.get("nobody", nodes),
+        lambda nodes: {name: nodes[name] for name in reversed(nodes.keys())},
+        lambda nodes: dict(reversed(nodes.items())),
+        lambda nodes: dict(enumerate(reversed(nodes.values()))),
+        lambda nodes: copy.copy(nodes),
+        lambda nodes: copy.deepcopy(nodes),
     ],
-    ids=["copy", "or", "ror", "reversed", "get"],
+    ids=["copy", "or", "ror", "reversed", "get", "keys", "items", "values", "shallow", "deep"],
 )
 def test_a_property_may_use_the_nodes_as_a_dict(read):
     def none_touched(net):

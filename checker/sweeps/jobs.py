@@ -119,9 +119,16 @@ def run_job(execute: JobFunction, job: Job) -> Row:
         row = execute(job)
     except Exception as error:
         row = {"error": describe_job_error(error)}
-    # A row must not depend on the executor that has made it.
-    texts = {name: with_driver_paths(cell) for name, cell in row.items() if isinstance(cell, str)}
-    return {**row, **texts, **bookkeeping(job, start_time)}
+    return {**without_executor_paths(row), **bookkeeping(job, start_time)}
+
+
+def without_executor_paths(value: Any) -> Any:
+    """No part of a row may depend on the executor that has made it."""
+    if isinstance(value, dict):
+        return {name: without_executor_paths(part) for name, part in value.items()}
+    if isinstance(value, list):
+        return [without_executor_paths(part) for part in value]
+    return with_driver_paths(value) if isinstance(value, str) else value
 
 
 def bookkeeping(job: Job, start_time: float) -> JobRow:

@@ -32,7 +32,7 @@ JOB = Job("a", 0, None)
 WAITING = """
 import os, time
 from roamcheck.checker.core.support.interrupts import install_signal_handlers
-from roamcheck.checker.sweeps.jobs import Job, run_job
+from roamcheck.checker.sweeps.jobs import Job
 from roamcheck.checker.sweeps.local_store import LocalStore
 from roamcheck.checker.sweeps.pipeline import run_jobs
 from pathlib import Path
@@ -169,3 +169,6 @@ def test_a_row_names_the_drivers_files_and_not_an_executors_copies():
     assert copy != "/project/mine.py"
     row = run_job(lambda _: {"result": f'{{"file": "{copy}"}}'}, Job("key", 0, None))
     assert row["result"] == '{"file": "/project/mine.py"}'
+    row = run_job(lambda _: {"warnings": [copy], "traces": [{"message": copy, "length": 1}]}, JOB)
+    assert row["warnings"] == ["/project/mine.py"]
+    assert row["traces"] == [{"message": "/project/mine.py", "length": 1}]

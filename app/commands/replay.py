@@ -177,7 +177,8 @@ def run_schedule(
     if not lines.quiet:
         report.paragraphs(result.lines())
         if text:
-            report.prose(f"\n{text}")
+            # The answer comes last too, since a trace may end while a property is still false.
+            report.prose(f"\n{text}\n\n{result.summary}")
     return result.exit_code
 
 

@@ -194,7 +194,8 @@ def words(text: str) -> set[str]:
 
 
 def label(action: str, arguments: Iterable[tuple[str, str]]) -> str:
-    return f"{action}({', '.join(without(arguments, NUMBERINGS).values())})"
+    parties = ", ".join(without(arguments, NUMBERINGS).values())
+    return f"{action}({parties})" if parties else action
 
 
 # ---- the search ----------------------------------------------------------------------------------
@@ -520,7 +521,7 @@ class ScheduleSearch:
         if turn.steps:
             disabled = fire(self.model, self.model.steps[turn.steps[0]], last.state)
             assert isinstance(disabled, Disabled)
-            reason = f"Its condition is not met: {disabled.guard}."
+            reason = f"It requires this, which is false: {disabled.guard}."
         text = (
             f"step {recorded.number} of {self.header.length},"
             f" {label(recorded.kind, recorded.arguments)}, is no longer possible"

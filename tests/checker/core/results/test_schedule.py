@@ -294,7 +294,8 @@ def test_command_reports_by_text_json_and_exit_code(tmp_path):
         replay(trace, tmp_path / "new.py")
     done = run("new.py", "--steps-only")
     assert done.returncode == 1
-    assert done.stdout.startswith("REMAINS: zero is still violated after 1 step\n")
+    first, *_, last = done.stdout.splitlines()
+    assert first == last == "REMAINS: zero is still violated after 1 step"
     done = run("fixed.py", "--steps-only", "--json", "-")
     assert (done.returncode, json.loads(done.stdout)["status"]) == (0, "gone")
     assert run("new.py", "--steps-only", "--to", "html").returncode == 2

@@ -114,7 +114,8 @@ check-integration: $(VENV)/installed-for-work
 # Nodes are frozen and guarded by reading bytecode and the interpreter's memory, which change with every version of Python.
 NEWEST_PYTHON := 3.15
 NEWEST := $(abspath $(VENV))/python$(NEWEST_PYTHON)
-NEWEST_TESTS := tests/native tests/nodes tests/programs tests/model/classes tests/model/compiler/test_property_functions.py tests/compat/test_other_pythons.py
+NEWEST_TESTS := tests/native tests/nodes tests/programs tests/model/classes tests/model/compiler/test_property_functions.py tests/compat/test_other_pythons.py \
+	tests/checker/hunts/networks/test_live_nodes.py
 NEWEST_TOOLS := import re, tomllib; tools = tomllib.load(open("pyproject.toml", "rb"))["project"]["optional-dependencies"]["dev"]; \
 	print(*filter(re.compile("pytest|hypothesis|h2").match, tools))
 NEWEST_SELECTION := -m 'not integration and not slow or newest_python'

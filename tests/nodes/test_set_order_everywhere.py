@@ -188,6 +188,7 @@ WARNED = [
     "return all(p < q for p, q in combinations(KINDS, 2))",
     "take = set(s).pop",
     "return set.pop(set(s))",
+    "return next(frozenset.__iter__(s), None) if isinstance(s, frozenset) else set.pop(s.copy())",
     "return list(set(s).__iter__())",
     "return list(set[str](s))",
     "def inner(t=set(s)): return list(t)\nreturn inner()",

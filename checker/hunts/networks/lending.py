@@ -58,7 +58,9 @@ class QuickWire(Wire):
         if is_record(message) and id(message) not in self.references.constants:
             # It cannot change, but `is` would tell a shared message from one that has travelled.
             return tuple.__new__(type(message), tuple.__iter__(message))
-        return super().for_handler(message, sets)
+        # The source does not show which messages hold a set. And a plain set tells no listener of
+        # `pop` or `dict.fromkeys`, nor from Python 3.13 of `list`. A view reports every use.
+        return super().for_handler(message, CHOICE_SETS)
 
 
 class LentObjects(LiveObjects):

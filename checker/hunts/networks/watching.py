@@ -11,25 +11,23 @@ itself, since its run must not depend on which seeds the same process has taken 
 
 from __future__ import annotations
 
-import dis
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
-from itertools import pairwise
 from types import FrameType
-from typing import Any
+from typing import Any, cast
 
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.live_nodes import LiveState
 from roamcheck.model.classes.calls import member_key
 from roamcheck.model.classes.live import LiveCall
 from roamcheck.model.classes.table import observes_sends
-from roamcheck.nodes.analysis.origins import location
 from roamcheck.nodes.analysis.usage import Usage
-from roamcheck.nodes.built_sets import BuiltOrders
+from roamcheck.nodes.built_sets import BuiltOrders, works_for_model
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.guards.purity import Guards
+from roamcheck.nodes.guards.set_slots import plain_iterator
 from roamcheck.nodes.handlers import MAY_BRANCH
-from roamcheck.nodes.values.sets import place_of
+from roamcheck.nodes.values.sets import ORDERS, SetOrders, place_of
 
 
 class NeedsGuards(RoamcheckError):
@@ -59,6 +57,20 @@ class DrawnOrders(BuiltOrders):
     def choice(self, position: int) -> int:
         return self.effects.pick(self.widths[position])
 
+    def iterate(
+        self, source: Any, members: list[Any], caller: FrameType, is_loop: bool
+    ) -> Iterator[Any]:
+        """Answer for a set that came in a message, as `SetOrders.iterate` does in a check."""
+        ordered = None
+        if is_loop:
+            ordered = self.arrange(source, caller)
+        elif works_for_model(caller):
+            ordered = self.ordered(source, members, Usage.UNKNOWN, caller)
+        return plain_iterator(source) if ordered is None else iter(ordered)
+
+    def on_derived(self, result: Any, source: Any) -> None:
+        """A set is known by its content here, so its origin does not matter."""
+
 
 class CallWatch:
     """Serves as `Guards.live_call`."""
@@ -67,21 +79,16 @@ class CallWatch:
         self.guards = guards
         self.is_hooked = is_hooked
         self.doubt: str | None = None  # kept, since a step turns any exception into a failure
-        self.bare_pop = place_of_bare_pop(guards)
-
-    def expect_sets(self) -> None:
-        """Note that a message holds a set. No listener would see its receiver `pop` from it."""
-        self.guards.live_call = self
-        if self.bare_pop is not None:
-            self.doubt = self.doubt or f"a set from a message may be popped at {self.bare_pop}"
 
     def __call__(self, effects: LiveCall, run: Callable[[], Any], call: object) -> Any:
         orders = DrawnOrders(effects)
+        outer = ORDERS.set(cast(SetOrders, orders))
         try:
             if self.is_hooked:
                 return orders.run(self.guards.run, run, partial(self.guards.refuse, call))
             return orders.run(run)
         finally:
+            ORDERS.reset(outer)
             if orders.doubt is not None:
                 self.doubt = self.doubt or orders.doubt
                 raise NeedsGuards(self.doubt)
@@ -93,16 +100,6 @@ class CallWatch:
             doubt = "a node changes the result of a cached function"
         if doubt is not None:
             raise NeedsGuards(doubt)
-
-
-def place_of_bare_pop(guards: Guards) -> str | None:
-    """Find a `pop()` without arguments. With one, it is that of a dict or a list."""
-    for code, _ in guards.shared.scan.code.values():
-        if "pop" in code.co_names:
-            for load, call in pairwise(dis.get_instructions(code)):
-                if load.argval == "pop" and call.opname in ("PRECALL", "CALL"):
-                    return location(code, load.positions.lineno if load.positions else None)
-    return None
 
 
 def audit(nodes: Iterable[Any]) -> None:

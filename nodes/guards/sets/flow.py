@@ -713,6 +713,8 @@ class Body:
         owner = node.func.value if isinstance(node.func, ast.Attribute) else None
         receiver = self.visit_result(owner) if owner else CLEAN
         is_unbound = (CLASS,) in receiver and name not in COMBINING | {"copy"}
+        if is_unbound and name in ("pop", "__iter__") and not is_blind:
+            self.report(node)  # `set.pop(s)` bypasses a view's own method
         if is_unbound and node.args and type(node.args[0]) is not ast.Starred:
             method = ast.Attribute(node.args[0], name, ast.Load())  # `set.pop(s)` is `s.pop()`
             return self.visit_call(call_of(method, node.args[1:], node), is_blind)

@@ -102,11 +102,6 @@ class TakesAnyNumber(Greeter):
         self.items = [min(numbers) if self.is_fixed else next(iter(numbers))]
 
 
-class PopsAnyNumber(TakesAnyNumber):
-    def receive(self, sender, numbers):
-        self.items = [min(numbers) if self.is_fixed else numbers.pop()]
-
-
 class CountsStrangersTwice(Greeter):
     def receive(self, sender, count):
         self.items = [count]
@@ -152,7 +147,6 @@ def counts_by_one(before: Greeter, after: Greeter):
         (Defers, "when_quiescent", agree),
         (TakesAnyMember, "when_quiescent", agree),
         (TakesAnyNumber, "when_quiescent", agree),
-        (PopsAnyNumber, "when_quiescent", agree),
         (CountsStrangersTwice, "always", counted_once),
         (CountsStrangersTwice, "always", counted_once_at_last),
         (CountsStrangersTwice, "every_step", counts_by_one),
@@ -162,6 +156,46 @@ def test_a_hunt_fails_exactly_the_broken_version(kind, keyword, function, is_fix
     result = hunted(model_of(kind, is_fixed, **{keyword: [function]}))
     assert result[function.__name__].failed != is_fixed
     assert not result.disagreements
+
+
+def through_alias(members):
+    take = members.pop
+    return take()
+
+
+FIRST_MEMBER = {
+    "pop": lambda members: members.pop(),
+    "alias": through_alias,
+    "fromkeys": lambda members: next(iter(dict.fromkeys(members))),
+    "tuple": lambda members: tuple(members)[::-1][-1],
+    "iterator": lambda members: next(members.__iter__()),
+}
+
+
+def taking(members, first_of):
+    class Taker(Greeter):
+        def start(self):
+            self.send(IN_RANGE, {*members})
+
+        def receive(self, sender, received):
+            self.items = [first_of(received)]
+
+    return model_of(Taker, when_quiescent=[agree])
+
+
+@pytest.mark.newest_python
+@pytest.mark.parametrize("members", [(1, 2), ("a", "b")], ids=["numbers", "texts"])
+@pytest.mark.parametrize("way", FIRST_MEMBER)
+def test_every_way_to_read_a_received_set_gets_other_orders(way, members):
+    result = hunted(taking(members, FIRST_MEMBER[way]))
+    assert result["agree"].failed
+    assert not result.disagreements
+
+
+def test_popping_a_list_beside_a_received_set_keeps_the_nodes_live():
+    result = hunted(taking(("a", "b"), lambda members: sorted(members).pop()))
+    assert not result["agree"].failed
+    assert result.guarded_because is None
 
 
 @cache

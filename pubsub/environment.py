@@ -106,7 +106,9 @@ def publish(broker: str, topic: str, environment: World) -> Change | str:
     if world.published == world.events or world.is_empty():
         return "an event is left, and a subscriber has come"
     event = f"e{world.published + 1}:{topic}@{broker}"
-    owed, due, unwanted = [], [], []
+    owed = []
+    due = []
+    unwanted = []
     for c in world.clients:
         if reasons := tuple(f for f, far in c.filters if f in topic and broker not in far):
             owed.append((c.name, reasons))

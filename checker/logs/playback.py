@@ -51,7 +51,8 @@ class LoggedReadings:
             for name, value in line.data.get("clock", ()):  # other languages write 2.0 as 2
                 self.values.append((name, value if name.endswith("_ns") else float(value)))
             if line.do != "read":
-                number, least = line.number, len(self.values)
+                number = line.number
+                least = len(self.values)
             self.counts[number] = least, len(self.values)
 
     def fit(self, number: int, state: Any) -> bool:

@@ -268,7 +268,8 @@ class StepFactory:
         reads, appends = self.layout.handler_accesses(v, u)
         if self.policy.reports_drops and self.layout.has_handler(u, "returned"):
             sender_reads, sender_appends = self.layout.handler_accesses(u)
-            reads, appends = [*reads, *sender_reads], [*appends, *sender_appends]
+            reads = [*reads, *sender_reads]
+            appends = [*appends, *sender_appends]
         # Duplication is a fault that need never happen, like a loss.
         kind = StepKind.LOSS if duplicate else StepKind.PROTOCOL
         action = "deliver again later" if duplicate else "deliver"

@@ -51,7 +51,8 @@ def unrest_warning(system: System, name: str) -> Caveat:
 
 def with_unrest_warnings(result: Result, options: EngineOptions, search: Search) -> Result:
     """Warn of each `when_quiescent` property that is not violated, but is false in a cycle."""
-    system, stats = result.system, result.stats
+    system = result.system
+    stats = result.stats
     assert isinstance(system, BuildableNetwork)
     # Whoever has stopped the search, or asked for its first failure, is waiting for the result.
     if stats.interrupted or result.failure or (result.traces and not stats.complete):

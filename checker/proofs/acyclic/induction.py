@@ -242,9 +242,11 @@ class Case:
     def explore(self) -> None:
         solver = self.proof.solver
         solver.say(f"(push)(assert {all_of(self.premises())})")
-        pending, self.regions = self.regions, []
+        pending = self.regions
+        self.regions = []
         if len(pending) > 1 and solver.solve(any_of(map(all_of, pending)), ["0"]) is None:
-            pending, self.regions = [], pending
+            self.regions = pending
+            pending = []
         while pending:
             region = pending.pop()
             if (values := self.solve(all_of(region))) is None:

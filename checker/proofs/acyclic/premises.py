@@ -332,7 +332,8 @@ class Protocol:
         shared = []
         effects = Recorder(name, (), self.forms.copy)
         if isinstance(node, Blueprint):
-            plan, node = node, allocate(node.kind)
+            plan = node
+            node = allocate(node.kind)
             copies = {**unique}
             try:
                 given = self.steps.guards.paused(deepcopy, (plan.args, plan.kwargs), copies)

@@ -229,7 +229,8 @@ class Steps:
                 return None
             arguments = [effects.select(options)]
             if event == "inject":
-                event, arguments = "receive", [None, effects.copy(arguments[0])]
+                event = "receive"
+                arguments = [None, effects.copy(arguments[0])]
         if not has_method(type(node), event):
             return None
         call = HandlerCall(local.me, event, tuple(arguments))

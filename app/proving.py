@@ -136,6 +136,8 @@ class ProofResult:
             where = f" ({step.where})" if step.where else ""
             yield f"the induction fails in {step.handler}{where}: {step.reason}"
             yield from (f"  {line}" for line in step.lines)
+            if step.handler == "restart":
+                yield "the rank must survive a crash; a class node lists its parts in `durable`"
             if verdict.answer != VIOLATED:
                 yield "this step may be unreachable; search for a real loop with `roamcheck hunt`"
         if obstacle := verdict.obstacle:
@@ -143,6 +145,8 @@ class ProofResult:
             if obstacle.advice and verdict.answer != VIOLATED:
                 yield obstacle.advice
         if verdict.answer == BOUNDED and not self.proof.accepts(verdict):
+            yield "the bound counts the nodes that a state and one input name together"
+            yield "for a full proof, limit the names that a node stores, for example to two"
             yield f"to accept this bound, pass {self.peers_option}{verdict.peers}"
 
 

@@ -58,8 +58,9 @@ What is assumed?
 ----------------
 The model's function and the constructors are tested, on graphs of up to 1,000 nodes, and not
 proved. The theorem is about all networks whose nodes start as those did, and get the same inputs.
-A node's name consists of letters and digits. It differs from the other texts in the code, unless it
-is one that hunts draw or that the default graph has. What a node logs is formatted, which must
+A node's name has no separator that the code joins to a name or looks for: "mote-1" will do beside
+f"stale:{name}", but not beside f"stale-{name}". It differs from the other texts in the code, unless
+it is one that hunts draw or that the default graph has. What a node logs is formatted, which must
 change nothing, and then dropped. So other levels, filters and handlers must not affect a node.
 The verdict prints these premises.
 """

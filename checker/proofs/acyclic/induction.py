@@ -481,7 +481,7 @@ class Call:
         for hop in hops if reason == NOT_LOWER else ():
             if hop != old.me:
                 rank = [self.values[x] for x in case.ranks[self.names.index(hop)]]
-                lines.append(f"that of {hop} may be {rank_text(rank)}")
+                lines.append(f"the rank of its next hop {hop} may be {rank_text(rank)}")
         for k, name in enumerate(self.names):
             if name.endswith("\x03"):
                 lines = [s.replace(name, f"x{k}").replace(repr(name)[1:-1], f"x{k}") for s in lines]

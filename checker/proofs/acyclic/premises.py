@@ -432,7 +432,7 @@ class Protocol:
                     text += f" with the timers {sorted(local.timers)}"
                 if local.injects:
                     text += f", and get the input {' or '.join(map(shown, local.injects))}"
-                yield text + (", and crash" if local.fresh else "")
+                yield text + (crash_clause(local.node) if local.fresh else "")
         if self.roles:
             common = " and ".join(f"<node {k}>" for k in range(len(self.roles)))
             yield f"all nodes agree on {common}"
@@ -448,7 +448,16 @@ class Protocol:
             f" {len(self.sizes)} graphs of up to {max(self.sizes):,} nodes"
         )
         yield "the levels, filters and handlers of logs change no node"
-        yield "nodes' names are letters and digits, and differ from other strings in the code"
+        yield (
+            "nodes' names differ from other strings in the code, and contain no separator that the"
+            " code joins to a name or looks for in one"
+        )
+
+
+def crash_clause(node: Any) -> str:
+    if isinstance(node, Node) and node.durable:
+        return f", and crash without losing {', '.join(sorted(node.durable))}"
+    return ", and crash"
 
 
 def is_list_of_names(value: Any, graph: Graph) -> bool:

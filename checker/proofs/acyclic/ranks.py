@@ -279,7 +279,9 @@ class Samples:
             negative = {k for view, *_ in tame for k, number in view.numbers if number < 0}
             columns = [(-1 if k in negative else 1, kind) for k, kind in sorted(self.kinds.items())]
             return [Rank("given by rank=", columns, partial(given_parts, protocol))]
-        guesses = self.fitting(tame + self.pairs[True]) or self.fitting(tame)
+        guesses = self.fitting(tame + self.pairs[True])
+        # If a restart spoils the true rank, a useless one such as `is_root` may still fit.
+        guesses += self.fitting(tame)[: 1 if guesses else None]
         # A rank that fits only the undisturbed line proves nothing, but leads to the step at fault.
         guesses += (self.fitting(tame[: self.undisturbed]) or self.fitting(tame[:STEPS]))[:1]
         if guesses:

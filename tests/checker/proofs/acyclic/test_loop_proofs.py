@@ -359,6 +359,21 @@ def test_a_bound_says_that_it_counts_the_names_in_all_injected_messages(write):
     assert any("the bound always counts" in premise for premise in verdict.premises)
 
 
+def test_a_node_that_stores_two_names_is_proved(write):
+    verdict, _ = attempt(write(first="self.heard = {sender}"))  # and its next hop
+    assert verdict.answer == PROVED
+
+
+def test_a_rank_that_a_crash_forgets_is_blamed_on_the_restart(write):
+    verdict, _ = attempt(write(keywords="crashes=1", graph=NAMED_GRAPH, setting="name == 'gw'"))
+    assert verdict.broken_step.handler == "restart"
+
+
+def test_a_premise_says_what_survives_a_crash(write):
+    verdict, _ = attempt(write(**DURABLE))
+    assert verdict.premises[0].endswith("crash without losing hops, round")
+
+
 def test_a_handler_that_may_raise_is_named(write):
     verdict, _ = attempt(write(first="assert n != 700, f'round {n}'"))
     assert verdict.answer == PROVED

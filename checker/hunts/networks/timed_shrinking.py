@@ -99,9 +99,14 @@ class TimedShrinker(Shrinker):
         self.budget = SMALL_BUDGET
         self.apply([drop_moves, sooner])
         self.edit_network()
+        was_cut_short = self.budget <= 0
+        length = self.best.length
         self.shorten_pauses()
         self.budget = SMALL_BUDGET // 4
         self.apply([sooner])
+        # A budget buys five edits of a run of 4,000 steps, but hundreds once it has only 70.
+        if was_cut_short and 2 * self.best.length < length:
+            self.edit_small()
 
     def cost(self, run: FastRun) -> int:
         cost = super().cost(run)

@@ -77,8 +77,8 @@ class Exhaustive(Traced):
     debug: bool = option(
         False,
         SWITCH,
-        "Validate each step against its declared footprint (slow). The command also shows what"
-        " handlers print, and the traceback of an internal error.",
+        "Validate each step against its declared footprint (slow), and show what handlers print."
+        " The command also shows the traceback of an internal error.",
         for_suite=True,
     )
 

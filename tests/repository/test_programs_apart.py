@@ -19,6 +19,7 @@ RULES = {  # a pattern, and the only files that may contain it
 }
 
 
+@pytest.mark.in_ci  # each row is a rule of its own
 @pytest.mark.parametrize("rule", RULES)
 def test_no_other_package_singles_out_programs(rule):
     pattern, allowed = RULES[rule]

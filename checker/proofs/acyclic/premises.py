@@ -43,7 +43,7 @@ from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.handlers import HANDLERS, has_method
 from roamcheck.nodes.objects.class_layout import is_native
-from roamcheck.nodes.runtime import PLAIN_RUNTIME, runtime_of
+from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.values.identity import attributes
 
 from .forms import EVERYONE, Form
@@ -116,7 +116,7 @@ def require_covered(network: Network) -> None:
 
 
 def require_covered_class(kind: type) -> None:
-    if runtime_of(kind) is not PLAIN_RUNTIME:
+    if runtime_of(kind).why_not_handlers_alone() is not None:
         raise uncovered(f"{kind.__name__}, which is a {runtime_of(kind).name}")
     used = [hook for hook in HANDLERS if hook not in COVERED_HOOKS and has_method(kind, hook)]
     if issubclass(kind, Node):

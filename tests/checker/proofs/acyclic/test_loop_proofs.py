@@ -269,6 +269,13 @@ def test_no_branch_hides_from_the_prover(write, bug, expected):
             },
             "logging",
         ),
+        (
+            {
+                "top": "class Daemon(Program):\n def __init__(s, *_): pass\n async def main(s): 0",
+                "kind": "Daemon",
+            },
+            "which is a Program",
+        ),
         ({"hop": "None"}, "vacuous"),
         ({"hop": "node.name if node.round == 700 else node.via"}, RANK),
     ],

@@ -101,6 +101,7 @@ def later_receipts(trace):
         pytest.param(lambda n: max(n, 8), [9], id="count to infinity"),
     ],
 )
+@pytest.mark.in_ci
 def test_only_counting_is_folded(keep, shown):
     assert later_receipts(run(network(keep))) == shown
 

@@ -23,6 +23,13 @@ MOVES = {
     "crash-durable": "a broker crashes with its state intact",
     "crash-volatile": "a broker loses its state in a crash",
     "restart": "a node restarts",
+    "tell": "a node gets an input",
+    "act": "a node performs an action",
+    "partition": "a partition",
+    "heal": "a partition heals",
+    "disconnect": "a connection breaks",
+    "timeout too early": "a timer fires early",
+    "deliver again later": "a message is duplicated",
     "lose": "a message is lost",
     "duplicate": "a message is duplicated",
 }

@@ -46,6 +46,7 @@ def greeters(graph, fails=False):
     [
         ("p after link-down", "p", False, "p is violated after a link goes down"),
         ("p after lose and jam", "p", True, "p may be violated after a message is lost and jam"),
+        ("p after tell", "p", False, "p is violated after a node gets an input"),
         ("OSError after jam", "no_exception", False, "a handler raises OSError after jam"),
     ],
 )

@@ -341,6 +341,7 @@ class Stillborn(Quiet):
         (Careless, "b detects that its connection 0 to a has ended and raises"),
     ],
 )
+@pytest.mark.in_ci
 def test_a_step_that_raises_is_not_shown_as_a_handler(program, line):
     result = check(Network({"a": Receiver(), "b": program()}, transport="tcp", disconnects=1))
     text = f"{result!r}\n{result.traces['no_exception']}"

@@ -12,6 +12,8 @@ from roamcheck.model.compiler.channels import payload
 from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.interface import State, Step
 from roamcheck.nodes.interface import NodeState, method_of
+from roamcheck.nodes.runtime import runtime_of
+from roamcheck.nodes.snapshot import node_class
 
 from .links import DELIVERIES as DELIVERIES
 from .links import LinkSlots, Transition
@@ -86,7 +88,10 @@ def is_detected(executed: ExecutedStep, node: str) -> bool:
     """Return whether the node's code learns of it if this step ends one of its links."""
     labels = [spec.name for spec in executed.model.layout.slots]
     state: Any = executed.before[labels.index(node)]
-    return bool(state.up) and method_of(state.node, "link_down") is not None
+    has_handler = method_of(state.node, "link_down") is not None
+    # A runtime with sockets reports the end through those.
+    has_runtime = runtime_of(node_class(state.node)).why_not_handlers_alone() is not None
+    return bool(state.up) and (has_handler or has_runtime)
 
 
 def is_delivery_to_crashed_node(step: Step, before: State) -> bool:

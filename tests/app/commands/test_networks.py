@@ -149,5 +149,7 @@ def test_aodv_has_no_loop_with_only_the_assignment_or_only_the_triangle(params: 
     ],
 )
 def test_hunt_finds_a_loop_of_aodv(bug: str, nodes: str) -> None:
-    result = search(EXAMPLES / "aodv.py", nodes=nodes, params={bug: False}, first=True)
+    result = search(
+        EXAMPLES / "aodv.py", nodes=nodes, params={bug: False}, examples=6000, first=True
+    )
     assert result["no_loop"].failed

@@ -120,6 +120,19 @@ class Actions(dict[Key, list[SparseAction]]):
             return "block", (), str(self.blocks.setdefault(move, len(self.blocks)))
         return key_of(move)
 
+    def fault_budgets(self) -> dict[str, float]:
+        """Return how often each declared fault may happen, by its action."""
+        layout = self.layout
+        budgets = {
+            "lose": sum(layout.losses.counters),
+            "repeat": sum(layout.duplicates.counters),
+            "early": layout.net.early_timeouts,
+            "split": layout.net.partitions,
+            "fail": sum(layout.crashes.counters),
+            "cut": sum(layout.disconnects.counters),
+        }
+        return {action: limit for action, limit in budgets.items() if limit}
+
     def pending_work(self, state: SparseState) -> list[Any]:
         """Return the pending slots, and (action, detail, u, v) for work that is not one slot's."""
         slots = self.layout.pending(state)

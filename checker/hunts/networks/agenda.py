@@ -121,6 +121,13 @@ class Agenda:
             heappush(self.heap, (self.layout.now, *event[1:]))
         self.dormant.clear()
 
+    def redraw(self, keys: Iterable[Key], delay: int = 0) -> None:
+        """Give some of the `unbounded` work new moments, which are at least `delay` ahead."""
+        time = self.layout.now + delay
+        for key in keys:
+            self.unbounded[key] = replace(self.unbounded[key], earliest=time, latest=time)
+            self.add(key, self.unbounded[key])
+
     def release(self, nodes: Iterable[Any]) -> None:
         """Try the held events of these nodes again, before any time passes."""
         for node in nodes:

@@ -68,6 +68,8 @@ def exercise_of(
     for action, count in actions.items():
         if name := FAULT_NAMES.get("fail" if action.startswith(DYING) else action):
             faults[name] += count
+    # A crash may also cut a `start`, or two handlers in one step. Each has its restart.
+    faults |= Counter(crashes=actions["recover"] + actions[DYING + "recover"])
     moving = {each for each in actions if each.removeprefix(DYING) in ("call", *MOVE_NAMES)}
     taken = [
         (step.action.removeprefix(DYING), step.nodes, step.detail)
@@ -95,6 +97,7 @@ def exercise_of(
     return Exercise(
         moves=Counter(map(move_name, taken)),
         faults=faults,
+        budgets={FAULT_NAMES[action]: n for action, n in running.actions.fault_budgets().items()},
         handlers=handlers,
         warnings=tuple(dict.fromkeys(warnings)),
         supported=frozenset() if run.failures else supported,  # a failure ends a run early

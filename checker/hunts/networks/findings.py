@@ -34,6 +34,7 @@ from .hunt import GRAPH, NetworkHunt
 from .hunter import FastHunter
 from .long_runs import FEW_NODES_SIZES, LONGEST_RUN_SIZES, MOST_ROUNDS, has_few_nodes, rounds_of
 from .network import Launcher, why_not_fast
+from .pauses import long_exchange
 from .runs import FastRun, Graph
 from .searches import SearchedRun, result_of_failures, search_graph, shrink_by_searches, with_search
 from .shrinking import SMALL, Shrinker
@@ -153,6 +154,13 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
                     return self.run_among(lowest, seed, launcher)
                 running.rounds = rounds
                 run = self.fast.random_run(running, seed, rng)
+                is_uneventful = run.is_complete and not (run.failures or run.is_restless)
+                if is_uneventful and (exchange := long_exchange(run.steps, len(graph))):
+                    reached = run.reached
+                    running = launcher.start(self.hunt.network(graph), graph, rng)
+                    running.rounds = rounds
+                    run = self.fast.random_run(running, seed, rng, exchange)
+                    run = replace(run, reached=reached | run.reached)
                 exercise = exercise_of(running, run, launcher.latest_code, bool(self.hunt.selected))
                 run = replace(run, exercise=exercise)
                 if run.failures or not seed % AUDIT_INTERVAL:

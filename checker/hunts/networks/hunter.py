@@ -17,7 +17,7 @@ from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.violation import Violation
 
 from .convergence import Patience
-from .driver import UNIFORM, Driver, GraphPlan, UntimedDriver, plan_of
+from .driver import UNIFORM, Driver, GraphPlan, plan_of
 from .hunt import NetworkHunt
 from .long_runs import USUAL_ROUNDS
 from .network import Launcher, RunningNetwork, why_not_fast
@@ -26,6 +26,7 @@ from .runs import FastRun, Graph, GraphStep
 from .timed import TimedNetwork
 from .timed_driver import TimedDriver
 from .untimed import UntimedNetwork
+from .untimed_driver import UntimedDriver
 from .watching import NeedsGuards
 
 
@@ -40,12 +41,14 @@ class FastHunter:
         self.hunt = hunt
         self.launcher = Launcher(sample)
         self.rounds = USUAL_ROUNDS
+        self.start_choices: tuple[int, ...] = ()  # of the scripts that it follows
         self.patience: Patience | None = None
 
     def like(self, run: FastRun) -> FastHunter:
         """Return a hunter whose runs last as long as this one, and read its choices alike."""
         hunter = copy(self)
         hunter.rounds = run.rounds
+        hunter.start_choices = run.start_choices
         hunter.launcher = self.launcher.like(run)
         return hunter
 
@@ -68,7 +71,7 @@ class FastHunter:
         drive = partial(
             self.drive, act=lambda d: d.follow(steps), rng=Random(0), max_steps=max_steps
         )
-        return self.try_run(graph, Random(0), drive)
+        return self.try_run(graph, Random(0), drive, self.start_choices)
 
     def improvise(
         self, graph: Graph, steps: Sequence[GraphStep], seed: int, max_steps: int | None
@@ -79,15 +82,22 @@ class FastHunter:
         return self.try_run(graph, rng, drive)
 
     def try_run(
-        self, graph: Graph, rng: Random, drive: Callable[[RunningNetwork], FastRun]
+        self,
+        graph: Graph,
+        rng: Random,
+        drive: Callable[[RunningNetwork], FastRun],
+        start_choices: tuple[int, ...] = (),
     ) -> FastRun:
         with suppress(NeedsGuards):  # under them, the choices of its steps would mean other things
-            if (running := self.try_start(graph, rng)) is not None:
+            if (running := self.try_start(graph, rng, start_choices)) is not None:
                 return drive(running)
         return FastRun(graph, ())
 
-    def random_run(self, running: RunningNetwork, seed: int, rng: Random) -> FastRun:
-        return self.drive(running, Driver.play, rng, None, plan_of(self.hunt.strategy, seed, rng))
+    def random_run(
+        self, running: RunningNetwork, seed: int, rng: Random, exchange: int = 0
+    ) -> FastRun:
+        plan = replace(plan_of(self.hunt.strategy, seed, rng), exchange=exchange)
+        return self.drive(running, Driver.play, rng, None, plan)
 
     def drive(
         self,
@@ -103,12 +113,14 @@ class FastHunter:
             most += (1 + RECOVERY_FACTOR) * step_allowance(len(running.layout.nodes))
         return with_kinds(driven_run(running, act, plan, rng, min(most, max_steps or most)))
 
-    def try_start(self, graph: Graph, rng: Random) -> RunningNetwork | None:
+    def try_start(
+        self, graph: Graph, rng: Random, choices: tuple[int, ...] = ()
+    ) -> RunningNetwork | None:
         try:
             network = self.hunt.network(graph)
             if why_not_fast(network) is not None:
                 return None
-            running = self.launcher.start(network, graph, rng)
+            running = self.launcher.start(network, graph, rng, choices)
         except RoamcheckError:  # such as a move or a property that names a deleted node
             return None
         running.rounds = self.rounds
@@ -129,6 +141,7 @@ def driven_run(
     with running.guarding():
         driver = kind(running, plan, rng, max_steps)
         act(driver)
+        driver.calm_down()
         running.settle(driver.max_steps)
     return running.record()
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from itertools import pairwise
 from random import Random
 
 from .runs import GraphStep
@@ -25,16 +26,39 @@ MOST_STEPS = 100_000  # likewise, since a run is kept in memory
 STUBBORN_SHARE = 1 / 8  # divided by the number of nodes, since that seldom finds anything
 # To recover may take as long as the pause has, as for the source above. This leaves a margin.
 RECOVERY_FACTOR = 2
+EXCHANGE_STEPS = 10  # for each node; walks cover a shorter exchange well
+MOST_REPEATED_STEPS = 1_000  # a longer run is not worth making twice
 
 
 def step_allowance(nodes: int) -> int:
     return min(STEPS_PER_NODE * nodes, MOST_STEPS)
 
 
-def is_long(rng: Random, nodes: int, moves: int) -> bool:
+def aged_share(nodes: int) -> float:
     """Age costs steps for each node, so large runs get less. Not none: `--graph` has one size."""
-    share = min(max(2 / nodes, 1 / 8), 1 / 2)
-    return rng.random() < 2 * share / (moves + 2)
+    return min(max(2 / nodes, 1 / 8), 1 / 2)
+
+
+def is_long(rng: Random, nodes: int, moves: int) -> bool:
+    return rng.random() < 2 * aged_share(nodes) / (moves + 2)
+
+
+def heavy_tailed(rng: Random, mean: int) -> int:
+    """Return a count that has no upper limit, but costs only about `mean` on average."""
+    return int(mean * (rng.paretovariate(2) - 1))
+
+
+def long_exchange(steps: Sequence[GraphStep], nodes: int) -> int:
+    """Return the most steps between two moves, if that is many and no timer has fired; else 0.
+
+    Nothing but a run tells how long a download of 40 blocks takes, so blind pauses seldom end at
+    its last block. Like PCT, a second run therefore spreads its moves over the measured length.
+    """
+    if len(steps) > MOST_REPEATED_STEPS or any(step.action == "timeout" for step in steps):
+        return 0
+    moves = [position for position, step in enumerate(steps) if step.is_move]
+    longest = max(later - position for position, later in pairwise([0, *moves, len(steps)]))
+    return longest if moves and longest >= EXCHANGE_STEPS * nodes else 0
 
 
 def draw_periods(rng: Random) -> int:

@@ -69,6 +69,11 @@ class GraphStep(NamedTuple):
         """Whether the environment takes the step, as a move or as a fault."""
         return self.action in MOVES or self.action.startswith(DYING)
 
+    @property
+    def is_queued_loss(self) -> bool:
+        """Whether it loses a message behind the head of a FIFO channel."""
+        return self.action == "lose" and not self.detail and self.choices[:1] > (0,)
+
     def renamed(self, names: Mapping[str, str]) -> GraphStep:
         """Return the step for other nodes. A timer or a message may name them too."""
 

@@ -43,10 +43,11 @@ class Drawn(Punctual):
     def __init__(self, clock: TaggedClock, rng: Random) -> None:
         self.clock = clock
         self.rng = rng
-        self.style = rng.choice(("extremes", "by link", "uniform", "uniform"))
+        self.style = rng.choice(("extremes", "by link", "uniform", "mixed"))
         self.shares: dict[Any, float] = {}  # of the range of delays, by channel
         self.steady_from = inf
         self.is_drawing = True
+        self.lateness = 0.0  # in periods: how long work without a time limit may wait
 
     def stop_drawing(self) -> None:
         self.is_drawing = False
@@ -62,16 +63,24 @@ class Drawn(Punctual):
         if is_steady or not self.is_drawing:
             return super().moment(key, window, earliest)
         if not window.tag:
-            earliest += self.gap() if self.rng.random() < 1 / 3 else 0
+            earliest += self.unbounded_delay()
         elif width > 0:
             share = self.rng.random()
-            if self.style == "extremes":
+            if self.style == "extremes" or (self.style == "mixed" and self.rng.random() < 0.5):
                 share = round(share)
             elif self.style == "by link" and not is_timer:
                 share = self.shares.setdefault(window.slot, share)
             earliest += width if share == 1 else rounded(share * width, width)
         self.regular_from = max(self.regular_from, earliest + 1)
         return earliest, self.rng.random(), ()
+
+    def unbounded_delay(self) -> int:
+        """Draw a delay for which the model sets no limit, as for noticing a failed link."""
+        rng = self.rng
+        if self.lateness and rng.random() < 0.5:
+            period = self.period()
+            return rounded(rng.random() * self.lateness * period, period)
+        return self.gap() if rng.random() < 1 / 3 else 0
 
     def crossing_time(self) -> int:
         return self.clock.latency[1] * len(self.clock.layout.nodes)
@@ -101,6 +110,8 @@ class Scripted(Punctual):
     def __init__(self, steps: Sequence[GraphStep]) -> None:
         self.moments: dict[Key, list[Moment]] = {}
         for rank, step in enumerate(steps):
+            if step.is_queued_loss:  # it was no event
+                continue
             action = "deliver" if step.action in MESSAGE_FAULTS else step.action.removeprefix(DYING)
             moments = self.moments.setdefault((action, step.nodes, step.detail), [])
             moments.append((step.time, rank, step.choices))

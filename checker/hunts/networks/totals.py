@@ -15,6 +15,7 @@ from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.elapsed import format_seconds
 from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.model.compiler.durations import MICROSECONDS
+from roamcheck.model.network import ALL
 
 # So many runs all miss what happens in every third with a chance below 1%.
 ENOUGH_SUPPORT = 12
@@ -28,6 +29,7 @@ class Exercise:
 
     moves: Mapping[str, int]
     faults: Mapping[str, int]
+    budgets: Mapping[str, float]  # of the faults that its network declares
     handlers: Mapping[str, int]
     warnings: tuple[str, ...]
     supported: frozenset[str]  # warnings that something never happens
@@ -72,6 +74,8 @@ class Exercised:
     is_timed: bool
     moves: Counter[str] = field(default_factory=Counter)
     faults: Counter[str] = field(default_factory=Counter)
+    most_faults: Counter[str] = field(default_factory=Counter)  # in one run
+    budgets: dict[str, float] = field(default_factory=dict)  # the largest, if graphs differ in it
     handlers: Counter[str] = field(default_factory=Counter)
     longest_pause: int = 0  # as in `FastRun`
     young_runs: int = 0
@@ -79,19 +83,25 @@ class Exercised:
     def add(self, exercise: Exercise, pause: int, is_kept_young: bool) -> None:
         self.moves.update(exercise.moves)
         self.faults.update(exercise.faults)
+        self.most_faults |= Counter(exercise.faults)
+        for name, limit in exercise.budgets.items():
+            self.budgets[name] = max(limit, self.budgets.get(name, 0))
         self.handlers.update(exercise.handlers)
         self.longest_pause = max(self.longest_pause, pause)
         self.young_runs += is_kept_young
 
+    def use_of(self, fault: str) -> str:
+        text = f"{fault}: up to {self.most_faults[fault]:,}"
+        return text if self.budgets[fault] == ALL else f"{text} of {self.budgets[fault]:,}"
+
     def line(self) -> str:
-        if not self.moves and not self.faults:
-            return "exercised: no move and no fault"
-        parts = [
-            f"{plural(counts.total(), noun)} ({', '.join(sorted(counts))})"
-            for noun, counts in (("move", self.moves), ("fault", self.faults))
-            if counts
-        ]
-        text = f"exercised: {' and '.join(parts)}"
+        parts = []
+        if self.moves:
+            parts.append(f"{plural(self.moves.total(), 'move')} ({', '.join(sorted(self.moves))})")
+        if self.budgets:
+            uses = ", ".join(map(self.use_of, sorted(self.budgets)))
+            parts.append(f"{plural(self.faults.total(), 'fault')} (in one run, {uses})")
+        text = f"exercised: {' and '.join(parts) or 'no move and no fault'}"
         if not self.longest_pause:
             return text
         if self.is_timed:
@@ -104,6 +114,11 @@ class Exercised:
         return {
             "moves": dict(sorted(self.moves.items())),
             "faults": dict(sorted(self.faults.items())),
+            "most_faults": {name: self.most_faults[name] for name in sorted(self.budgets)},
+            "fault_budgets": {
+                name: None if limit == ALL else limit
+                for name, limit in sorted(self.budgets.items())
+            },
             "handlers": dict(sorted(self.handlers.items())),
             "longest_pause_seconds": self.longest_pause / MICROSECONDS if self.is_timed else None,
             "longest_pause_rounds": None if self.is_timed else self.longest_pause,

@@ -1,0 +1,64 @@
+"""Decide which messages of a run on the clock are lost or duplicated when they come due.
+
+Channels are empty most of the time, so a fault cannot simply take a message that is in flight at
+its turn. It waits for one, in one of three ways:
+
+* An *armed* channel suffers it at its next message.
+* *Noise* may strike any message, even the first on a link that does not exist yet.
+* A *trap* waits for a kind of message that has been rare. Most messages are beacons, which are sent
+  again anyway, so a budget of one loss would seldom reach the request that is sent only once.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from random import Random
+
+# That a trap takes a kind which it has never seen. Below 1, so that the reply has a chance too.
+TRAP_CHANCE = 0.5
+
+
+class Interference:
+    def __init__(self, rng: Random) -> None:
+        self.rng = rng
+        self.armed: dict[tuple[str, ...], list[str]] = {}  # by channel, the next fault last
+        self.noise: Sequence[str] = ()  # its faults
+        self.noise_rate = 0.0
+        self.traps: list[str] = []
+        self.kinds: Counter[str] | None = None  # of the messages so far, if the run sets traps
+
+    def arm(self, channel: tuple[str, ...], fault: str, count: int = 1) -> None:
+        self.armed.setdefault(channel, []).extend([fault] * count)
+
+    def calm_down(self) -> None:
+        """Stop the noise, since with an unlimited budget it would never let the run settle."""
+        self.noise = ()
+        if not self.traps:
+            self.kinds = None
+
+    def is_active(self) -> bool:
+        return bool(self.armed or self.noise) or self.kinds is not None
+
+    def strike(
+        self, channel: tuple[str, ...], kind: Callable[[], str], attempt: Callable[[str], bool]
+    ) -> bool:
+        """Perhaps `attempt` a fault on a message of this `kind`, and return whether it happened."""
+        if faults := self.armed.get(channel):
+            return attempt(faults.pop())
+        if self.kinds is not None and self.is_trapped(self.kinds, kind()):
+            is_taken = attempt(self.traps[-1])
+            if is_taken:  # otherwise the channel may be a reliable one
+                self.traps.pop()
+            return is_taken
+        if self.noise and self.rng.random() < self.noise_rate:
+            return attempt(self.rng.choice(self.noise))
+        return False
+
+    def is_trapped(self, kinds: Counter[str], kind: str) -> bool:
+        kinds[kind] += 1
+        if not self.traps:
+            return False
+        rarity = 1 - (kinds[kind] - 1) / max(kinds.values())
+        # The cube spares a second beacon too, such as a hello beside the updates.
+        return self.rng.random() < TRAP_CHANCE * rarity**3

@@ -9,6 +9,8 @@ from itertools import accumulate
 from random import Random
 from typing import Any, TypeVar
 
+from roamcheck.model.scenario.data import Free
+
 from .hunt import Hunt
 from .network import RunningNetwork
 from .plans import Plan
@@ -25,6 +27,13 @@ HANDSHAKE_PROGRESS = (
     0.8  # the probability that a flapping link lasts for another attempt to deliver
 )
 MOVE_ATTEMPTS = 12  # a drawn move may not be enabled
+# The probability that a due fault is tried before a step. It is never 0 or 1, which would exclude
+# schedules. The least reaches the end of a long flood, and the most hits a frame and its repeats.
+LEAST_FAULT_CHANCE = 0.03
+MOST_FAULT_CHANCE = 0.6
+FAULT_CHANCE_PER_WEIGHT = 0.2
+BURST_SHARE = 0.25  # of the runs, in which all faults are due after the same move
+UNAIMED_FAULT_SHARE = 0.1  # few pairs of nodes have a link, so most of these attempts fail
 # Without more merges than cuts, a network falls apart, and its messages travel nowhere.
 # Most drawn migrations are not enabled.
 BASE_WEIGHTS = {
@@ -85,6 +94,17 @@ def draw_setup(hunt: Hunt, plan: Plan, rng: Random) -> Setup:
 class Driver:
     """Plays the environment and the scheduler of one run.
 
+    Whatever `check` can do from the run's setup, within the budgets, has a chance. A heuristic may
+    weigh the steps, but may not exclude one. So `advance` follows every move, also the last, and
+    can take any sequence of the protocol's steps and of faults. Neither a fault nor a client's
+    return uses up a move. The exceptions are:
+
+    * A run ends at its first violation, at `max_steps`, or when `settle` loses patience.
+    * Every client comes back in the end. The reading `replay` says whether it wants what it has
+      missed, whereas a scenario can say so for each return.
+    * Filters and events are those of `universe.py`, and events are published in their order.
+    * `draw_setup` does not draw every start: see INITIAL_FILTERS, and the plan's `trees`.
+
     In a large network, moves at random places seldom meet. So a move is usually *aimed*: it takes a
     broker that has pending work or has just been involved in a move, and one of a few subscribers.
     """
@@ -99,14 +119,25 @@ class Driver:
         self.recent = [rng.choice(self.brokers)]
         self.late = [s for s, placed in network.setup.subscribers.items() if not placed.broker]
         self.moves_left = rng.choice(hunt.moves)
-        free = hunt.config.scenario.free
-        self.faults_left = {"lose": free.losses, "repeat": free.repeats}
+        self.faults = self.draw_faults(hunt.config.scenario.free)
         self.events = 0
         self.speeds: dict[RunStep, float] = {}
-        faults = [fault for fault, budget in self.faults_left.items() if budget]
-        self.kinds = ["publish", *hunt.kinds, *faults]
+        self.kinds = ["publish", *hunt.kinds]
         weights = (plan.weights[kind] * BASE_WEIGHTS.get(kind, 1) for kind in self.kinds)
         self.weights = list(accumulate(weights))
+
+    def draw_faults(self, free: Free) -> dict[str, list[int]]:
+        """Return for each fault, by kind, how many moves are left when it becomes due. Sorted.
+
+        If all were due from the start, the first few messages would use up the budget.
+        """
+        budgets = {"lose": free.losses, "repeat": free.repeats}
+        if not any(budgets.values()):
+            return {}
+        times: Sequence[int] = range(self.moves_left)
+        if self.random() < BURST_SHARE:
+            times = [self.pick(times)]
+        return {kind: sorted(self.pick(times) for _ in range(n)) for kind, n in budgets.items()}
 
     def run(self) -> None:
         """Make the moves between the protocol's steps, and let the network come to rest."""
@@ -120,23 +151,47 @@ class Driver:
             if self.moves_left and network.steps and self.random() < self.plan.flapping:
                 self.flap(*network.steps[-1])
             self.advance()
-        network.settle(lambda count: int(self.random() * count))
+        network.settle(lambda count: int(self.random() * count), self.inject_fault)
 
     def advance(self) -> None:
-        """Take the protocol's steps until the next move is due."""
+        """Take the protocol's steps, and inject faults, until the next move is due."""
         network = self.network
         enabled = network.enabled
         random = self.random
         pace = self.plan.pace
-        while not network.is_over and (index := int(random() * (len(enabled) + pace))) < len(
-            enabled
-        ):
+        while not network.is_over:
+            if self.faults and self.inject_fault():
+                continue
+            index = int(random() * (len(enabled) + pace))
+            if index >= len(enabled):
+                return
             step = enabled[index]
             speed = self.speeds.get(step)
             if speed is None:
                 speed = self.speeds[step] = SLOW_SPEED if random() < self.plan.slow else 1
             if speed == 1 or random() < speed:
                 network.take(step)
+
+    def inject_fault(self) -> bool:
+        """Perhaps inject a fault that is due, and return whether one has happened."""
+        for kind, due in self.faults.items():
+            if not due or self.moves_left > due[-1]:
+                continue
+            chance = LEAST_FAULT_CHANCE + FAULT_CHANCE_PER_WEIGHT * self.plan.weights[kind]
+            if self.random() < min(chance, MOST_FAULT_CHANCE) and self.take(self.fault(kind)):
+                due.pop()
+                return True
+        return False
+
+    def fault(self, kind: str) -> RunStep:
+        """Return a loss or a repeat on any link, but usually on one with pending work."""
+        if not self.network.enabled or self.random() < UNAIMED_FAULT_SHARE:
+            nodes = [*self.brokers, *self.subscribers, *self.network.setup.publishers]
+            return kind, self.pick(nodes), self.pick(nodes)
+        _, sender, receiver = self.pick(self.network.enabled)
+        if kind == "repeat" and self.random() < 0.5:  # its acknowledgement is on the way
+            return kind, receiver, sender
+        return kind, sender, receiver
 
     def flap(self, action: str, u: str, v: str) -> None:
         """If this step has opened a link, take it down again after a few of its messages."""
@@ -153,7 +208,7 @@ class Driver:
             self.moves_left -= 1
 
     def move(self) -> None:
-        """Make a move, or inject a fault."""
+        """Make a move. It is used up even if no attempt finds one, so that the run ends."""
         for attempt in range(2 * MOVE_ATTEMPTS):
             if attempt < MOVE_ATTEMPTS:
                 kind = self.kinds[bisect(self.weights, self.random() * self.weights[-1])]
@@ -161,9 +216,6 @@ class Driver:
                 kind = self.pick(self.kinds)
             step = self.propose(kind)
             if step is not None and self.take(step):
-                if kind in self.faults_left:
-                    self.faults_left[kind] -= 1
-                    return
                 break
         self.moves_left -= 1
 
@@ -201,13 +253,6 @@ class Driver:
                 if kind == "subscribe":
                     filters = [f for f in FILTER_NAMES if f not in filters]
                 return (kind, s, self.pick(filters)) if filters else None
-            case "lose" | "repeat":
-                if not network.enabled or not self.faults_left[kind]:
-                    return None
-                _, sender, receiver = self.pick(network.enabled)
-                if kind == "repeat" and self.random() < 0.5:  # its acknowledgement is on the way
-                    return kind, receiver, sender
-                return kind, sender, receiver
         b = self.broker()
         match kind:
             case "migrate":

@@ -95,11 +95,17 @@ class RunningNetwork:
         self.is_over = bool(self.failures) or len(self.steps) == self.max_steps
         return True
 
-    def settle(self, choose: Callable[[int], int] | None = None) -> None:
+    def settle(
+        self,
+        choose: Callable[[int], int] | None = None,
+        inject_fault: Callable[[], bool] | None = None,
+    ) -> None:
         """Take the protocol's steps until none is enabled. `choose(n)` picks one of n.
 
         Fairness does not force a node to notice a failed link, so that comes last: a protocol must
         come to rest without it. By default, the other steps take turns.
+
+        `inject_fault()` may take a step of its own, and returns whether it has.
         """
         enabled = self.enabled
         limit = len(self.steps) + self.patience()
@@ -108,6 +114,9 @@ class RunningNetwork:
                 self.monitor.without_rest()
                 self.is_over = True
                 return
+            if inject_fault is not None and inject_fault():
+                limit = len(self.steps) + self.patience()  # recovery is not a failure to rest
+                continue
             if choose is not None and (step := enabled[choose(len(enabled))])[0] != "notice":
                 self.take(step)
                 continue

@@ -138,7 +138,7 @@ class Actions(dict[Key, list[SparseAction]]):
         slots = self.layout.pending(state)
         if self.layout.lanes == 1:
             return [*slots, *self.settles] if self.settles else slots
-        work = []
+        work: list[Any] = [*self.settles]
         for slot in slots:
             if not has_tag(slot, "ended"):
                 work.append(slot)
@@ -164,9 +164,7 @@ class Actions(dict[Key, list[SparseAction]]):
         ends: Any = key[1]
         if key[0].startswith(DYING):
             whole = self[key[0].removeprefix(DYING), ends, key[2]]
-            twin = partial(
-                layout.fault(SparseCuts).twin_for, tuple(filter(layout.nodes.__contains__, ends))
-            )
+            twin = partial(layout.fault(SparseCuts).twin_for, self.callable_nodes(key))
             return [action._replace(act=twin(action.act)) for action in whole]
         if key[0] == RENEW:
             renewed = layout.fault(Renewal).renewed
@@ -223,6 +221,13 @@ class Actions(dict[Key, list[SparseAction]]):
                 a, b = [name for name in layout.nodes if name in ends]  # in the compiler's order
                 return [SparseAction(partial(layout.fault(Disconnects).disconnect, a, b))]
         return self.moves(key)
+
+    def callable_nodes(self, key: Key) -> list[str]:
+        """Return the nodes whose handlers a step may call. Each costs a crash one more trial."""
+        layout = self.layout
+        if key[0].removeprefix(DYING) in ("call", "settle", "relink"):  # their keys do not tell
+            return [*layout.nodes]
+        return sorted({name for end in key[1] for name in layout.synchronous_closure(end)})
 
     def splitting(self, key: Key) -> list[SparseAction]:
         side = {*key[1]}

@@ -7,10 +7,11 @@ the steps, but may not exclude one. An execution alternates pauses and moves, so
   enabled, after any delay. There is a pause before each move, each recovery, and the end.
 * Any enabled move may follow, since each budget has turns of its own and a recovery needs none.
 
-The exceptions are those of size. A run has a limit of steps, and one pause gets a part of it. A
+Most exceptions are those of size. A run has a limit of steps, and one pause gets a part of it. A
 delay has two digits (`schedules.py`). In a network of over 45 nodes, one side of a partition is
-small (`proposals.py`). The rule is about finite executions: the endless part of a run follows one
-fair schedule. `test_reach.py` compares the drawn histories with those of `fire`.
+small (`proposals.py`). Besides, no crash cuts a handler that `on_rest` calls, or that a loss calls
+on a clock. The rule is about finite executions: the endless part of a run follows one fair
+schedule. `test_reach.py` compares the drawn histories with those of `fire`.
 
 Walks alone would seldom build a routing table before they break it. So most pauses follow the run's
 plan (`hunts/plans.py`), which makes some kinds of move rare and exaggerates the rest.

@@ -40,7 +40,8 @@ def aged_share(nodes: int) -> float:
 
 
 def is_long(rng: Random, nodes: int, moves: int) -> bool:
-    return rng.random() < 2 * aged_share(nodes) / (moves + 2)
+    """A third of the pauses are walks, which do not ask, so the others make up for them."""
+    return rng.random() < 3 * aged_share(nodes) / (moves + 2)
 
 
 def heavy_tailed(rng: Random, mean: int) -> int:

@@ -145,3 +145,20 @@ def test_a_sweep_and_its_report_warn_too(tmp_path):
     swept = command("sweep", target, "--nodes=2", "--seeds=20", "--master=none", "--out", out)
     for output in swept, command("report", out):
         assert "Walk of phone never happens" in " ".join((output.stdout + output.stderr).split())
+
+
+def test_a_pass_compares_the_faults_of_one_run_with_their_budgets():
+    class Caller(Node):
+        def start(self):
+            if self.name == "n00":
+                self.send("n01", "hello")
+
+        def receive(self, sender, message):
+            pass
+
+    def callers(graph):
+        return Network({name: Caller() for name in graph}, graph, losses=2, partitions=2)
+
+    result = roamcheck.hunt(callers, nodes=2, examples=60, strategy="swarm")
+    assert "losses: up to 1 of 2, partitions: up to 2 of 2" in result.exercised.line()
+    assert result.outcome_json()["exercised"]["most_faults"] == {"losses": 1, "partitions": 2}

@@ -16,6 +16,9 @@ from .running import RunningNetwork
 AIMED_TRIES = 4
 OTHER_TRIES = 8
 WEIGHTS = (1, 1, 1, 0.2, 4)  # of a function, in one run
+# Of the calls in a model with `settles`, those that try their function's latest arguments. Only a
+# client that returns to the same broker races with what that has yet to settle.
+REPEATED_SHARE = 0.4
 
 
 class FunctionMoves:
@@ -28,11 +31,20 @@ class FunctionMoves:
                 self.by_name.setdefault(key[2], []).append(key)
         self.weights = [rng.choice(WEIGHTS) for _ in self.by_name]
         self.plain: set[str] = set()  # the functions whose next call prefers `usual` arguments
+        self.latest: dict[str, Key] = {}  # by function
         self.refused: dict[str, int] = {}  # by function, the last `version` in which it was
+
+    def note(self, call: Key) -> None:
+        self.plain.discard(call[2])
+        if call in self.running.actions.optional:
+            self.latest[call[2]] = call
 
     def draw(self, aim: str) -> Key | None:
         """Return a move that its function accepts, if possible with the node `aim`."""
         (name,) = self.rng.choices([*self.by_name], self.weights)
+        may_repeat = self.running.actions.settles and name in self.latest
+        if may_repeat and self.rng.random() < REPEATED_SHARE and self.accepted([self.latest[name]]):
+            return self.latest[name]
         if self.refused.get(name) != self.running.version:
             for keys in self.candidates(name):
                 if key := self.aimed(keys, aim):

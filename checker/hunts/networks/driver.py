@@ -30,6 +30,7 @@ from roamcheck.checker.hunts.plans import plan_digits
 from roamcheck.model.network import ALL
 
 from .actions import Key
+from .interference import Interference
 from .pauses import (
     RECOVERY_FACTOR,
     STUBBORN_SHARE,
@@ -40,7 +41,7 @@ from .pauses import (
 )
 from .proposals import Proposer
 from .running import Doom, RunningNetwork
-from .runs import DYING, MOVES, ON_REST, GraphStep
+from .runs import DYING, MESSAGE_FAULTS, MOVES, ON_REST, GraphStep
 
 N = TypeVar("N", bound=RunningNetwork)
 Turns = dict[tuple[str, ...], int]  # what is left of each budget, by the actions that share it
@@ -108,6 +109,7 @@ class Driver(ABC, Generic[N]):
         self.names = [*running.layout.nodes]
         self.patience = max(max_steps // PATIENCE, 4 * len(self.names))  # steps, for one wait
         self.proposer = Proposer(running, plan.aim, rng)
+        self.interference = Interference(rng)
         self.walk_share = 0.0  # of the pauses
         self.has_rest_move = running.layout.net.on_rest is not None
         self.is_warming_up = False
@@ -197,6 +199,7 @@ class Driver(ABC, Generic[N]):
 
     def calm_down(self) -> None:
         """Stop what would go on disturbing the network after its last move."""
+        self.interference.calm_down()
 
     def await_renewal(self) -> None:
         if not self.running.moves_left():
@@ -250,6 +253,8 @@ class Driver(ABC, Generic[N]):
             unlimited += heavy_tailed(self.rng, UNLIMITED_MOVES // 4)
             self.plan = replace(self.plan, weights=UNIFORM.weights, eagerness=FREE_EAGERNESS)
         budgets = self.proposer.budgets()
+        if faults := [fault for fault in MESSAGE_FAULTS if (fault,) in budgets]:
+            self.interference.draw_style(faults, self.walk_share)
         return {group: int(unlimited if n == ALL else n) for group, n in budgets.items()}
 
     def draw_length(self, turns: int) -> int:
@@ -277,7 +282,8 @@ class Driver(ABC, Generic[N]):
         groups = {action: group for group, left in turns.items() if left for action in group}
         weights = [self.plan.weights[WEIGHED_AS.get(action, action)] for action in groups]
         for action in self.rng.choices([*groups], weights, k=PROPOSALS):
-            if (key := self.propose(action)) and self.move(key):
+            is_trap = action in MESSAGE_FAULTS and self.interference.maybe_trap(action)
+            if is_trap or ((key := self.propose(action)) and self.move(key)):
                 turns[groups[action]] -= 1
                 return True
         return False
@@ -348,7 +354,7 @@ class Driver(ABC, Generic[N]):
         if key[0] == DYING:
             self.running.doom = Doom(key[1])
             return True
-        is_taken = self.running.attempt(key)
+        is_taken = not self.is_over() and self.running.attempt(key)
         if is_taken:
             self.proposer.note(key)
         return is_taken

@@ -1,7 +1,7 @@
-"""Decide which messages of a run on the clock are lost or duplicated when they come due.
+"""Decide which messages of a run are lost or duplicated when they come due.
 
-Channels are empty most of the time, so a fault cannot simply take a message that is in flight at
-its turn. It waits for one, in one of three ways:
+Channels are empty most of the time, so a fault cannot always take a message that is in flight at
+its turn. It may wait for one, in one of three ways:
 
 * An *armed* channel suffers it at its next message.
 * *Noise* may strike any message, even the first on a link that does not exist yet.
@@ -17,6 +17,10 @@ from random import Random
 
 # That a trap takes a kind which it has never seen. Below 1, so that the reply has a chance too.
 TRAP_CHANCE = 0.5
+NOISY_SHARE = 0.6  # of the runs that only walk. Noise soon spends a small budget, so few others do.
+NOISE_RATES = (0.02, 0.2, 0.5)  # for a late message, and for several faults close together
+TRAPPING_SHARE = 0.5  # of the runs without noise
+TRAPPED_FAULTS = 0.7  # of their faults; a bug may need the loss of a beacon too
 
 
 class Interference:
@@ -27,6 +31,20 @@ class Interference:
         self.noise_rate = 0.0
         self.traps: list[str] = []
         self.kinds: Counter[str] | None = None  # of the messages so far, if the run sets traps
+
+    def draw_style(self, faults: Sequence[str], walk_share: float) -> None:
+        """Decide whether a run with these faults has noise, traps or neither."""
+        if self.rng.random() < walk_share * NOISY_SHARE:
+            self.noise = faults
+            self.noise_rate = self.rng.choice(NOISE_RATES)
+        elif self.rng.random() < TRAPPING_SHARE:
+            self.kinds = Counter()
+
+    def maybe_trap(self, fault: str) -> bool:
+        is_set = self.kinds is not None and self.rng.random() < TRAPPED_FAULTS
+        if is_set:
+            self.traps.append(fault)
+        return is_set
 
     def arm(self, channel: tuple[str, ...], fault: str, count: int = 1) -> None:
         self.armed.setdefault(channel, []).extend([fault] * count)

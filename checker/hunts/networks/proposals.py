@@ -60,7 +60,8 @@ class Proposer:
     def note(self, move: Key) -> None:
         """Remember a move that was made, so that later ones can be aimed at it."""
         self.recent += filter(self.running.layout.nodes.__contains__, move[1])
-        self.functions.plain.discard(move[2])
+        if move[0] == "call":
+            self.functions.note(move)
         self.latest = move
 
     def offer(self, action: str, name: str) -> Key | None:

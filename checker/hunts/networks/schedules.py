@@ -43,7 +43,7 @@ class Drawn(Punctual):
     def __init__(self, clock: TaggedClock, rng: Random) -> None:
         self.clock = clock
         self.rng = rng
-        self.style = rng.choice(("extremes", "by link", "uniform", "mixed"))
+        self.style = rng.choice(("extremes", "by link", "uniform", "mixed", "prompt"))
         self.shares: dict[Any, float] = {}  # of the range of delays, by channel
         self.steady_from = inf
         self.is_drawing = True
@@ -68,6 +68,8 @@ class Drawn(Punctual):
             share = self.rng.random()
             if self.style == "extremes" or (self.style == "mixed" and self.rng.random() < 0.5):
                 share = round(share)
+            elif self.style == "prompt" and not is_timer:  # whole exchanges overtake one message
+                share = 0 if self.rng.random() < 0.7 else share
             elif self.style == "by link" and not is_timer:
                 share = self.shares.setdefault(window.slot, share)
             earliest += width if share == 1 else rounded(share * width, width)

@@ -8,12 +8,13 @@ from dataclasses import replace
 from functools import cached_property
 from typing import Any
 
+from roamcheck.checker.core.live.sparse_slots import is_channel
 from roamcheck.model.compiler.budget import RENEW
 
-from .actions import key_serving
+from .actions import Key, key_serving
 from .driver import Driver
 from .pauses import heavy_tailed
-from .runs import ON_REST, REST, GraphStep
+from .runs import MESSAGE_FAULTS, ON_REST, REST, GraphStep
 from .untimed import UntimedNetwork
 
 SLOW_SPEED = 0.02  # of a slow slot, against 1
@@ -87,10 +88,27 @@ class UntimedDriver(Driver[UntimedNetwork]):
                 return
             elif (slot := self.pick(pending, stuck, pace)) is None:
                 return
-            elif running.attempt(key_serving(slot)):
+            elif self.strike(slot) or running.attempt(key_serving(slot)):
                 stuck.clear()
             else:
                 stuck.add(slot)
+
+    def strike(self, slot: Any) -> bool:
+        """Perhaps lose or duplicate the first message of a slot that is about to be served."""
+        if not self.interference.is_active() or not is_channel(slot):
+            return False
+        running = self.running
+        return self.interference.strike(
+            slot,
+            kind=lambda: running.kind_of(running.state[slot][0]),
+            attempt=lambda fault: running.attempt((fault, slot, ""), (0,)),
+        )
+
+    def propose(self, action: str) -> Key | None:
+        """A fault needs a message in flight, so a timer may first have to send one."""
+        if action in (*MESSAGE_FAULTS, "early") and not self.running.pending():
+            self.walk(1)
+        return super().propose(action)
 
     def await_rest(self, end: int) -> None:
         running = self.running

@@ -159,6 +159,6 @@ def test_a_pass_compares_the_faults_of_one_run_with_their_budgets():
     def callers(graph):
         return Network({name: Caller() for name in graph}, graph, losses=2, partitions=2)
 
-    result = roamcheck.hunt(callers, nodes=2, examples=60, strategy="swarm")
+    result = api.hunt(callers, nodes=2, examples=60, strategy="swarm")
     assert "losses: up to 1 of 2, partitions: up to 2 of 2" in result.exercised.line()
     assert result.outcome_json()["exercised"]["most_faults"] == {"losses": 1, "partitions": 2}

@@ -5,6 +5,7 @@ Run this file with a number of models, as in `python test_against_check.py 300`,
 
 import sys
 from collections import Counter
+from itertools import combinations
 from random import Random
 
 import pytest
@@ -204,16 +205,83 @@ def generated(graph, seed):
     return aging(graph, kind, rng.choice((6, 20, 40)), rng.random() < 0.3, **keywords)
 
 
+# Budgets of two, each with what a receiver can see of it.
+SYMPTOMS = [
+    ({"crashes": 2}, ("restart", "restart")),
+    ({"losses": 2}, ("gap", "gap")),
+    ({"duplicates": 2}, ("repeat", "repeat")),
+    ({"partitions": 2}, ("gap", "gap")),
+    (LINKS, ("down", "up")),
+]
+MIXTURES = [*combinations(SYMPTOMS, 2)]
+
+
+class Susceptible(Node):
+    """n00 sends four numbers. n01 fails once it has seen its symptoms, in their order."""
+
+    durable = ("awaited", "number", "has_started")
+
+    def __init__(self, symptoms):
+        self.awaited = symptoms
+        self.number = 0
+        self.has_started = False
+
+    @property
+    def is_well(self):
+        return bool(self.awaited)
+
+    def see(self, symptom):
+        if self.name == "n01" and self.awaited[:1] == (symptom,):
+            self.awaited = self.awaited[1:]
+
+    def start(self):
+        if self.has_started:
+            self.see("restart")
+        self.has_started = True
+        if self.name == "n00":
+            self.timeout("next")
+
+    def timeout(self, name):
+        if self.number < 4:
+            self.number += 1
+            self.send("n01", self.number)
+            self.set_timer("next", 1)
+
+    def receive(self, sender, number):
+        if number != self.number + 1:
+            self.see("gap" if number > self.number else "repeat")
+        self.number = max(self.number, number)
+
+    def link_down(self, other):
+        self.see("down")
+
+    def link_up(self, other):
+        self.see("up")
+
+
+def mixed(graph, seed):
+    """Return a network with two budgets of two, whose bug needs three faults in one order."""
+    rng = Random(seed)
+    turn, index = divmod(seed, len(MIXTURES))
+    (first, first_symptoms), (second, second_symptoms) = MIXTURES[index]
+    symptoms = tuple(rng.sample(first_symptoms + second_symptoms, 3))
+    nodes = {name: Susceptible(symptoms) for name in graph}
+    keywords = first | second | {"latency": 1 if (turn + index) % 2 else None}
+    return Network(nodes, graph, transport="link", always=[all_well], **keywords)
+
+
 def strict_warnings(result):
     return [text for text in result.warnings if isinstance(text, Caveat)]
 
 
-def compare(seed):
-    """A hunt has its default length only where there is something to find."""
-    checked = check(generated(PAIR, seed), max_states=50_000, audit=0)
+def compare(model, seed, effort=1):
+    """A hunt has `effort` times its default length, but only where there is something to find."""
+    checked = check(model(PAIR, seed), max_states=50_000, audit=0)
     (name,) = checked
-    length = {"examples": 2_000, "seconds": 60} if checked[name].failed else {"examples": 30}
-    hunted = hunt(generated, params={"seed": seed}, nodes=2, first=True, **length)
+    length = {"examples": 30}
+    if checked[name].failed:
+        length = {"examples": 2_000 * effort, "seconds": 60 * effort}
+    hunted = hunt(model, params={"seed": seed}, nodes=2, first=True, **length)
     if hunted.disagreements:
         return "no replay"
     if checked[name].failed:
@@ -233,7 +301,14 @@ def compare(seed):
 @pytest.mark.in_ci
 @pytest.mark.parametrize("seed", [*range(12), 141])  # the last never ends, on a timer with jitter
 def test_a_hunt_agrees_with_a_check(seed):
-    assert compare(seed) in ("found", "passed")
+    assert compare(generated, seed) in ("found", "passed")
+
+
+@pytest.mark.sampled_in_ci
+@pytest.mark.parametrize("seed", range(2 * len(MIXTURES)))  # with a clock, and without
+def test_a_hunt_agrees_with_a_check_on_mixed_faults(seed):
+    # Two partitions that each drop one certain message can take several default hunts.
+    assert compare(mixed, seed, effort=20) in ("found", "passed")
 
 
 @pytest.mark.in_ci
@@ -265,6 +340,7 @@ def test_a_trigger_late_in_a_run_needs_its_response():
 if __name__ == "__main__":
     outcomes = Counter()
     for seed in range(*map(int, sys.argv[1:])):
-        outcomes[outcome := compare(seed)] += 1
-        print(seed, outcome, flush=True)
+        for model in generated, mixed:
+            outcomes[outcome := compare(model, seed)] += 1
+            print(model.__name__, seed, outcome, flush=True)
     print(outcomes)

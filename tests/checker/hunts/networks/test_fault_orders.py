@@ -286,4 +286,4 @@ class Gateway(Flooding):
 
 def test_a_session_is_often_taken_over():
     model = pubsub.model(Gateway, Subscriber, kinds="reconnect", topics="a")
-    assert "hear_of_end" in counterexample(model, "no_loss", examples=300)
+    assert "hear_of_end" in counterexample(model, "no_loss", nodes=7, examples=300)

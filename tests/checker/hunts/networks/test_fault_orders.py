@@ -1,11 +1,13 @@
 """Bugs that `check` finds at once, but that need an order of faults which a driver may neglect.
 
-`test_reach.py` compares histories. These hunts also shrink their failures, and confirm them.
+`test_reach.py` compares histories. Most of these hunts also shrink and confirm their failures.
 """
 
 import pytest
 
 from roamcheck import IN_RANGE, LinkDown, Network, Node, hunt, pubsub
+from roamcheck.checker.hunts.networks.hunter import FastHunter
+from roamcheck.checker.hunts.networks.system import hunt_of
 
 pytestmark = pytest.mark.in_ci
 
@@ -286,4 +288,10 @@ class Gateway(Flooding):
 
 def test_a_session_is_often_taken_over():
     model = pubsub.model(Gateway, Subscriber, kinds="reconnect", topics="a")
-    assert "hear_of_end" in counterexample(model, "no_loss", nodes=7, examples=300)
+    sizes = range(2, 4)
+    settings = hunt_of(model, sizes, ["no_loss"], "a hunt")
+    system = settings.system(settings.sample(2))
+    hunter = FastHunter(settings, system)
+    with system.imports():
+        failing = sum(bool(hunter.run(seed, sizes).failures) for seed in range(500))
+    assert failing >= 8  # about 19 are expected, and 3 if no pause aims at a takeover

@@ -2,6 +2,7 @@
 
 Moment = tuple[int, int]  # in microseconds since the start: now, and the node's last restart or -1
 START: Moment = 0, -1
+CLOCK_SEEDS = 999_999  # up to this seed, each node has been up for at least 1,000 s at the start
 NOBODY, HANDLERS, PROPERTIES, LIVENESS = range(4)  # the levels of NODE_CLOCKS: who reads them
 TIMES = "<times>"  # among a property's arguments, so that its memos are keyed by them
 ASSUMED = (

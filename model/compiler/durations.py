@@ -49,19 +49,35 @@ def parse_time_limit(value: Any) -> int:
     raise ModelError(f"time_limit must be a finite number of seconds > 0, got {value!r}")
 
 
-def timer_duration(value: Any, name: str) -> tuple[int, int]:
-    """As `parse_duration`. Unlike the latency, of which the tick is a divisor, it may be 0."""
+def timer_duration(value: Any, name: str, least: int = 0) -> tuple[int, int]:
+    """As `parse_duration`. Unlike the latency, of which the tick is a divisor, it may be 0.
+
+    A positive duration that would be rounded to 0 takes `least` microseconds.
+    """
     parts = value if isinstance(value, tuple | list) else (value, value)
-    is_zero = [*parts] == [0, 0] and not any(isinstance(part, bool) for part in parts)
-    return (0, 0) if is_zero else parse_duration(value, name)
+    if len(parts) == 2 and is_nearly_zero(parts[0]):
+        low, high = parts
+        if is_nearly_zero(high):
+            return least if min(low, high) > 0 else 0, least if high > 0 else 0
+        with suppress(ModelError):  # the error below quotes the user's own value
+            return parse_duration((0, high), name)
+    return parse_duration(value, name)
+
+
+def is_nearly_zero(seconds: Any) -> bool:
+    """Return whether a number is 0 but for rounding. `time.time()` has steps of 0.24 µs."""
+    try:
+        return seconds is not False and bool(abs(seconds) <= 1e-6 and seconds * MICROSECONDS <= 0.5)
+    except (TypeError, ValueError, ArithmeticError):
+        return False
 
 
 def timer_range(name: str, value: Any) -> tuple[float, float]:
     """Return (min, max) in seconds outside timed mode, where 0 and infinity are valid too."""
     with suppress(TypeError, ValueError, OverflowError):
         low, high = map(float, value if isinstance(value, tuple | list) else (value, value))
-        if 0 <= low <= high:
-            return low, high
+        if low <= high and (low >= 0 or is_nearly_zero(low)):
+            return max(low, 0.0), max(high, 0.0)
     raise ModelError(
         f"timer {name!r} needs a non-negative number of seconds or (min, max), got {value!r}"
     )

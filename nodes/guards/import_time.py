@@ -21,12 +21,14 @@ from roamcheck.nodes.analysis.syntax_trees import (
 )
 from roamcheck.nodes.inspection import is_a
 
-from .external import declaration
+from .external import declaration, reads_clock
 from .shared_state import SharedState
 from .trial import Doubt
 
 ADVICE = {SET_ORDER: "use sorted(...) there", "hash()": "use zlib.crc32 or hashlib there"}
 OWN_VALUE = "pass each node its own value as an argument"
+# As an argument, it would still be the machine's time.
+OWN_STAMP = "it is also the machine's time, so take the stamp in a node's __init__ or handler"
 
 
 class ImportTime:
@@ -38,6 +40,7 @@ class ImportTime:
         self.flow = ImportFlow()
         self.progress: tuple[int, int] | None = None  # how much code `found` covers
         self.found: dict[str, Doubt] = {}  # by variable
+        self.places: set[str] = set()  # the lines that `found` names
 
     def warnings(self, executed: dict[int, Any]) -> Iterable[Doubt]:
         """`executed` has the addresses of the code that is known to have run."""
@@ -59,15 +62,27 @@ class ImportTime:
         code = [entry for entry in scan.code.values() if id(entry[1]) in own]
         functions, _ = parse_functions(node_code(code, kinds, executed))
         for source in reader.sources_read(functions):
-            self.found.setdefault(source.variable or source.place, warning(source))
+            clock = clock_name(source.cause)
+            if clock in self.shared.harmless:
+                continue
+            advice = ADVICE.get(source.cause, OWN_VALUE)
+            if clock and self.shared.traits.names_clock():
+                advice = OWN_STAMP
+            self.found.setdefault(source.variable or source.place, warning(source, advice))
+            self.places.add(source.place)
         return self.found.values()
 
 
-def warning(source: Source) -> Doubt:
+def clock_name(cause: str) -> str | None:
+    """Return the clock that a source reads, if any, as `harmless` names it: "datetime.now"."""
+    name = ".".join(cause.removesuffix("()").split(".")[-2:])
+    return name if reads_clock(name) else None
+
+
+def warning(source: Source, advice: str) -> Doubt:
     text = (
         f"{source.variable or 'a value'} depends on {source.cause} at {source.place}, so it differs"
-        " between real processes, but here all nodes share one import;"
-        f" {ADVICE.get(source.cause, OWN_VALUE)}"
+        f" between real processes, but here all nodes share one import; {advice}"
     )
     if source.variable:
         text += f", or if no result depends on it, add {declaration(source.variable)}"

@@ -144,8 +144,8 @@ NO_FAIR_EXECUTION = Unknown("every fair execution leaves the bounds")
 NO_INITIAL_STATE = Unknown("no initial state is inside the bounds")
 # `0.2 < age < 0.8` is never true with a tick of 1 s, so even a bounded `holds` would be false.
 SAMPLED_CLOCKS = Unknown(
-    "clocks were read only at whole ticks, from one origin each, and up to time_limit; `hunt` tries"
-    " other times"
+    "clocks were read only at whole ticks, up to time_limit, and from one uptime of at least"
+    " 1,000 s for each node; `hunt` tries other times, and nodes that have just booted"
 )
 # A simulation was cut off before quiescence. No trace can demonstrate this violation.
 NOT_QUIESCENT = Violation("it has not come to rest", describes_failure=True)

@@ -18,7 +18,12 @@ from random import Random
 from roamcheck.checker.core.networks.holding_warnings import property_mistakes
 from roamcheck.checker.core.networks.idle_properties import idle_properties
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.networks.warnings import as_caveat, may_be_idle, stale_reads
+from roamcheck.checker.core.networks.warnings import (
+    as_caveat,
+    may_be_idle,
+    stale_reads,
+    stamp_warnings,
+)
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.compiler.faults.registry import idle_options
 from roamcheck.model.compiler.predicates.properties import default_properties
@@ -85,6 +90,7 @@ def rehearse(hunt: NetworkHunt, largest: NetworkSystem, graph: Graph) -> Iterato
             still_idle = stateless_properties(ModelCode(largest, largest.network), names)
             found += filter(still_idle.__contains__, idle)
     yield from found
+    is_read = False
     for rng in map(Random, range(RUNS)):
         running = launcher.start(network, graph, rng)
         driven_run(running, Driver.play, EAGER, rng, STEPS)
@@ -92,6 +98,11 @@ def rehearse(hunt: NetworkHunt, largest: NetworkSystem, graph: Graph) -> Iterato
             found = [*stale_reads(running.layout), *code.builder.guards.warnings()]
             if code.builder.lowering is not None:
                 found += code.builder.lowering.own_warnings()
+        yield from found
+        is_read |= running.layout.reads_clock()
+    if code.classes is not None and code.has_clock:
+        with launcher.guarding():
+            found = [*stamp_warnings(network, code.classes, is_read=is_read)]
         yield from found
 
 

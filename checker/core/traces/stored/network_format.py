@@ -33,10 +33,12 @@ from roamcheck.model.formats import (
     NETWORK_TRACE_2,
     NETWORK_TRACE_3,
     NETWORK_TRACE_4,
+    NETWORK_TRACE_5,
 )
 from roamcheck.model.interface import Model, State
 from roamcheck.model.text import digest_text
 from roamcheck.nodes.learned import SHORT_WAITS
+from roamcheck.nodes.moments import CLOCK_SEEDS
 from roamcheck.nodes.snapshot import Digested
 from roamcheck.nodes.values.identity import SCALARS, canonical
 from roamcheck.nodes.violation import Violation
@@ -103,7 +105,7 @@ def portable_text(value: Any, sorts_classes: bool) -> str:
 def exact_format(trace: Trace, inputs: Mapping[str, Any]) -> str:
     """Return the oldest version that can express a trace of plain nodes."""
     if trace.system.learned.clock_readers:
-        return NETWORK_TRACE
+        return NETWORK_TRACE if trace.system.learned.clock_seed > CLOCK_SEEDS else NETWORK_TRACE_5
     has_fine_waits = trace.system.learned.runtime_settings.get(SHORT_WAITS, 0) > 1
     has_deadline = any(prop.deadline is not None for prop in trace.model.properties)
     if has_fine_waits or has_deadline or trace.has_rising_numbers or "unbounded_moves" in inputs:

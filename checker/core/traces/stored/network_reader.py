@@ -24,6 +24,7 @@ from roamcheck.model.formats import (
     NETWORK_TRACE_2,
     NETWORK_TRACE_3,
     NETWORK_TRACE_4,
+    NETWORK_TRACE_5,
 )
 from roamcheck.model.interface import Model, State
 from roamcheck.model.text import digest_text
@@ -263,6 +264,7 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
         NETWORK_TRACE_2,
         NETWORK_TRACE_3,
         NETWORK_TRACE_4,
+        NETWORK_TRACE_5,
         NETWORK_TRACE,
     )
     marker = data["format"] if is_later else NETWORK_TRACE_1

@@ -174,7 +174,7 @@ def test_a_run_depends_on_its_seed_alone(guards):
 def test_a_trace_replays_under_other_hash_seeds(tmp_path):
     path = tmp_path / "gates.jsonl"
     hunt(f"{__file__}:gates")[opens_once].trace.save(path)
-    assert "roamcheck-network-trace/5" in path.read_text()
+    assert any(f"roamcheck-network-trace/{n}" in path.read_text() for n in (5, 6))
     command = [sys.executable, "-m", "roamcheck", "replay", path, "--model", f"{__file__}:gates"]
     for seed in "12":
         environment = os.environ | {"PYTHONHASHSEED": seed}

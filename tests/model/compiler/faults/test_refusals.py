@@ -30,10 +30,10 @@ def idle():
 def model():
     return Network(dict(a={kind}(), b={kind}()), always=[trivial], {options})
 """
-ZERO = ("0", "(0, 0)")  # valid for a timer, but not for a latency
+ZERO = ("0", "(0, 0)", "1e-9")  # valid for a timer, but not for a latency
 INVALID_RANGES = [
     *ZERO,
-    *("-1", "(2, 1)", "(-1, 1)", "(1, 2, 3)", "1e-9", "1e308"),
+    *("-1", "(2, 1)", "(-1, 1)", "(1, 2, 3)", "1e308"),
     *("ALL", "(1, ALL)", "float('nan')", "'1'", "(0, None)"),
 ]
 REFUSED = {  # the options, and the words that the message must contain

@@ -1,0 +1,256 @@
+"""Warn of a reading of the machine's clock that reaches nodes which read the model's.
+
+`Inject(n, Bundle(created=time.time()))` runs before the model starts. Its stamp lies years ahead
+of the model's clock, so it never expires, and a relay that accepts old bundles passes.
+
+Under pytest, the import and often the making of the network are over before a check begins. So
+nothing is watched: `ImportFlow` follows the source from each reading to the call that made the
+network. It takes both sides of most branches, so the network must also hold a value that looks like
+a time. `Reader` finds the stamps that code gets from globals, classes, closures and defaults.
+"""
+
+from __future__ import annotations
+
+import ast
+import re
+import time
+from collections import deque
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+from datetime import date, datetime
+from functools import partial
+from types import MemberDescriptorType, ModuleType
+from typing import Any
+
+from roamcheck.model.classes.lowering import ClassNodes
+from roamcheck.model.compiler.user_code import function_moves, property_functions
+from roamcheck.model.makers import Maker, makers_of
+from roamcheck.model.network import Inject, Network, is_bare
+from roamcheck.nodes.analysis.bytecode import nested_code
+from roamcheck.nodes.analysis.import_flow import ImportFlow, Keywords, assigned, function_key
+from roamcheck.nodes.analysis.import_values import Scope, Source, Value, either, literal
+from roamcheck.nodes.analysis.origins import Origin, location, origin_of
+from roamcheck.nodes.analysis.syntax_trees import parse_functions
+from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.clock import DAY
+from roamcheck.nodes.guards.external import SERVED_CLOCKS, declaration, is_clock
+from roamcheck.nodes.guards.import_reads import Reader, node_code
+from roamcheck.nodes.guards.import_time import clock_name
+from roamcheck.nodes.guards.reachability import Scan, has_watchable_state
+from roamcheck.nodes.guards.trial import Doubt
+from roamcheck.nodes.inspection import CONTAINERS, contents_of, is_a, own_dict, stored_attribute
+from roamcheck.nodes.overriding import override
+
+STAMPER = re.compile(r"\w\.(<lambda>|__post_init__)$")
+TIME_IN_TEXT = re.compile(r"\d{4}-\d\d-\d\d|\d\d:\d\d:\d\d|\d{9}|\d\.\d{3}")
+
+
+def machine_stamps(network: Network, classes: ClassNodes, is_read: bool) -> list[Doubt]:
+    """Return a warning for each stamp. `is_read`: a run has already read a clock."""
+    guards = classes.guards
+    is_harmless = guards.shared.is_harmless
+    makers = makers_of(network.nodes)
+    # A bare `Walk` holds no data, and may stand for millions of moves.
+    network = replace(network, may=[move for move in network.may if not is_bare(move)])
+    kinds = [*dict.fromkeys(blueprint.kind for blueprint in network.blueprints())]
+    scan = Scan(is_harmless, lazy_beyond=kinds)
+    scan.add("", (*kinds, *classes.roots, *function_moves(network)))
+    code = [entry for entry in scan.code.values() if origin_of(entry[1]) is Origin.USER]
+    flow = StampFlow(network, makers, scan)
+    for _, namespace in code:
+        flow.module(namespace)
+    for maker in reversed(makers):  # an outer function defines the closure of an inner one
+        flow.follow(maker)
+    reader = StampReader(flow, scan.visited, is_harmless)
+    functions, _ = parse_functions(node_code(code, kinds, guards.executed))
+    # A message's class stamps it in these, which need not mean that any node makes one.
+    stampers = [f for f in functions if STAMPER.search(f.code.co_qualname)]
+    stamps = [*reader.sources_read(f for f in functions if f not in stampers)]
+    is_read |= reader.reads_clock
+    stamps += reader.sources_read(stampers)
+    data = [(name, value) for name, value in given_data(network) if not is_harmless(name)]
+    if not (is_read or any(is_clock(value) for _, value in data)):
+        return []
+    data = [(name, value) for name, value in data if not flow.is_constant(value)]
+    certain = [name for name, value in data if is_recent_wall_time(value)]
+    holders = certain or [name for name, value in data if may_be_time(value)]
+    if holders:
+        stamps += [source._replace(variable=holders[0]) for source in flow.passed]
+    if certain and makers and not flow.passed and not any(map(clock_name, network.harmless)):
+        # The source does not show where it came from, as with a fixture or a library.
+        place = location(makers[0].code, makers[0].line)
+        stamps.append(Source("a reading that is passed on", place, certain[0]))
+    by_place = {source.place: source for source in reversed(stamps)}
+    if guards.import_time is not None:  # one warning for a line is enough
+        guards.import_time.warnings(guards.executed)
+        for place in guards.import_time.places:
+            by_place.pop(place, None)
+    return [warning(by_place[place]) for place in sorted(by_place)]
+
+
+def warning(source: Source) -> Doubt:
+    text = (
+        f"{source.cause} at {source.place} gives the machine's time, but nodes read the model's"
+        " clock, so the age of that stamp is wrong, and it may never expire; take the stamp in a"
+        " node's __init__ or handler"
+    )
+    if source.variable:
+        text += f", or if no result depends on it, add {declaration(source.variable)}"
+    return Doubt(text)
+
+
+class StampFlow(ImportFlow):
+    """Follows only readings of clocks. `passed` gets those that a maker's call receives."""
+
+    def __init__(self, network: Network, makers: list[Maker], scan: Scan) -> None:
+        super().__init__()
+        self.harmless = {*network.harmless}
+        self.node_classes = {blueprint.kind.__name__ for blueprint in network.blueprints()}
+        self.classes = {each.__name__: each for each in scan.visited.values() if is_a(each, type)}
+        self.lines = {(id(maker.namespace), maker.line) for maker in makers}
+        self.passed: dict[Source, None] = {}
+        # The compiler has folded those such as `24 * 3600`; `evaluate` adds the rest.
+        codes = (code for maker in makers for code in nested_code(maker.code))
+        self.constants = {constant for code in codes for constant in code.co_consts}
+
+    def is_constant(self, value: object) -> bool:
+        return type(value) in (int, float, str, bytes) and value in self.constants
+
+    def follow(self, maker: Maker) -> None:
+        scope = self.module(maker.namespace).scope
+        assert scope is not None
+        if maker.code.co_name == "<module>":
+            return
+        for each in parse_functions([(maker.code, maker.namespace)])[0]:
+            tree = each.tree
+            function = self.functions.get(function_key(tree, maker.namespace))
+            function = function or self.define(tree, scope)
+            # The caller may have replaced any default.
+            given: Keywords = {str(k): either(v, Value()) for k, v in function.parts.items()}
+            changed = {name for part in ast.iter_child_nodes(tree) for name in assigned(part)}
+            for name in maker.switches.keys() - changed:
+                if not may_be_time(maker.switches[name]):
+                    given[name] = literal(maker.switches[name])
+            self.calls = 0
+            with suppress(RecursionError):
+                self.run_function(function, tree, [], given)
+
+    @override
+    def evaluate(self, node: ast.expr, scope: Scope) -> Value:
+        if isinstance(node, ast.Constant):
+            self.constants.add(node.value)
+        return super().evaluate(node, scope)
+
+    @override
+    def source(self, cause: str, node: ast.AST, scope: Scope) -> Source | None:
+        name = clock_name(cause)
+        return super().source(cause, node, scope) if name and name not in self.harmless else None
+
+    @override
+    def call(
+        self,
+        function: Value,
+        arguments: list[Value],
+        keywords: Keywords,
+        node: ast.AST,
+        scope: Scope,
+    ) -> Value:
+        is_making = (id(scope.namespace), getattr(node, "lineno", 0)) in self.lines
+        if is_making and (source := self.combine([*arguments, *keywords.values()]).content):
+            self.passed[source] = None
+        return super().call(function, arguments, keywords, node, scope)
+
+    @override
+    def define_class(self, definition: ast.ClassDef, scope: Scope) -> Value:
+        kind = super().define_class(definition, scope)
+        if scope.parent is not None:  # no global leads to the real class
+            kind.real = self.classes.get(definition.name, kind.real)
+        return kind
+
+    @override
+    def construct(self, kind: Value, arguments: list[Value], keywords: Keywords) -> Value:
+        """A node's `__init__` runs later, on the model's clock."""
+        if getattr(kind.definition, "name", None) in self.node_classes:
+            return self.combine([*arguments, *keywords.values()])
+        return super().construct(kind, arguments, keywords)
+
+
+class StampReader(Reader):
+    """Also notes whether the code names a served clock, other than to print it."""
+
+    reads_clock = False
+
+    @override
+    def evaluate(self, node: ast.expr, scope: Scope) -> Value:
+        return self.noted(super().evaluate(node, scope))
+
+    @override
+    def attribute(self, owner: Value, name: str) -> Value:
+        return self.noted(super().attribute(owner, name))
+
+    @override
+    def evaluate_call(self, node: ast.Call, scope: Scope) -> Value:
+        if isinstance(node.func, ast.Name) and node.func.id == "print":
+            return Value()
+        return super().evaluate_call(node, scope)
+
+    def noted(self, value: Value) -> Value:
+        module, _, function = value.name.partition(".")
+        if module == "time" and function in SERVED_CLOCKS and not self.is_harmless(value.name):
+            self.reads_clock = True
+        return value
+
+
+def given_data(network: Network) -> Iterator[tuple[str, object]]:
+    """Yield all parts of the arguments and messages, each with a name such as `Bundle.created`."""
+    pending = deque[tuple[str, Any]]()
+    pending += (item for nodes in network.initial_nodes() for item in nodes.items())
+    pending += (("Inject.message", m.message) for m in network.all_moves() if type(m) is Inject)
+    pending += (("", each) for each in (*function_moves(network), *property_functions(network)))
+    seen: dict[int, object] = {}  # the values keep their addresses in use
+    while pending:
+        name, value = pending.popleft()
+        yield name, value
+        if id(value) not in seen:
+            seen[id(value)] = value
+            pending += named_parts(name, value)
+
+
+def named_parts(name: str, value: Any) -> Iterator[tuple[str, object]]:
+    kind = type(value)
+    if kind is Blueprint:
+        code = stored_attribute(value.kind.__init__, "__code__")
+        parameters = code.co_varnames[1 : code.co_argcount] if code else ()
+        named = [*zip(parameters, value.args, strict=False), *value.kwargs.items()]
+        named.append(("args", value.args[len(parameters) :]))
+        yield from ((f"{value.kind.__name__}.{key}", part) for key, part in named)
+    elif kind is partial:
+        yield name or "partial.args", (value.args, value.keywords)
+    elif is_a(value, CONTAINERS):
+        yield from ((name, part) for part in contents_of(value))
+    elif not is_a(value, type | ModuleType) and has_watchable_state(kind):
+        members = (item for base in kind.__mro__ for item in vars(base).items())
+        slots = [key for key, member in members if type(member) is MemberDescriptorType]
+        for key in map(str, (*own_dict(value), *slots)):
+            if not key.startswith("__"):
+                yield f"{kind.__name__}.{key}", stored_attribute(value, key)
+
+
+def may_be_time(value: object) -> bool:
+    """Return false for what is plainly a setting, such as 300, 0.25 or "hello"."""
+    if is_a(value, str):
+        return TIME_IN_TEXT.search(value) is not None
+    if is_a(value, bytes | bytearray):
+        return len(value) >= 4  # a packed stamp
+    if is_a(value, int | float) and abs(value) > 1:
+        # Whatever its unit and epoch, a stamp is large or has many digits, or else is an uptime.
+        return bool(value > min(DAY, time.monotonic() / 2) or round(value, 3) != value)
+    return is_a(value, date)
+
+
+def is_recent_wall_time(value: object) -> bool:
+    """Return whether a value is so close to the present that it cannot be a constant."""
+    if type(value) is datetime and value.microsecond:
+        return abs(value - datetime.now(value.tzinfo)).days < 2
+    return type(value) is float and not value.is_integer() and abs(value - time.time()) < 2 * DAY

@@ -30,6 +30,7 @@ from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.learned import ANY_DELAYS, CLOCK_SEED, READS_CLOCK, Learned
 
+from .pauses import LONGEST_PAUSE
 from .runs import FastRun
 from .translation import executions
 
@@ -130,7 +131,7 @@ def lasting_lapse(system: NetworkSystem, model: Model, run: FastRun, name: str) 
             if not states:
                 raise ReplayMismatch(f"{name} holds throughout")
         details = f"({violations[0].conjunct}); {DEADLINE_ADVICE}"
-    if run.clock_seed:
+    if run.clock_seed and timing.end - timing.calm_start < LONGEST_PAUSE:
         limit = system.network.time_limit
         details += f"; if a node waits longer for its clock, raise time_limit from {limit} s"
     seconds = (timing.end - timing.calm_start) / MICROSECONDS

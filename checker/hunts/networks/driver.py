@@ -57,7 +57,7 @@ TABLES = {
     "eagerness": (0.33, 0.33, 0, 0, 0.33, 0.7, 0.7, 1),
 }
 # A race of several faults needs several short walks in a row, so *free* runs have little else.
-FREE_SHARE = 0.3  # of the runs
+FREE_SHARE = 0.4  # of the runs that are not patient
 FREE_WALKS = 0.9  # of their pauses; the rest let the protocol get somewhere first
 FREE_EAGERNESS = 0.8  # as in `GraphPlan`; most histories spend all budgets
 USUAL_WALKS = 0.1  # of the pauses of other runs
@@ -86,6 +86,7 @@ class GraphPlan:
     timers: float = 0.3  # that a timer fires although one slot is pending
     eagerness: float = 0.33  # that the run spends all its budgets
     exchange: int = 0  # the steps of a long exchange, if the network is known to have one
+    is_patient: bool = False  # see `long_runs.py`
 
 
 UNIFORM = GraphPlan(dict.fromkeys(ACTIONS, 1))
@@ -173,10 +174,14 @@ class Driver(ABC, Generic[N]):
             if is_round and number > 2 * compared and not is_stubborn:
                 former = forms
                 forms = running.node_forms()
-                if forms == former and not running.layout.reads_clock():  # a stamp ages unseen
+                if forms == former and not self.ages_unseen():
                     break
                 compared = number
         self.count_pause(start, end)
+
+    def ages_unseen(self) -> bool:
+        """Return whether time can change what happens although no node changes."""
+        return False
 
     def count_pause(self, start: int, end: int) -> None:
         """Account for a long pause, which was allowed the steps between these positions."""
@@ -246,7 +251,7 @@ class Driver(ABC, Generic[N]):
 
     def draw_turns(self) -> Turns:
         """Draw how freely the run walks, and return the turns of each budget."""
-        is_free = self.rng.random() < FREE_SHARE
+        is_free = not self.plan.is_patient and self.rng.random() < FREE_SHARE
         self.walk_share = FREE_WALKS if is_free else USUAL_WALKS
         unlimited = UNLIMITED_MOVES
         if is_free:
@@ -268,7 +273,8 @@ class Driver(ABC, Generic[N]):
             return most
         if self.plan.exchange or rng.random() < self.plan.eagerness:
             return most
-        return rng.randint(0, rng.choice((min(3, most), most)))
+        fewest = min(most, self.plan.is_patient)  # its waits come before a move
+        return rng.randint(fewest, rng.choice((min(3, most), most)))
 
     def make_due_move(self, turns_left: int) -> bool:
         """Perhaps make a listed move, a restart or a heal. No budget pays for those."""
@@ -354,6 +360,7 @@ class Driver(ABC, Generic[N]):
         if key[0] == DYING:
             self.running.doom = Doom(key[1])
             return True
+        self.running.catch_up()  # the move may end a violation that has lasted since a rest
         is_taken = not self.is_over() and self.running.attempt(key)
         if is_taken:
             self.proposer.note(key)

@@ -85,6 +85,7 @@ def exercise_of(
         *move_claims(running, taken),
         *handler_claims(running, classes, code),
         *history_claims(running),
+        *running.waits.items(),
     ]
     is_spent = running.moves_left() < layout.net.concurrent_moves
     if actions[RENEW] or (is_spent and running.state[BUDGET].at_most):

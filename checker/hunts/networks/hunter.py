@@ -19,7 +19,7 @@ from roamcheck.nodes.violation import Violation
 from .convergence import Patience
 from .driver import UNIFORM, Driver, GraphPlan, plan_of
 from .hunt import NetworkHunt
-from .long_runs import USUAL_ROUNDS
+from .long_runs import USUAL_ROUNDS, is_patient
 from .network import Launcher, RunningNetwork, why_not_fast
 from .pauses import RECOVERY_FACTOR, step_allowance
 from .runs import FastRun, Graph, GraphStep
@@ -96,7 +96,8 @@ class FastHunter:
     def random_run(
         self, running: RunningNetwork, seed: int, rng: Random, exchange: int = 0
     ) -> FastRun:
-        plan = replace(plan_of(self.hunt.strategy, seed, rng), exchange=exchange)
+        plan = plan_of(self.hunt.strategy, seed, rng)
+        plan = replace(plan, exchange=exchange, is_patient=is_patient(seed))
         return self.drive(running, Driver.play, rng, None, plan)
 
     def drive(

@@ -200,14 +200,10 @@ class Borrower:
 
 
 class FieldWatch:
-    """Tells whether a step has changed what some properties read. Most periodic steps have not.
+    """Tells whether a step has changed what some properties read. Most periodic steps have not."""
 
-    Only with `is_thorough` does it look inside a field, which pays if a costly call would follow.
-    """
-
-    def __init__(self, analyses: Iterable[PropertyReads], is_thorough: bool) -> None:
+    def __init__(self, analyses: Iterable[PropertyReads]) -> None:
         self.fields = ReadFields(analyses)
-        self.is_thorough = is_thorough
         self.values: dict[str, tuple[Any, ...]] = {}  # by node
         self.fingerprints: dict[str, Hashable] = {}  # likewise
 
@@ -226,8 +222,6 @@ class FieldWatch:
                 self.values[name] = values
             else:
                 self.values.pop(name, None)
-        if not self.is_thorough:
-            return False
         key, is_partial = self.fields.fingerprint(node) if is_live else (node_identity(node), False)
         is_same = self.fingerprints.get(name) == key and not is_partial
         self.fingerprints[name] = key

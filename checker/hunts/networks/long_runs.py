@@ -17,6 +17,11 @@ def has_few_nodes(seed: int) -> bool:
     return seed % 64 < 32 and seed % 16 != 9
 
 
+def is_patient(seed: int) -> bool:
+    """Return whether a run waits for a flood to end, and for `time_limit`, even at a high cost."""
+    return seed % 4 == 0
+
+
 def rounds_of(seed: int) -> int:
     """Return for how many rounds the liveness properties must hold before a run may end."""
     return {4: MORE_ROUNDS, 19: MOST_ROUNDS, 36: MORE_ROUNDS}.get(seed % 64, USUAL_ROUNDS)

@@ -15,10 +15,13 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from random import Random
 
+from roamcheck.model.compiler.durations import MICROSECONDS
+
 from .runs import GraphStep
 
 FEWEST_PERIODS = 8
 MOST_PERIODS = 512  # a number of one byte wraps, with a margin
+LONGEST_PAUSE = 30 * 86_400 * MICROSECONDS  # a timer that doubles without a limit would overflow
 STEPS_PER_NODE = 2_500  # for all long pauses of a run: the longest, if a beacon has four hearers
 MOST_STEPS = 100_000  # likewise, since a run is kept in memory
 # Most pauses end once the nodes have stopped changing. This share goes on, since something else may

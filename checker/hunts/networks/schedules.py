@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections import defaultdict
 from collections.abc import Sequence
 from math import inf
 from random import Random
@@ -16,6 +17,7 @@ from .runs import DYING, MESSAGE_FAULTS, GraphStep
 
 # A time, the rank among the events of that time, and the choices of the step.
 Moment = tuple[int, float, tuple[int, ...]]
+Range = tuple[int, int]  # the least and the greatest duration of a timer
 RESTLESS_SHARE = 0.25  # of the runs, whose delays vary to the end
 
 
@@ -48,11 +50,17 @@ class Drawn(Punctual):
         self.steady_from = inf
         self.is_drawing = True
         self.lateness = 0.0  # in periods: how long work without a time limit may wait
+        # Independent draws cancel out, so with drift each node stays at one end of its ranges.
+        self.has_drift = False
+        self.is_slow = defaultdict[str, bool](lambda: rng.random() < 0.5)  # by node
+        self.drifting: set[Range] = set()  # the ranges of the timers that have done so
+        self.is_calm = False
 
     def stop_drawing(self) -> None:
         self.is_drawing = False
 
     def calm_down(self) -> None:
+        self.is_calm = True
         if self.rng.random() >= RESTLESS_SHARE:
             self.steady_from = self.clock.layout.now + self.period() + self.crossing_time()
 
@@ -64,6 +72,8 @@ class Drawn(Punctual):
             return super().moment(key, window, earliest)
         if not window.tag:
             earliest += self.unbounded_delay()
+        elif width > 0 and is_timer and self.has_drift and self.drifts(window):
+            earliest += width * self.is_slow[window.slot]
         elif width > 0:
             share = self.rng.random()
             if self.style == "extremes" or (self.style == "mixed" and self.rng.random() < 0.5):
@@ -75,6 +85,14 @@ class Drawn(Punctual):
             earliest += width if share == 1 else rounded(share * width, width)
         self.regular_from = max(self.regular_from, earliest + 1)
         return earliest, self.rng.random(), ()
+
+    def drifts(self, timer: TimeWindow) -> bool:
+        """A wide range may have to break a tie, as in an election, so it is random in the end."""
+        bounds = timer.duration - (timer.latest - timer.earliest), timer.duration
+        if not bounds[0] or (self.is_calm and not is_narrow(bounds)):  # at 0, time would stop
+            return False
+        self.drifting.add(bounds)
+        return True
 
     def unbounded_delay(self) -> int:
         """Draw a delay for which the model sets no limit, as for noticing a failed link."""
@@ -96,6 +114,12 @@ class Drawn(Punctual):
         """Draw a pause of the order of the latency, or of a timer."""
         scale = self.clock.latency[1] if self.rng.random() < 1 / 3 else self.period()
         return rounded(self.rng.random() * self.rng.choice((1, 2, 4)) * scale, scale)
+
+
+def is_narrow(bounds: Range) -> bool:
+    """Return whether a timer's range is that of an oscillator, which errs by a few percent."""
+    low, high = bounds
+    return 10 * (high - low) < high
 
 
 def rounded(time: float, scale: int) -> int:

@@ -9,6 +9,7 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
+from enum import StrEnum
 from typing import Any
 
 from roamcheck.checker.core.support.text import plural
@@ -21,6 +22,23 @@ from roamcheck.model.network import ALL
 ENOUGH_SUPPORT = 12
 # What differs between two examples of one warning: a drawn node, a change, or a returned text.
 EXAMPLE = re.compile(r"\bn\d\d+\b| \(.*\)(?=, but)|(?<=the text ).*(?=, which)")
+
+
+class Shortfall(StrEnum):
+    """A wait for which the steps did not suffice. That is not chance, so one run supports it."""
+
+    EXPIRY = (
+        "no run had the steps to wait for time_limit before a move, so a late expiry can hide;"
+        " raise --steps, or shorten the expiry and time_limit"
+    )
+    END = (
+        "no run had the steps to wait for time_limit at its end, so a late expiry can hide;"
+        " raise --steps, or shorten the expiry and time_limit"
+    )
+    FLOOD = (
+        "no run had the steps to let its first flood of messages end before a move, so a bug in"
+        " full tables can hide; raise --steps, or hunt fewer nodes"
+    )
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -50,7 +68,8 @@ class Absences:
 
     def warnings(self) -> list[Caveat]:
         standing = sorted(self.supported.keys() - self.refuted)
-        return [Caveat(text) for text in standing if self.supported[text] >= ENOUGH_SUPPORT]
+        certain = {*Shortfall, *(text for text, n in self.supported.items() if n >= ENOUGH_SUPPORT)}
+        return [Caveat(text) for text in standing if text in certain]
 
 
 def distinct(warnings: Iterable[str]) -> list[str]:

@@ -55,6 +55,8 @@ class UntimedDriver(Driver[UntimedNetwork]):
         self.serve(end, pace, self.plan.timers, timeouts, held)
         if len(running.steps) >= end:  # it may never rest, and the moves need steps too
             self.patience = 4 * len(self.names)
+            if self.plan.is_patient:  # or else a large table may never be complete before a move
+                running.drain(self.max_steps // 2)
 
     def advance_unsettled(self) -> None:
         self.advance(0, held=self.running.actions.settles)
@@ -74,6 +76,7 @@ class UntimedDriver(Driver[UntimedNetwork]):
         while not running.has_ended and len(running.steps) < end:
             pending = running.pending()
             if not pending:
+                running.catch_up()
                 running.renew()
             elif held:
                 pending = [slot for slot in pending if slot not in held]

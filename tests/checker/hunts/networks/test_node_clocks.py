@@ -156,10 +156,11 @@ def test_time_passes_at_rest(kind, prop):
 def test_a_suspicion_names_the_limit_that_clears_it(kind):
     prop = (is_open, is_closed) if kind == "leads_to" else is_closed
     params = {"high": 500, "kind": kind, "prop": prop}
-    [verdict] = hunt(gates, **params).properties.values()
+    [verdict] = hunt(gates, limit=50, **params).properties.values()
     assert verdict.suspected
     assert "time_limit" in verdict.reason
     assert hunt(gates, limit=600, **params).ok
+    assert hunt(gates, **params).ok  # without a stated limit, an idle network waits for days
 
 
 @pytest.mark.parametrize("guards", [None, "guarded"])

@@ -17,12 +17,8 @@ from support.probes import PROBES
 # Drawing stops once all is drawn, so only a failure costs so many. Whatever the seeds, a history
 # that one run in 10,000 has is then missed once in 20,000 times.
 MAX_RUNS = 100_000
-# These would take minutes. A history belongs here only if other weights have drawn it, such as
-# `FREE_SHARE = 1` and mostly the least delays.
-TOO_RARE = {
-    "a cut handler, timed": {("flight", (("crash (crashes)", False), ("restart (crashes)", True)))},
-    "tcp late_accepts, timed": {("race", ("deliver", "learn"))},
-}
+# This is drawn within MAX_RUNS, but only after minutes.
+TOO_RARE = {"tcp late_accepts, timed": {("race", ("deliver", "learn"))}}
 # One for each way in which a driver has excluded a history, and for each kind of link.
 IN_CI = (
     *("a crash", "crashes", "crashes, timed", "partitions", "partitions, timed"),

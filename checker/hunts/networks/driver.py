@@ -24,7 +24,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import islice
 from random import Random
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 from roamcheck.checker.hunts.plans import plan_digits
 from roamcheck.model.network import ALL
@@ -97,7 +97,7 @@ def plan_of(strategy: str, seed: int, rng: Random) -> GraphPlan:
     if digits is None:
         return UNIFORM
     remaining = iter(digits)
-    settings = {name: table[next(remaining)] for name, table in TABLES.items()}
+    settings: dict[str, Any] = {name: table[next(remaining)] for name, table in TABLES.items()}
     return GraphPlan({action: WEIGHTS[next(remaining)] for action in ACTIONS}, **settings)
 
 

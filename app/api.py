@@ -39,6 +39,8 @@ from roamcheck.nodes.errors import EngineSetupError, UsageError
 from .keywords import CheckCall, HuntCall, SearchCall, SweepCall, takes_options
 
 if TYPE_CHECKING:
+    import networkx as nx
+
     from roamcheck.checker.core.results.schedule import ScheduleResult
     from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
     from roamcheck.checker.logs.validation import ValidationResult
@@ -144,17 +146,21 @@ def prove(
     *,
     params: Mapping[str, object] | None = None,
     peers: int | None = None,
+    graph: str | os.PathLike[str] | nx.Graph[Any] | Mapping[Any, Iterable[Any]] | None = None,
+    strict: bool = False,
     progress: Callable[[str], None] | None = None,
     **unknown: Never,
 ) -> ProofResult:
     """Prove the model's `acyclic` properties for networks of any size. This needs Z3.
 
-    No other property is judged.
+    A short check and a short hunt then look for a loop. No other property is judged.
 
     Args:
         target: A model's function or file, which takes a `graph` as in `hunt`.
         params: The other arguments of that function.
         peers: Accept a proof that holds only while a node deals with at most so many others.
+        graph: A topology as in `hunt`. The premises are also tested on it, and the hunt runs there.
+        strict: Do not pass if a handler may raise.
         progress: Is called with a line of text on how far the proof has come.
     """
     from .proving import ProofResult, prove_target
@@ -162,7 +168,8 @@ def prove(
     if unknown:
         raise UsageError(f"prove() takes no {next(iter(unknown))}; see help(roamcheck.prove)")
     with output_hidden():
-        return ProofResult(prove_target(target, params, peers, with_output_shown(progress)))
+        proof = prove_target(target, params, peers, with_output_shown(progress), graph)
+    return ProofResult(proof, strict=strict)
 
 
 def ask(verb: str, targets: Sequence[object], options: Mapping[str, Any]) -> Question:

@@ -8,9 +8,11 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.checker.core.results.result import PropertyName, property_name
+from roamcheck.checker.core.results.result import NOT_STRICT, PropertyName, Result, property_name
 from roamcheck.checker.core.support.text import plural, wrap_lines
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.checker.loader import Target, split_options, takes_params
 from roamcheck.checker.proofs.acyclic.answers import BOUNDED, PROVED, VIOLATED, ModelProof, Verdict
 from roamcheck.nodes.errors import UsageError
@@ -35,7 +37,10 @@ class ProofResult:
     also has the `rank`, the bound `peers`, the `premises`, and any `broken_step` or `obstacle`.
     """
 
-    def __init__(self, proof: ModelProof, peers_option: str = "peers=") -> None:
+    def __init__(
+        self, proof: ModelProof, peers_option: str = "peers=", strict: bool = False
+    ) -> None:
+        self.is_strict = strict
         self.proof = proof
         self.peers_option = peers_option  # as the user would spell it
         self.verdicts = {verdict.name: verdict for verdict in proof.verdicts}
@@ -56,7 +61,21 @@ class ProofResult:
     @property
     def exit_code(self) -> ExitCode:
         """The exit code of the command."""
-        return ExitCode.INTERRUPTED if self.proof.interrupted else ExitCode(self.proof.exit_code)
+        if self.proof.interrupted:
+            return ExitCode.INTERRUPTED
+        code = ExitCode(self.proof.exit_code)
+        if code is ExitCode.HOLDS and self.is_strict and not self.passes_strict:
+            return ExitCode.UNDECIDED
+        return code
+
+    @property
+    def passes_strict(self) -> bool:
+        """Whether the exit code would be 0 in strict mode."""
+        proof = self.proof
+        return not (proof.interrupted or proof.exit_code or any(map(self.doubts, proof.verdicts)))
+
+    def doubts(self, verdict: Verdict) -> bool:
+        return verdict.may_raise or any(isinstance(text, Caveat) for text in self.proof.warnings)
 
     @property
     def ok(self) -> bool:
@@ -65,15 +84,23 @@ class ProofResult:
 
     @property
     def traces(self) -> dict[str, Trace]:
-        """The replayed counterexample of each violated property, by name."""
-        violated = [each for each in self.proof.verdicts if each.answer == VIOLATED]
-        return {each.name: each.hunt[each.name].trace for each in violated}
+        """The replayed loop of each violated property, or else any run for "no_exception"."""
+        return {name: result.traces[name] for name, result in self.evidence().items()}
+
+    def evidence(self) -> dict[str, Result]:
+        verdicts = self.proof.verdicts
+        loops = {each.name: each.hunt for each in verdicts if each.answer == VIOLATED}
+        raised = {NO_EXCEPTION: each.exception for each in verdicts if each.exception is not None}
+        return loops or raised
 
     def assert_holds(self) -> None:
         """Raise AssertionError, with the reasons and counterexamples, unless the result is `ok`."""
         __tracebackhide__ = True
         if not self.ok:
-            raise AssertionError("\n\n".join(map(str, [self, *self.traces.values()])))
+            raise AssertionError(self.with_traces([*map(str, self.traces.values())]))
+
+    def with_traces(self, traces: list[str]) -> str:
+        return "\n\n".join(filter(None, [self.summary(), *traces, self.postscript()]))
 
     def to_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:
         """Return the record that `--json` writes. `paths` has the files of the traces."""
@@ -89,12 +116,17 @@ class ProofResult:
                 "obstacle": verdict.obstacle and asdict(verdict.obstacle),
                 "trace": str(paths[name]) if paths and name in paths else None,
                 "statistics": verdict.statistics,
+                "second_opinion": [*verdict.tried],
             }
             for name, verdict in self.verdicts.items()
         }
+        raised = (paths or {}).get(NO_EXCEPTION)
         return {
             "name": proof.model,
             "ok": self.ok,
+            "passes_strict": self.passes_strict,
+            "warnings": [*proof.warnings],
+            "exception_trace": raised and str(raised),
             "interrupted": proof.interrupted,
             "seconds": round(proof.seconds, 3),
             "properties": properties,
@@ -102,11 +134,30 @@ class ProofResult:
         }
 
     def __repr__(self) -> str:
+        return self.with_traces([])
+
+    def postscript(self) -> str:
+        # A loop is real, while the step that the prover blames may be innocent. So this comes last.
+        lines = []
+        for verdict in self.proof.verdicts:
+            if verdict.answer == VIOLATED and (verdict.broken_step or verdict.obstacle):
+                lines.append(f"why the proof of {verdict.name} has failed:")
+                lines += [f"  {line}" for line in self.details(verdict)]
+        return "\n".join(wrap_lines(lines))
+
+    def summary(self) -> str:
         proof = self.proof
-        lines = [f"{proof.model}: {OUTCOMES[self.exit_code]}; {proof.seconds:.2f} s"]
+        outcome = OUTCOMES[self.exit_code]
+        if self.ok and not self.passes_strict:
+            outcome += f", but {NOT_STRICT}"
+        elif self.exit_code is ExitCode.UNDECIDED and not proof.exit_code:
+            outcome += " in strict mode"
+        lines = [f"{proof.model}: {outcome}; {proof.seconds:.2f} s"]
         for verdict in proof.verdicts:
             lines.append(f"{verdict.name}: {self.headline(verdict)}")
-            lines += [f"  {line}" for line in self.details(verdict)]
+            if verdict.answer != VIOLATED:
+                lines += [f"  {line}" for line in self.details(verdict)]
+        lines += [f"warning: {text}" for text in proof.warnings]
         if proof.not_judged:
             lines.append(f"not judged: {', '.join(proof.not_judged)}; use `check` or `hunt`")
         return "\n".join(wrap_lines(lines))
@@ -130,8 +181,17 @@ class ProofResult:
                 yield "covers: any link changes, and lost, duplicated or reordered messages"
         elif verdict.rank and verdict.broken_step:
             yield f"rank tried: {verdict.rank}"
+        if verdict.tried and verdict.answer != VIOLATED:
+            yield f"second opinion: no loop in {', '.join(verdict.tried)}"
         for failure in verdict.raising:
             yield f"a handler may raise, which counts as no step: {failure}"
+        if verdict.exception is not None:
+            yield "a handler raises in a real run, so `check` or `hunt` fails too"
+        elif verdict.raising and self.proof.accepts(verdict):
+            yield (
+                "no run that was tried raises; if none can, pass --strict by testing for that case"
+                " and returning, before the handler changes or sends anything"
+            )
         if step := verdict.broken_step:
             where = f" ({step.where})" if step.where else ""
             yield f"the induction fails in {step.handler}{where}: {step.reason}"
@@ -155,6 +215,7 @@ def prove_target(
     params: Mapping[str, object] | None,
     peers: int | None,
     progress: Callable[[str], None] | None = None,
+    graph: object = None,
 ) -> ModelProof:
     """Validate the arguments, and run the prover. Raises RoamcheckError."""
     target = os.fspath(target) if isinstance(target, os.PathLike) else target
@@ -164,4 +225,4 @@ def prove_target(
     require_z3("prove")
     from roamcheck.checker.proofs.acyclic.proving import prove_model
 
-    return prove_model(target, params=params or {}, peers=peers, progress=progress)
+    return prove_model(target, params=params or {}, peers=peers, progress=progress, graph=graph)

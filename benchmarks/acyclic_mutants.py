@@ -23,9 +23,9 @@ from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
-from unittest.mock import patch
 
-from roamcheck import hunt, prove
+from roamcheck import hunt
+from roamcheck.checker.proofs.acyclic.proving import prove_alone
 
 ROOT = Path(__file__).parent.parent
 RANKED = ROOT / "benchmarks" / "models" / "ranked.py"
@@ -118,9 +118,8 @@ def draw(count: int, seed: int) -> list[Mutant]:
 
 
 def proof_of(target: str) -> str:
-    # Its own hunt can only turn a failed proof into `violated`, and ours follows anyway.
-    with patch("roamcheck.checker.proofs.acyclic.proving.search_loop"):
-        return prove(target)["loop_free"].answer
+    # A second opinion would cover for a false proof, and our own hunt follows anyway.
+    return next(each.answer for each in prove_alone(target).verdicts if each.name == "loop_free")
 
 
 def hunt_of(target: str) -> str:

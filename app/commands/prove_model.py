@@ -3,20 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from pathlib import Path
 
 from roamcheck.app import report
-from roamcheck.app.options import parse_assignments
+from roamcheck.app.options import parse_assignments, refuse
 from roamcheck.app.proving import ProofResult, prove_target
-from roamcheck.app.results import Reporter
+from roamcheck.app.results import Reporter, replay_options, trace_stem, wrap_command
 from roamcheck.checker.core.loading.factories import as_params, builds_network, is_candidate
 from roamcheck.checker.core.loading.projects import FILE_TARGET, model_errors
 from roamcheck.checker.core.networks.loading import locate
+from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.support.output import HandlerOutput
+from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.hunts.networks.search import GraphResult
 from roamcheck.checker.loader import takes_params
 from roamcheck.checker.pubsub.variants.variant import Variant
-
-from .network_hunt import GraphOutput
 
 
 def is_model(target: str) -> bool:
@@ -35,23 +37,48 @@ def is_model(target: str) -> bool:
 
 
 def prove_models(
-    reporter: Reporter, models: Sequence[str], given: Sequence[str], peers: int | None
+    reporter: Reporter,
+    models: Sequence[str],
+    given: Sequence[str],
+    *,
+    peers: int | None,
+    graph: str | None,
+    strict: bool,
 ) -> ExitCode:
     params = as_params(parse_assignments(given, "--set"))
 
     def prove_one(model: str, _: Sequence[str]) -> ExitCode:
         with reporter.model_output(), report.status() as show:
-            proof = prove_target(model, params, peers, show)
-        result = ProofResult(proof, peers_option="--peers ")
-        output = GraphOutput(reporter, stops_at_first=True)
-        hunts = {name: result[name].hunt for name in result.traces}
-        paths = {name: path for name in hunts if (path := output.trace_file(hunts[name], name))}
+            proof = prove_target(model, params, peers, show, graph)
+        result = ProofResult(proof, peers_option="--peers ", strict=strict)
+        traces = result.traces
+        paths = {name: path for name in traces if (path := save(reporter, name, traces[name]))}
         reporter.lines.add({**result.to_json(paths), "file": model})
         if not reporter.lines.quiet:
-            reporter.print_heading(str(result).split("\n"))
-            for name, hunt in hunts.items():
-                reporter.print_trace(name, hunt[name])
-                output.print_commands(hunt.finding(name))
+            print_result(reporter, result, paths)
         return result.exit_code
 
     return reporter.for_each(models, given, prove_one)
+
+
+def save(reporter: Reporter, name: str, trace: Trace) -> Path | None:
+    stem = trace_stem(trace, name, name_world=False)
+    try:
+        return reporter.folder.save(trace, stem) if reporter.folder is not None and stem else None
+    except FileError as error:
+        reporter.codes.append(refuse(error))
+        return None
+
+
+def print_result(reporter: Reporter, result: ProofResult, paths: dict[str, Path]) -> None:
+    reporter.print_heading(result.summary().split("\n"))
+    for name, found in result.evidence().items():
+        reporter.print_trace(name, found[name])
+        if name in paths:
+            options = replay_options(found.traces[name].system)
+            command = ["roamcheck", "replay", str(paths[name]), *options]
+            report.say("to replay it:\n" + wrap_command(command))
+        if isinstance(found, GraphResult) and (finding := found.finding(name)) is not None:
+            report.say("to check its graph:\n" + wrap_command(finding.check_command()))
+    if postscript := result.postscript():
+        report.say(f"\n{postscript}")

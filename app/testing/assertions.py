@@ -55,7 +55,7 @@ from roamcheck.model.interface import Disabled, Model, PropertyKind
 from roamcheck.nodes.errors import ReplayMismatch, RoamcheckError, RoamcheckWarning, UsageError
 
 from .engines import ask, cached_result, note_once, state_limit
-from .names import BY_DEVIATIONS, DOUBTFUL, SAMPLED, TRACE
+from .names import BY_DEVIATIONS, DOUBTFUL, SAMPLED, TRACE, suite_flag
 
 if TYPE_CHECKING:
     from roamcheck.checker.hunts.scenarios.result import HuntResult
@@ -162,7 +162,7 @@ class ModelAssertions:
         """Assert that `prove` proves these `acyclic` properties; by default, all of them.
 
         With `peers`, it is enough that they hold while a node deals with at most so many others.
-        Of the fixture's keywords, a proof takes only `params`.
+        Of the fixture's keywords, a proof takes only `params`, `graph` and `strict`.
         """
         from roamcheck.app.proving import ProofResult, prove_target
 
@@ -170,20 +170,24 @@ class ModelAssertions:
         item = self._item
         options = {name: value for name, value in self._options.items() if value is not None}
         params = options.pop("params", None)
+        graph = options.pop("graph", None)
+        strict = bool(options.pop("strict", item.config.getoption(suite_flag("strict"), False)))
         if options:
-            fail(item, f"proved() takes no {', '.join(options)}; pass only the model and params")
+            fail(item, f"proved() takes no {', '.join(options)}; pass only params, graph or strict")
         with self._muted():
-            proof = call_or_fail(item, prove_target, self._target(), params, peers)
+            proof = call_or_fail(item, prove_target, self._target(), params, peers, None, graph)
         if proof.interrupted:
             raise KeyboardInterrupt
-        result = ProofResult(proof)
+        result = ProofResult(proof, strict=strict)
         chosen = [call_or_fail(item, result.__getitem__, name) for name in names or result]
-        if not chosen or not all(map(proof.accepts, chosen)):
-            problems = [str(result)]
+        doubtful = [verdict.name for verdict in chosen if result.doubts(verdict)]
+        if not chosen or not all(map(proof.accepts, chosen)) or (strict and doubtful):
+            traces = []
             for name, trace in result.traces.items():
                 path = self._save(name, trace, is_failure=True)
-                problems.append(self._failure_text(str(trace), trace, path))
-            fail(item, "\n\n".join(problems))
+                traces.append(self._failure_text(str(trace), trace, path))
+            fail(item, result.with_traces(traces))
+        item.user_properties.extend((DOUBTFUL, name) for name in doubtful)
         return self
 
     def no_regressions(self) -> Self:

@@ -180,16 +180,17 @@ FORMS = [
     ),
     Form(
         "prove simple-routing --property well-formed",
-        values="--property one-next-hop --filters MODEL --mutant rp16-1-l2-not-stored --peers 2",
-        refused="set peers traces",
+        values="--property one-next-hop --filters MODEL --mutant rp16-1-l2-not-stored --peers 2"
+        " --graph site.txt",
+        refused="set peers graph strict traces",
         warned="all-scenarios",
         reaches={f"{CHECKER}.proofs.prover.Prover.prove": "reading readings property mutant"},
     ),
     Form(
         "prove --filters hot-and-cold",
         warned=f"{PROTOCOL} property timeout all-scenarios",
-        refused="set peers traces",
-        values="--filters MODEL --peers 2",
+        refused="set peers graph strict traces",
+        values="--filters MODEL --peers 2 --graph site.txt",
     ),
     Form(
         f"scenarios {ENUMERATE}",

@@ -53,6 +53,12 @@ class ProveOptions(TypedDict):
     metavar="K",
     help="Accept a proof that holds only while a node deals with at most K others.",
 )
+@click.option(
+    "--graph",
+    metavar="FILE",
+    help="Also test the proof's premises on this topology, and hunt there.",
+)
+@click.option("--strict", is_flag=True, help="Do not pass a MODEL whose handlers may raise.")
 @flags_of(Traced, "traces")
 @click.option(
     "--property",
@@ -106,13 +112,16 @@ def prove(
     scenario: str | None,
     given: tuple[str, ...],
     peers: int | None,
+    graph: str | None,
+    strict: bool,
     traces: str | None,
     **options: Unpack[ProveOptions],
 ) -> None:
     """Prove that a MODEL forms no loop, or the invariants of a published PROTOCOL (default: all).
 
     MODEL is FILE.py[:NAME] or package.module:NAME. Its `acyclic` properties are proved from its
-    handlers, for any number of nodes. It takes only --set, --peers, --traces and --json.
+    handlers, for any number of nodes. A short check and a short hunt then look for a loop. It takes
+    only --set, --peers, --graph, --strict, --traces and --json.
 
     PROTOCOL may also be the FILE.py of a variant. Changed handlers, such as a variant's or a
     mutant's, are only checked on small sizes: they are violated or unknown, and never proved.
@@ -137,8 +146,12 @@ def prove(
             if len(models) < len(protocols):
                 raise UsageError("prove takes either models or protocols; run it once for each")
             reject_options(options, "applies only to the published protocols and their variants")
-            sys.exit(prove_models(Reporter(json_to, traces, "shortest"), models, given, peers))
-    reject_options(["given", "peers", "traces"], "applies only to the proof of a Python model")
+            reporter = Reporter(json_to, traces, "shortest")
+            sys.exit(prove_models(reporter, models, given, peers=peers, graph=graph, strict=strict))
+    reject_options(
+        ["given", "peers", "graph", "strict", "traces"],
+        "applies only to the proof of a Python model",
+    )
     lines = report.JsonLines(json_to)
     try:
         if scenario is not None:

@@ -44,8 +44,19 @@ class Verdict:
     raising: tuple[str, ...] = ()  # "KeyError in receive (router.py:12)"; taken as no step
     broken_step: BrokenStep | None = None
     obstacle: Obstacle | None = None
-    hunt: Any = None  # if violated: the result of the hunt that found and replayed the loop
+    hunt: Any = None  # if violated: the result of the hunt or check that has replayed the loop
     statistics: dict[str, int] = field(default_factory=dict)
+    tried: tuple[str, ...] = ()  # by the second opinion: "84 states of its network"
+    exception: Any = None  # the result of a hunt or check in which a handler has raised
+
+    @property
+    def may_raise(self) -> bool:
+        return bool(self.raising) or self.exception is not None
+
+    def retract(self) -> None:
+        self.answer = NOT_PROVED
+        self.peers = self.rank = None
+        self.premises = ()
 
 
 @dataclass
@@ -58,6 +69,7 @@ class ModelProof:
     peers: int | None = None  # the bound that the user has accepted
     interrupted: bool = False
     seconds: float = 0.0
+    warnings: tuple[str, ...] = ()  # about the given map; a `Caveat` fails strict mode
 
     def accepts(self, verdict: Verdict) -> bool:
         if verdict.answer == BOUNDED:

@@ -4,20 +4,23 @@ from __future__ import annotations
 
 import io
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager, redirect_stdout, suppress
+from contextlib import contextmanager, redirect_stdout
+from dataclasses import replace
+from functools import partial
 from logging import Logger
 from time import monotonic, process_time
 from typing import Any
 
 from roamcheck.checker.core.support.options import require_integer
+from roamcheck.checker.hunts.networks.graph_use import fitted, graph_warnings
 from roamcheck.checker.hunts.networks.hunt import NetworkHunt
-from roamcheck.checker.hunts.networks.search import GraphSearch
 from roamcheck.checker.hunts.networks.system import (
     compile_once,
     hunt_of,
     load_network_hunt,
     system_for,
 )
+from roamcheck.checker.hunts.networks.topology.reading import read_topology
 from roamcheck.model.compiler.predicates.properties import declared_properties
 from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.nodes.errors import ModelError, UsageError
@@ -28,7 +31,6 @@ from .answers import (
     DEFAULT_PEERS,
     NOT_PROVED,
     PROVED,
-    VIOLATED,
     ModelProof,
     Obstacle,
     Verdict,
@@ -36,12 +38,11 @@ from .answers import (
 from .induction import Broken, Induction
 from .premises import PROBE_SIZE, Protocol, acyclic_properties
 from .ranks import Samples
+from .second_opinion import SecondOpinion
 from .steps import drop_record
 from .symbols import Spelled, Unfollowed
 
 HUNTED_SIZES = range(3, 9)
-HUNTED_RUNS = 100
-HUNTED_SECONDS = 5
 MAX_LITERALS = 3
 # If nodes stop learning names, a step names only these more: a sender, and those in its message.
 SPARE_PEERS = 3
@@ -70,9 +71,21 @@ def silenced() -> Iterator[None]:
         logger.handle = handle
 
 
-def prove_model(
+def prove_model(target: Any, **options: Any) -> ModelProof:
+    """Return the answers after a second opinion. `options` are those of `answers_for`."""
+    return answers_for(target, is_examined=True, **options)
+
+
+def prove_alone(target: Any, **options: Any) -> ModelProof:
+    """Return the prover's own answers. In its tests, a second opinion would cover for it."""
+    return answers_for(target, is_examined=False, **options)
+
+
+def answers_for(
     target: Any,
     *,
+    is_examined: bool,
+    graph: object = None,
     params: Mapping[str, object] | None = None,
     peers: int | None = None,
     progress: Callable[[str], None] | None = None,
@@ -84,6 +97,7 @@ def prove_model(
     """
     require_integer("peers", peers, 1)
     began = monotonic()
+    topology = None if graph is None else read_topology(graph)
     hunt = hunt_of(target, HUNTED_SIZES, (), "a proof", params=params, **options)
     system = system_for(hunt, hunt.sample(HUNTED_SIZES[0]))
     validate_keywords(system.network)
@@ -96,13 +110,20 @@ def prove_model(
     compile_once(hunt)
     others = tuple(name for name, _ in declared_properties(system.network) if name not in names)
     result = ModelProof(hunt.factory.name, [*map(Verdict, names)], others, peers)
+    if topology is not None:
+        on_map = replace(hunt, topology=topology, nodes=topology.sizes())
+        whole = system_for(on_map, topology.graph)
+        on_map = fitted(on_map, whole)
+        result.warnings = tuple(graph_warnings(on_map, whole))
+        topology = on_map.topology
+    load = partial(load_network_hunt, target, params=params, **options)
     try:
         for verdict in result.verdicts:
             with system.imports(), silenced():
-                Attempt(hunt, verdict, peers, as_callback(progress)).run()
-            if not result.accepts(verdict):
-                with suppress(ModelError):  # the verdict already says what is in the way
-                    search_loop(verdict, target, params=params, **options)
+                with_map = replace(hunt, topology=topology)
+                Attempt(with_map, verdict, peers, as_callback(progress)).run()
+            if is_examined:
+                SecondOpinion(verdict, result.accepts(verdict), hunt, load).run(topology)
     except KeyboardInterrupt:
         result.interrupted = True
         for verdict in result.verdicts:
@@ -110,18 +131,6 @@ def prove_model(
                 verdict.obstacle = Obstacle("the proof was interrupted", advice="run it again")
     result.seconds = monotonic() - began
     return result
-
-
-def search_loop(verdict: Verdict, target: Any, **options: Any) -> None:
-    """Only a run that the hunt has replayed makes a property violated."""
-    system = load_network_hunt(target, nodes=HUNTED_SIZES, properties=[verdict.name], **options)
-    found = GraphSearch(system, examples=HUNTED_RUNS, seconds=HUNTED_SECONDS, first=True).run()
-    if (finding := found.finding(verdict.name)) is not None and finding.outcome.failed:
-        verdict.answer = VIOLATED
-        verdict.peers = None
-        verdict.hunt = found
-    if found.stats.interrupted:
-        raise KeyboardInterrupt
 
 
 class Attempt:
@@ -161,13 +170,8 @@ class Attempt:
                 verdict.obstacle = stop.obstacle
             except ModelError as error:
                 verdict.obstacle = Obstacle(str(error))
-            self.retract()
+            self.verdict.retract()
         return None
-
-    def retract(self) -> None:
-        self.verdict.answer = NOT_PROVED
-        self.verdict.peers = self.verdict.rank = None
-        self.verdict.premises = ()
 
     def prove(self, protocol: Protocol) -> Induction | None:
         verdict = self.verdict
@@ -190,7 +194,7 @@ class Attempt:
                 self.climb(proof, samples)
                 return proof
             except Broken as broken:
-                self.retract()
+                self.verdict.retract()
                 failures.append((proof, broken.step))
         # A rank that is too short fails at a step that is not at fault.
         proof, verdict.broken_step = max(failures, key=lambda each: len(each[0].rank.columns))

@@ -1,0 +1,177 @@
+"""Look for a real loop with a short check and a short hunt, whatever the prover has answered.
+
+Each counterexample is replayed, but nothing replays a proof. These searches use none of the
+prover's symbols, so they expose a false proof if its loop is shallow. After a success they are
+bounded by work alone: a busy machine must not pass what an idle one fails.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import fields, replace
+from functools import partial
+from itertools import takewhile
+from random import Random
+
+from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.support.options import EngineOptions
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.hunts.networks.findings import GraphFinding, GraphRun
+from roamcheck.checker.hunts.networks.graph_use import built_graph
+from roamcheck.checker.hunts.networks.hunt import NetworkHunt
+from roamcheck.checker.hunts.networks.runs import Graph
+from roamcheck.checker.hunts.networks.search import GraphSearch
+from roamcheck.checker.hunts.networks.system import GraphSystem
+from roamcheck.checker.hunts.networks.topology.parts import Topology
+from roamcheck.checker.hunts.sizes import counted
+from roamcheck.nodes.errors import ModelError, UsageError
+
+from .answers import VIOLATED, Obstacle, Verdict
+from .premises import acyclic_properties
+
+# Together, these cost less than the proof of a small router.
+CHECKED_STATES = 2_000
+HUNTED_STEPS = 4_000  # no run begins after so many
+HUNTED_RUNS = 100
+STEPS_PER_NODE = 200  # of one run, so that periodic timers leave steps for others
+
+MAP_STEPS = 40_000  # a map is larger, and is the network that matters
+CHECKED_NODES = 8  # a larger network is slow to compile, and its first states show little
+SECONDS_AFTER_FAILURE = 5  # nothing passes then, so time may bound the hunt
+
+
+class TolerantHunt(NetworkHunt):
+    """The model's function may refuse a shape. There is no such network, so it has no loop."""
+
+    def draw(self, sizes: range, rng: Random) -> Graph:
+        graph = super().draw(sizes, rng)
+        try:
+            self.network(graph)
+        except ModelError:
+            return super().draw(sizes[:1], Random(0))  # the sample, which was built before
+        return graph
+
+
+class LoopSearch(GraphSearch):
+    """A hunt that goes on after an exception, which may come before any loop."""
+
+    def __init__(self, system: GraphSystem, verdict: Verdict, most_steps: int | None) -> None:
+        seconds = SECONDS_AFTER_FAILURE if most_steps is None else None
+        super().__init__(system, examples=HUNTED_RUNS, seconds=seconds, first=True)
+        self.verdict = verdict
+        self.most_steps = most_steps
+
+    def is_over(self) -> bool:
+        return super().is_over() or (self.most_steps is not None and self.steps >= self.most_steps)
+
+    def is_enough(self, finding: GraphFinding) -> bool:
+        return any(each.property == self.verdict.name for each in finding.failures)
+
+    def count_failures(self, seed: int, run: GraphRun) -> None:
+        """Shrinking is slow, so spend it on one exception at most."""
+        needs_exception = self.verdict.exception is None and not self.findings
+        if needs_exception or any(each.property == self.verdict.name for each in run.failures):
+            super().count_failures(seed, run)
+
+
+class SecondOpinion:
+    """Amends one verdict. `hunt` draws random graphs, and `load` is as `load_network_hunt`."""
+
+    def __init__(
+        self, verdict: Verdict, passes: bool, hunt: NetworkHunt, load: Callable[..., GraphSystem]
+    ) -> None:
+        self.verdict = verdict
+        self.passes = passes
+        self.hunt = hunt
+        self.load = load
+
+    def run(self, given: Topology | None) -> None:
+        verdict = self.verdict
+        own = self.own_system()
+        graph = {} if own is None else built_graph(own.network)
+        hunts = [partial(self.search, given)]
+        if len(graph) > CHECKED_NODES:
+            own = None
+            if given is None:
+                hunts.append(partial(self.search, Topology(graph)))
+        check = partial(self.check, own)
+        # The check is cheaper. But if a loop is likely, the user wants to see it on the given map.
+        for search in (check, *hunts) if self.passes else (*hunts, check):
+            try:
+                search()
+            except (ModelError, UsageError) as error:
+                if self.passes:  # or else the verdict already says what is in the way
+                    verdict.retract()
+                    reason = f"the second opinion refuses the model: {error}"
+                    verdict.obstacle = Obstacle(reason, advice="")
+                    return
+            if verdict.answer == VIOLATED:
+                return
+
+    def own_system(self) -> NetworkSystem | None:
+        """Return what `check` would load, if there is such a network with the property."""
+        with suppress(ModelError, UsageError):
+            system = self.hunt.factory.system(self.hunt.params).assuming(**self.hunt.overrides)
+            network = system.network
+            if any(network.initial_nodes()) and self.verdict.name in acyclic_properties(network):
+                return system
+        return None
+
+    def check(self, own: NetworkSystem | None) -> None:
+        size = self.hunt.nodes[0]
+        system = self.hunt.system(self.hunt.sample(size)) if own is None else own
+        options = EngineOptions(max_states=CHECKED_STATES, audit=0)
+        result = check_system(system.select([self.verdict.name]), options=options, diagnoses=False)
+        where = plural(size, "node") if own is None else "its network"
+        self.record(result, f"{plural(result.stats.states, 'state')} of {where}")
+
+    def search(self, topology: Topology | None) -> None:
+        verdict = self.verdict
+        sizes = self.sizes() if topology is None else topology.sizes()
+        budget = HUNTED_STEPS if topology is None else MAP_STEPS
+        system = self.load(
+            nodes=sizes,
+            topology=topology,
+            properties=[verdict.name],
+            max_steps=min(STEPS_PER_NODE * sizes[-1], budget) if self.passes else None,
+        )
+        if topology is None:
+            settings = {each.name: getattr(system.hunt, each.name) for each in fields(system.hunt)}
+            system = replace(system, hunt=TolerantHunt(**settings))
+        search = LoopSearch(system, verdict, budget if self.passes else None)
+        result = search.run()
+        where = counted(sizes, "node") if topology is None else "the map"
+        self.record(result, f"{plural(search.runs, 'run')} on {where}")
+
+    def sizes(self) -> range:
+        """Return the sizes of random graphs for which the verdict claims something."""
+        least, *larger = self.hunt.nodes
+        if self.passes and (peers := self.verdict.peers) is not None:
+            larger = [size for size in larger if size <= peers + 1]
+        return range(least, max(takewhile(self.builds, larger), default=least) + 1)
+
+    def builds(self, size: int) -> bool:
+        with suppress(ModelError, UsageError):
+            network = self.hunt.system(self.hunt.sample(size)).network
+            return self.verdict.name in acyclic_properties(network)
+        return False
+
+    def record(self, result: Result, tried: str) -> None:
+        """Only a run that has been replayed counts."""
+        verdict = self.verdict
+        verdict.tried += (tried,)
+        failed = [name for name in result.traces if result[name].failed]
+        if verdict.name in failed:
+            if self.passes:
+                verdict.retract()
+            verdict.answer = VIOLATED
+            verdict.peers = None
+            verdict.hunt = result
+        elif NO_EXCEPTION in failed and verdict.exception is None:
+            verdict.exception = result
+        if result.stats.interrupted:
+            raise KeyboardInterrupt

@@ -23,13 +23,19 @@ facts speak of the state or the message itself, or of the fixed order of names. 
 every state, and of every message ever sent. The rank (`ranks.py`) and the templates of the facts
 are guesses, and a bad guess only loses the proof.
 
+What about infinity?
+--------------------
+A loop forms after finitely many steps, so some integer exceeds all the numbers of that run. It
+stands for `math.inf` in every rank. Z3 knows only that it exceeds the numbers of the step at hand.
+
 Which steps?
 ------------
 Once a node has run `start`, any message that another has ever sent may reach it, any number of
 times. So may those that it has sent to itself, and its injected ones. Any of its own may return.
 Any link may come or go, any running timer may fire, and any listed action may happen. It restarts
 if the model has crashes. That covers all topologies, moves, loss, duplicates, order and delay. A
-handler that raises or defers changes nothing, as in a check, and one that raises is reported.
+handler that raises or defers changes nothing, as in a check, and one that raises is reported. An
+exception counts only if it arises on plain values too, and outside the prover's own code.
 
 `premises.py` lists the keywords, hooks and moves that this covers. Any other prevents a proof.
 
@@ -60,7 +66,7 @@ The model's function and the constructors are tested, on graphs of up to 1,000 n
 proved. The theorem is about all networks whose nodes start as those did, and get the same inputs.
 A node's name has no separator that the code joins to a name or looks for: "mote-1" will do beside
 f"stale:{name}", but not beside f"stale-{name}". It differs from the other texts in the code, unless
-it is one that hunts draw or that the default graph has. What a node logs is formatted, which must
-change nothing, and then dropped. So other levels, filters and handlers must not affect a node.
-The verdict prints these premises.
+it is one that hunts draw or that the default graph or the user's map has. What a node logs is
+formatted, which must change nothing, and then dropped. So other levels, filters and handlers must
+not affect a node. The verdict prints these premises.
 """

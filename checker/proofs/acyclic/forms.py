@@ -11,7 +11,7 @@ from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from enum import Enum
 from logging import Logger
-from types import FrameType, FunctionType, NoneType
+from types import FrameType, FunctionType, MemberDescriptorType, NoneType
 from typing import Any, NamedTuple, NoReturn
 
 from roamcheck.nodes.class_node import Node
@@ -35,7 +35,13 @@ def overrides_send(broadcast: FrameType) -> bool:
 
 
 class Everyone:
-    """Stands for a list of all nodes, which is good only for `broadcast`."""
+    """Stands for a list of all nodes, which is good only for `broadcast`.
+
+    Each list has its own. Two lists may differ, and a tuple takes one object for equal unasked.
+    """
+
+    def __init__(self, kind: type) -> None:
+        self.kind = kind
 
     @staticmethod
     def refuse(*_: object) -> NoReturn:
@@ -58,9 +64,21 @@ class Everyone:
         return Everyone.refuse() if RUN.value else "<all nodes>"
 
     __len__ = __contains__ = __getitem__ = __eq__ = __hash__ = refuse
+    __lt__ = __le__ = __gt__ = __ge__ = refuse
 
 
-EVERYONE = Everyone()
+class AllNames(str):
+    """The only member of the real list that a plain run has in the place of `Everyone`."""
+
+    __slots__ = ()
+
+
+def is_all_names(value: Any) -> bool:
+    if type(value) not in (list, tuple, *SETS) or len(value) != 1:
+        return False
+    return type(next(plain_iterator(value)) if type(value) in SETS else value[0]) is AllNames
+
+
 UNIQUE = (bool, NoneType, Enum, type, Logger, Later, Everyone)
 
 
@@ -80,8 +98,12 @@ class Parts(NamedTuple):
 def is_mutable(kind: Any) -> bool:
     if issubclass(kind, (tuple, frozenset, int, float, str, bytes, range)):
         return False
+    return not is_frozen(kind)
+
+
+def is_frozen(kind: type) -> bool:
     options = getattr(kind, "__dataclass_params__", None)
-    return not (options and options.frozen and options.eq)
+    return bool(options and options.frozen and options.eq)
 
 
 class Forms:
@@ -92,6 +114,8 @@ class Forms:
         self.shared = shared
         self.kept: dict[int, Any] = {}
         self.has_frozen_nodes = False  # whose messages are not copies
+        self.aliased: set[type] = set()  # classes of which one object may be in two places
+        self.slots: dict[type, dict[str, Any]] = {}
 
     def is_unique(self, value: Any) -> bool:
         """Return whether a form holds this very object. The guards keep it constant."""
@@ -101,6 +125,8 @@ class Forms:
     def keeps_address(self, value: Any) -> bool:
         """Return whether `is` has its real answer. A network copies even a global list."""
         kind: Any = type(value)
+        if kind is Everyone:
+            return False
         return issubclass(kind, UNIQUE) or (self.is_unique(value) and kind.__eq__ is object.__eq__)
 
     def split(self, root: Any, first: Iterable[str] = ()) -> Parts:
@@ -134,15 +160,26 @@ class Forms:
                 return kind([*map(build, form[1][parts])])
             if tag == "map":
                 return kind[0](*map(build, kind[1:]), {build(k): build(v) for k, v in parts})
-            made = object.__new__(kind)
-            for key, part in parts:
-                if hasattr(getattr(kind, key, None), "__objclass__"):  # a slot
-                    object.__setattr__(made, key, build(part))
-                else:
-                    vars(made)[key] = build(part)
-            return made
+            if tag == "everyone":
+                is_real = RUN.value is not None and RUN.value.is_repetition
+                return kind([AllNames(IN_RANGE)]) if is_real else Everyone(kind)
+            return self.fill(object.__new__(kind), {key: build(part) for key, part in parts})
 
         return build(form[0])
+
+    def fill(self, made: object, stored: Mapping[str, Any]) -> object:
+        """Return `made` with these attributes. As in a network, no descriptor of the model runs."""
+        kind = type(made)
+        if kind not in self.slots:
+            members = (item for base in reversed(kind.__mro__) for item in vars(base).items())
+            self.slots[kind] = {k: v for k, v in members if type(v) is MemberDescriptorType}
+        slots = self.slots[kind]
+        for key, part in stored.items():
+            if key in slots:
+                slots[key].__set__(made, part)
+            else:
+                vars(made)[key] = part
+        return made
 
     def mutable_parts(self, value: Any) -> list[Any]:
         """Their order is the same for all values of one form."""
@@ -151,8 +188,13 @@ class Forms:
         return [*splitter.seen.values()]
 
     def copy(self, value: Any, is_symbolic: bool = False) -> Any:
-        form, integers, _, names = self.split(value)
-        return self.join(form, integers, names, is_symbolic)
+        try:
+            form, integers, _, names = self.split(value)
+            return self.join(form, integers, names, is_symbolic)
+        except MemoryError:
+            raise
+        except Exception as error:  # the handler must not get it, since a network may raise none
+            refuse(f"copying a {type(value).__name__} raises {type(error).__name__} in the prover")
 
 
 class Splitter:
@@ -163,6 +205,7 @@ class Splitter:
         self.paths: list[Path] = []
         self.sets: list[Any] = []
         self.seen: dict[int, Any] = {}  # the mutable parts, by address
+        self.frozen: set[int] = set()  # the addresses of the others
 
     def members(self, members: Any) -> Form:
         items = [*plain_iterator(members)]
@@ -194,6 +237,8 @@ class Splitter:
             return "text", None, tuple(pieces)
         if kind in (bool, NoneType, bytes, float, range) and repr(value) != "nan":
             return "value", repr(value), value  # the text tells True from 1.0
+        if kind is Everyone or is_all_names(value):
+            return "everyone", value.kind if kind is Everyone else kind, None
         if self.forms.is_unique(value):
             self.forms.kept[id(value)] = value
             return "unique", None, id(value)
@@ -201,6 +246,10 @@ class Splitter:
             if id(value) in self.seen:
                 refuse(f"two parts of a node or a message share one {kind.__name__}")
             self.seen[id(value)] = value
+        elif id(value) in self.frozen or id(value) in self.forms.shared:
+            self.forms.aliased.add(kind)
+        else:
+            self.frozen.add(id(value))
         return self.walk_parts(value, path)
 
     def walk_parts(self, value: Any, path: Path | None) -> Form:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import nullcontext
 from dis import get_instructions
 from itertools import count, islice, pairwise, product, repeat, takewhile
 from types import CodeType, FrameType
@@ -17,7 +19,7 @@ from .answers import BrokenStep
 from .facts import Facts, Hints, Layout
 from .forms import Form, Parts
 from .premises import Protocol, described, numbers_in, shown
-from .ranks import Rank, next_hops
+from .ranks import FAR, Rank, next_hops
 from .solver import VARIABLES, Solver, all_of, any_of, lower
 from .steps import Local, Step
 from .symbols import RUN, Int, Run, Stop, Unfollowed, as_text, concrete, mark, refuse, term
@@ -28,6 +30,7 @@ MAX_FORMS = 3_000
 MAX_PINS = 300  # paths of one case that take a number at its value; enough for a byte
 LARGE = 8  # a smaller number in the code is no infinity
 GROUP = 4  # conditions that one query negates together, since most have no other side
+INFINITY = VARIABLES[-1]  # the same in all steps; see "What about infinity?" in `__init__.py`
 RISES = "a node's rank can rise"
 NOT_LOWER = "a node can take a next hop whose rank is not lower"
 
@@ -107,7 +110,28 @@ class Induction:
         }
 
     def others(self, layout: Layout) -> int:
-        return layout.names - max(self.fixed, (layout.me or 0) + 1)
+        """Return the fewest peers that these names can be."""
+        names = layout.names - max(self.fixed, (layout.me or 0) + 1)
+        return names - len(self.protocol.lookalikes)
+
+    def first_rank(self, origin: int, rank: list[str]) -> str:
+        """Return that an origin's rank is at most one with which it may have started."""
+
+        def renamed(text: str) -> str:  # to variables that no start uses, one range for each origin
+            offset = len(VARIABLES) // 4 * (2 + origin)
+            return re.sub(r"\bv(\d\d?)\b", lambda v: VARIABLES[offset + int(v[1])], text)
+
+        options = []
+        for form, start in self.protocol.starts.items():
+            if start.me == origin:
+                case = self.cases.get((form, Event("launch")))
+                if case is None or VARIABLES.index(case.ranks[-1][-1]) >= len(VARIABLES) // 4 - 1:
+                    return "true"
+                paths = any_of(any_of(conditions) for _, conditions in case.paths.values())
+                began = renamed(all_of([start.formula(case.integers), paths]))
+                first = [*map(renamed, case.ranks[origin])]
+                options.append(all_of([began, lower(rank, first, False)]))
+        return any_of(options) if options else "true"
 
     def most_known(self) -> int:
         return max((self.others(self.facts[form].layout) for form in self.states), default=0)
@@ -116,7 +140,8 @@ class Induction:
         """Reach the fixpoint of the steps that name at most so many others. Raises Stop."""
         self.peers = peers
         self.is_cut = self.protocol.omits_starts
-        for form, start in self.protocol.starts.items():
+        starts = self.protocol.starts.items()
+        for form, start in sorted(starts, key=lambda each: each[1].me not in self.protocol.origins):
             paths = [()] * len(next(iter(start.rows)))
             self.visit(form, Layout(paths, start.count, start.me), Event("launch"))
         has_changed = True
@@ -234,6 +259,8 @@ class Case:
         yield from (facts.formula(vector) for facts, vector in self.assumed)
         if self.event.kind == "launch":
             yield self.protocol.starts[self.form].formula(self.integers)
+            if self.me not in (origins := self.protocol.origins):
+                yield from (self.proof.first_rank(k, self.ranks[k]) for k in origins)
         yield f"(distinct (- 1) {' '.join(self.places)})"
         yield from (f"(<= 0 {place})" for place in self.places)
         spelled = self.places[: len(self.protocol.spellings.literals)]
@@ -279,6 +306,7 @@ class Case:
             raise Unfollowed("a TypeError is caught, which a symbol may have caused", run.mistyped)
         # A second line of defence: real ints and strs must do the same.
         plain = Call(self, values, self.plain_names(values), is_symbolic=False)
+        plain.run.is_repetition = True
         plain.run.needs_operands = run.has_sets
         plain.guarded(plain.repeat, is_watched=True)
         # Equal results are not enough: a test may go the other way and lead to a further one, which
@@ -348,6 +376,7 @@ class Case:
                     small = (f"(<= (- {limit}) {x} {limit})" for x in (*self.inputs, *ranks))
                     values = self.solve(all_of([formula, *small]), ranks) or values
                 call = Call(self, values, self.plain_names(values, True), is_symbolic=False)
+                self.protocol.has_broken_root |= call.state().is_root
                 raise Broken(call.explain(reason))
 
 
@@ -374,6 +403,7 @@ class Call:
         steps = self.protocol.steps
         result = steps.guarded(self.run, function, is_watched)
         steps.guards.after_call(self.case.event.kind)
+        steps.guards.require_unchanged(steps.classes.watches, self.case.event.kind)
         return result
 
     def state(self) -> Any:
@@ -390,7 +420,9 @@ class Call:
             payload = self.numbers(self.case.payload)
             arguments.append(forms.join(event.letter, payload, names, self.is_symbolic).message)
         local = local or self.state()
-        step = self.protocol.steps.take(local, event.kind, arguments, self.is_symbolic)
+        steps = self.protocol.steps
+        with nullcontext() if self.is_symbolic else steps.watching_frozen(local.node, arguments):
+            step = steps.take(local, event.kind, arguments, self.is_symbolic)
         self.summary = step
         if isinstance(step, Step):
             parts = self.results(step, self.names)
@@ -429,13 +461,13 @@ class Call:
             self.run.require_known(name)
         # The results are split already, so it does no harm if the property changes its node.
         hops = self.hops_after(step)
-        after = [*map(term, rank.of(step.local, self.constants))]
+        after = [*map(rank_term, rank.of(step.local, self.constants))]
         old = self.state()
         chosen = self.run.chosen
         kept = next_hops(self.protocol, old.node)
         if self.run.chosen != chosen:  # another order of a set might have given other hops
             kept = []
-        before = [*map(term, rank.of(old, self.constants))]
+        before = [*map(rank_term, rank.of(old, self.constants))]
         if hops and case.event.kind == "launch":
             refuse("a node has a next hop before it has heard of any other")
         ranks = [*case.ranks]
@@ -458,7 +490,13 @@ class Call:
             )
         mine = (f"(= {a} {b})" for a, b in zip(case.ranks[case.me], before, strict=True))
         goals = {RISES: lower(after, before, False), NOT_LOWER: all_of(map(is_below, hops))}
-        return Path(all_of([*self.run.condition, *mine]), goals, targets)
+        condition = [*self.run.condition, *mine]
+        if any(INFINITY in part for part in (*before, *after)):
+            numbers_after = (term(n) for each in parts for n in each.integers)
+            finite = (x for x in (*case.inputs, *before, *after) if INFINITY not in x)
+            condition += (f"(< (- {INFINITY}) {x} {INFINITY})" for x in (*finite, *numbers_after))
+            condition += (f"(<= (- {INFINITY}) {x} {INFINITY})" for r in case.ranks for x in r)
+        return Path(all_of(condition), goals, targets)
 
     def explain(self, reason: str) -> BrokenStep:
         case = self.case
@@ -527,6 +565,13 @@ def last_common_line(one: list[tuple[CodeType, int]], other: list[tuple[CodeType
     return location(code, next(line for _, end, line in code.co_lines() if offset < end))
 
 
+def rank_term(part: Any) -> str:
+    if type(part) is int and abs(part) == FAR:
+        return INFINITY if part > 0 else f"(- {INFINITY})"
+    return term(part)
+
+
 def rank_text(rank: Sequence[int]) -> str:
-    tier, *parts = rank
+    tier = rank[0]
+    parts = [{FAR: "inf", -FAR: "-inf"}.get(part, part) for part in rank[1:]]
     return "the lowest" if tier < 0 else "none" if tier else f"({', '.join(map(str, parts))})"

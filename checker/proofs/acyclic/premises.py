@@ -7,18 +7,21 @@ to build becomes the premise, which the verdict prints.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from copy import deepcopy
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field, fields, replace
 from functools import partial
 from gc import get_referents
 from inspect import signature
-from itertools import combinations, pairwise
+from itertools import chain, combinations, pairwise
 from random import Random
 from types import FunctionType
 from typing import Any
 
-from roamcheck.checker.hunts.networks.graphs import MAX_NODES
+from roamcheck.checker.core.loading.factories import build_network
+from roamcheck.checker.core.loading.projects import model_errors
+from roamcheck.checker.hunts.networks.graphs import MAX_NODES, draw_graph
 from roamcheck.checker.hunts.networks.hunt import GRAPH, NetworkHunt
 from roamcheck.model.acyclic import acyclic_parts
 from roamcheck.model.compiler.predicates.properties import declared_properties
@@ -36,7 +39,7 @@ from roamcheck.model.network import (
     is_bare,
     kind_of,
 )
-from roamcheck.nodes.analysis.origins import location
+from roamcheck.nodes.analysis.origins import location, origin_of
 from roamcheck.nodes.class_node import Blueprint, Node, allocate, initialize
 from roamcheck.nodes.counters.rewriting import parts_of
 from roamcheck.nodes.errors import RoamcheckError
@@ -46,7 +49,7 @@ from roamcheck.nodes.objects.class_layout import is_native
 from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.values.identity import attributes
 
-from .forms import EVERYONE, Form
+from .forms import Everyone, Form
 from .solver import all_of, any_of
 from .steps import CHANGES_SHARED, Contents, Local, Recorder, Steps
 from .symbols import Run, Spellings, Unfollowed, refuse, term
@@ -88,6 +91,7 @@ COUNTED_SIZES = (*range(SMALL, 131), 160, 200, 256, 320, 400, 512, 640, 800)
 MAX_TESTED = 20_000  # nodes, if the builder names so large a number
 MAX_LISTED = 4  # more combinations of initial numbers are taken to depend on the graph
 MAX_STARTS = 200
+COPY_HOOKS = {"__deepcopy__", "__reduce__", "__reduce_ex__", "__getstate__", "__setstate__"}
 
 
 def uncovered(what: str) -> Unfollowed:
@@ -181,6 +185,61 @@ def acyclic_properties(network: Network) -> dict[str, Any]:
     }
 
 
+def own_network(hunt: NetworkHunt) -> Network | None:
+    """Return what `check` would load, if the function needs no graph."""
+    factory = hunt.factory
+    with suppress(RoamcheckError), model_errors(factory.file or factory.function):
+        network = build_network(factory.name, factory.function, hunt.params)
+        return replace(network, **hunt.overrides) if hunt.overrides else network
+    return None
+
+
+def default_graph(hunt: NetworkHunt) -> Graph:
+    """Return the model's own graph. With `graph=None`, only the network shows it."""
+    parameter = signature(hunt.factory.function).parameters.get(GRAPH)
+    if parameter and isinstance(parameter.default, dict) and parameter.default:
+        return parameter.default
+    if (network := own_network(hunt)) is None:
+        return {}
+    near: dict[str, set[str]] = {name: set() for nodes in network.initial_nodes() for name in nodes}
+    for u, v in network.initial_links():
+        near.setdefault(u, set()).add(v)
+        near.setdefault(v, set()).add(u)
+    return {name: sorted(others) for name, others in near.items()}
+
+
+def networks_on(hunt: NetworkHunt, graphs: Iterable[Graph]) -> Iterator[tuple[Graph, Network]]:
+    """Yield the model's own network, that of the user's map, and those of these graphs."""
+    default = default_graph(hunt)
+    if len(default) > 1 and (own := own_network(hunt)) is not None:
+        yield default, own
+    for graph in chain([hunt.topology.graph] if hunt.topology else [], graphs):
+        try:
+            network = hunt.network(graph)
+        except RoamcheckError:  # there is no such network, so it has no loop
+            continue
+        yield graph, network
+
+
+def property_names(hunt: NetworkHunt) -> tuple[list[str], list[str]]:
+    """Return the `acyclic` properties and the others, even those that small graphs lack."""
+    graphs = [draw_graph(range(3, 4), Random(0)), graph_of("ring", PROBE_SIZE, Random(0))]
+    judged: dict[str, Any] = {}
+    declared: dict[str, Any] = {}
+    for _, network in networks_on(hunt, graphs):
+        judged.update(acyclic_properties(network))
+        declared.update(declared_properties(network))
+    return [*judged], [name for name in declared if name not in judged]
+
+
+def has_copy_hook(kind: type) -> bool:
+    """Return whether `deepcopy` would run the model's code, which a network's copy does not."""
+    is_plain = not any(map(is_native, kind.__mro__[:-1]))
+    names = {*COPY_HOOKS, "__new__", "__setattr__"} if is_plain else COPY_HOOKS
+    hooks = [getattr(kind, name, None) for name in names]
+    return any(type(h) is FunctionType and origin_of(h.__globals__).is_checked for h in hooks)
+
+
 class Shown(str):
     __slots__ = ()
     __repr__ = str.__str__
@@ -219,10 +278,10 @@ class Protocol:
         self.hunt = hunt
         self.name = name
         self.rng = Random(1)
-        parameter = signature(hunt.factory.function).parameters.get(GRAPH)
-        default = parameter and parameter.default
-        self.default: Graph = default if isinstance(default, dict) else {}
-        self.spellings = Spellings(literals, {*self.default})
+        self.default = default_graph(hunt)
+        self.maps = [self.default, hunt.topology.graph] if hunt.topology else [self.default]
+        self.spellings = Spellings(literals, {*chain(*self.maps)})
+        self.judged = {name, *property_names(hunt)[0]}
         self.ring = graph_of("ring", PROBE_SIZE, self.rng)
         network = hunt.network(self.ring)
         require_covered(network)
@@ -237,6 +296,10 @@ class Protocol:
         self.everyone: set[str] = set()  # the attributes that list all nodes
         self.roles: list[Callable[..., str]] = []  # each gives a name that all nodes know
         self.roots: list[Callable[..., str]] = []
+        self.origins: list[int] = []  # the constants that `rank_roots` has made of the roots
+        self.has_broken_root = False  # whether an induction has failed at a step of one
+        self.hooked: set[type] = set()  # the classes of arguments with `has_copy_hook`
+        self.lookalikes: set[str] = set()  # texts such as the band "n78", which need name no node
         self.starts: dict[Form, Start] = {}
         self.omits_starts = False  # since they name too many others
         self.counts_more = False  # whether a restart or an input names others, which then count
@@ -252,6 +315,20 @@ class Protocol:
             known = [self.forms.split(local).names for local in self.start(self.ring)]
             self.roles = [r for r in (min, max) if all(r(self.ring) in names for names in known)]
 
+    def rank_roots(self, most_peers: int) -> None:
+        """Give the roots the same rank as all others, and let every fact speak of it.
+
+        An origin that judges offers as all do takes none, since none is better than its own route.
+        That is a bound on its rank from above, like any other fact.
+        """
+        if not self.spellings.literals:  # one of which might be the same node
+            self.roles += [role for role in self.roots if role not in self.roles]
+            self.origins = [*map(self.roles.index, self.roots)]
+        self.roots = []
+        self.starts = {}
+        self.sizes = []
+        self.collect_starts(most_peers)
+
     def constants(self, graph: Graph) -> list[str]:
         """Return the names that have the same number in all forms."""
         return [*self.spellings.literals, *(role(graph) for role in self.roles)]
@@ -265,7 +342,12 @@ class Protocol:
         """Return the nodes of each initial state on this graph."""
         network = network or self.hunt.network(graph)
         require_covered(network)
-        next_hop, _ = acyclic_properties(network).get(self.name, (self.next_hop, None))
+        properties = acyclic_properties(network)
+        if unjudged := properties.keys() - self.judged:
+            reason = f"only some graphs have the property {min(unjudged)}"
+            raise Unfollowed(reason, advice="give it to all graphs")
+        is_declared = self.name in dict(declared_properties(network))
+        next_hop, _ = properties.get(self.name, (None if is_declared else self.next_hop, None))
         if fingerprint(next_hop) != fingerprint(self.next_hop):
             advice = "let its function read only the node"
             raise Unfollowed(f"{self.name} differs from graph to graph", advice=advice)
@@ -303,13 +385,21 @@ class Protocol:
         run = self.plain_run(graph)
         found: list[Local] = self.steps.guarded(run, lambda: [launch(*each) for each in entries])
         guards = self.steps.guards
-        guards.require_unchanged(guards.shared.scan.watches, "the builder or a constructor")
+        watches = [*guards.shared.scan.watches, *self.steps.classes.watches]
+        guards.require_unchanged(watches, "the builder or a constructor")
         return found
 
     def share_globals(self, given: object) -> None:
         """As in a check, a global object that compares by its address is passed, and not copied."""
         shared = self.steps.guards.shared
-        for part in parts_of(given):
+        parts = [*parts_of(given)]
+        for owner in dict.fromkeys(p if isinstance(p, type) else type(p) for p in parts):
+            if not is_native(owner):
+                self.steps.guard_class(owner)
+                self.forms.aliased.add(owner)
+                if has_copy_hook(owner):
+                    self.hooked.add(owner)
+        for part in parts:
             kind: Any = type(part)
             if kind.__eq__ is object.__eq__ and not is_native(kind):
                 shared.add("", kind)  # its methods may name it
@@ -326,6 +416,20 @@ class Protocol:
             self.kinds.add(kind)
             self.steps.guards.shared.add("", kind)
 
+    def copy_arguments(self, plan: Blueprint, copies: dict[int, Any]) -> Any:
+        """Copy attribute by attribute, as a network does. `copies` is the memo of `deepcopy`."""
+        given = plan.args, plan.kwargs
+        parts = parts_of(given) if self.hooked else ()
+        hooked = [p for p in parts if type(p) in self.hooked and not self.forms.is_unique(p)]
+        for part in hooked:
+            if any(map(is_native, type(part).__mro__[:-1])):
+                refuse(f"an argument of type {type(part).__name__} has its own way to be copied")
+            # It may be hashed before its parts are copied, so it begins with the original ones.
+            copies[id(part)] = self.forms.fill(allocate(type(part)), attributes(part))
+        for part in hooked:
+            self.forms.fill(copies[id(part)], deepcopy(attributes(part), copies))
+        return deepcopy(given, copies)
+
     def construct(
         self, name: str, node: Any, graph: Graph, unique: dict[int, Any], common: set[int]
     ) -> Any:
@@ -336,7 +440,7 @@ class Protocol:
             node = allocate(node.kind)
             copies = {**unique}
             try:
-                given = self.steps.guards.paused(deepcopy, (plan.args, plan.kwargs), copies)
+                given = self.steps.guards.paused(self.copy_arguments, plan, copies)
                 shared = [copy for address, copy in copies.items() if address in common]
                 # If each node gets the whole graph, watching large ones would take minutes.
                 contents = Contents(shared if len(graph) <= PROBE_SIZE else ())
@@ -349,14 +453,12 @@ class Protocol:
                 refuse(CHANGES_SHARED.format("__init__"))
             for key in self.everyone:
                 if is_list_of_names(vars(node).get(key), graph):
-                    vars(node)[key] = EVERYONE
+                    vars(node)[key] = Everyone(type(vars(node)[key]))
         return node, frozenset(effects.timers), self.steps.indices_of(node, shared)
 
     def graphs(self) -> Iterator[Graph]:
         """Yield the graphs on which the builder is tested, the small ones first."""
         draw = partial(graph_of, rng=self.rng)
-        if len(self.default) > 1:
-            yield self.default
         for size in range(2, 8):
             for shape in ("line", "ring", "clique", *("star", "random", "split") * 4):
                 yield draw(shape, size)
@@ -391,21 +493,18 @@ class Protocol:
     def collect_starts(self, most_peers: int) -> None:
         named: set[str] = set()
         built: set[str] = set()
-        for graph in self.graphs():
-            try:
-                network = self.hunt.network(graph)
-            except RoamcheckError:  # there is no such network, so it has no loop
-                continue
+        for graph, network in networks_on(self.hunt, self.graphs()):
             self.sizes.append(len(graph))
             built.update(graph)
             constants = self.constants(graph)
             for local in self.start(graph, network):
                 form, integers, _, names = self.forms.split(local, constants)
                 named.update(names[len(constants) :])
+                self.lookalikes.update(n for n in names[len(constants) :] if n not in graph)
                 if (local.injects or local.fresh) and not self.counts_more:
                     later = self.forms.split((local.injects, local.fresh)).names
                     self.counts_more = bool({*later} - {local.me, *constants})
-                if len({*names} - {local.me, *constants}) > most_peers:
+                if len({*names} - {local.me, *constants} - self.lookalikes) > most_peers:
                     self.omits_starts = True
                     continue
                 start = self.starts.setdefault(form, Start(len(names), names.index(local.me)))
@@ -427,7 +526,8 @@ class Protocol:
             for row in start.shown_rows():
                 local = self.forms.join(form, row, names)
                 state = ", ".join(f"{key}={text}" for key, text in described(local.node).items())
-                text = f"a node may start as {type(local.node).__name__}({state})"
+                who = f"<node {start.me}> alone" if start.me in self.origins else "a node"
+                text = f"{who} may start as {type(local.node).__name__}({state})"
                 if local.timers:
                     text += f" with the timers {sorted(local.timers)}"
                 if local.injects:

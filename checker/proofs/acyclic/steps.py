@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from functools import partial
 from gc import get_referents
 from logging import LogRecord
@@ -13,20 +13,29 @@ from typing import Any, NamedTuple
 from roamcheck.model.classes.calls import place_of
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.answers import parse_outcomes
-from roamcheck.nodes.class_node import CURRENT, Effects, Node, call_query, run_handler, with_effects
+from roamcheck.nodes.class_node import (
+    CURRENT,
+    Effects,
+    Node,
+    bound_handler,
+    call_query,
+    run_handler,
+    with_effects,
+)
 from roamcheck.nodes.counters.rewriting import parts_of
 from roamcheck.nodes.errors import ModelError, pass_interruption
 from roamcheck.nodes.guards import set_slots
 from roamcheck.nodes.guards.purity import Guards
+from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.handlers import has_method
 from roamcheck.nodes.objects.class_layout import is_native
 from roamcheck.nodes.outcomes import HandlerCall, take_bounded
 from roamcheck.nodes.sends import ResetTimer
 from roamcheck.nodes.values.identity import attributes
 
-from .forms import Forms, any_order, in_fixed_order, overrides_send, sort_key
+from .forms import Forms, any_order, in_fixed_order, is_frozen, overrides_send, sort_key
 from .symbols import RUN, Run, Spellings, Stop, Unfollowed, refuse
-from .watching import HIDDEN_ORDER, SymbolWatch, inspecting
+from .watching import HIDDEN_ORDER, SymbolWatch, inspecting, require_own_error
 
 CHANGES_SHARED = "{} changes a constructor argument that other nodes received too; pass copies"
 
@@ -150,6 +159,10 @@ class Steps:
         self.guards = Guards(code, harmless=())
         self.forms = Forms(spellings, self.guards.shared.scan.visited)
         self.watch = SymbolWatch(self.forms.keeps_address)
+        # The classes of arguments. The guards judge their code only once it runs, since a class of
+        # settings may have a method that loads a file.
+        self.classes = Scan(self.guards.shared.is_harmless)
+        self.thawed: set[type] = set()  # frozen classes of which a handler has changed an object
 
     def guarded(self, run: Run, function: Callable[[], Any], is_watched: bool = False) -> Any:
         """Return `function()`, which calls the model's code. Raises Stop."""
@@ -157,13 +170,25 @@ class Steps:
             function = partial(self.watch.run, function)
         outer = set_slots.listen(order_of_set)
         RUN.value = run
+        is_interrupted = False
         try:
             return self.guards.run(function, self.refuse_call)
+        except KeyboardInterrupt:
+            is_interrupted = True
+            raise
         finally:
             RUN.value = None
             set_slots.stop_listening(outer)
-            if run.stop is not None:
+            if run.stop is not None and not is_interrupted:
                 raise run.stop from None
+
+    def guard_class(self, kind: type) -> None:
+        """Keep its attributes constant, and what its methods read: a builder may set either."""
+        self.classes.add("", kind)
+        for base in (base for base in kind.__mro__ if not is_native(base)):
+            for key, value in vars(base).items():
+                if not key.startswith(("__", "_abc_")) and not hasattr(type(value), "__get__"):
+                    self.guards.shared.add(f"{base.__name__}.{key}", value)
 
     def refuse_call(self, reason: str) -> None:
         # The guards' advice is how to read a clock in a check, which would not help here.
@@ -172,6 +197,9 @@ class Steps:
     def verify(self) -> None:
         """A doubt that would only be a warning in a check prevents a proof."""
         self.guards.verify()
+        if names := [kind.__name__ for kind in self.thawed & self.forms.aliased]:
+            reason = f"a handler changes a frozen {min(names)}, which may be in two places"
+            raise Unfollowed(reason, advice="make a new one with `dataclasses.replace`")
         if warning := next(self.guards.warnings(), None):
             raise Unfollowed(str(warning))
         traits = self.guards.shared.traits
@@ -179,6 +207,17 @@ class Steps:
             raise Unfollowed("the code reads the time")
         if not traits.is_repeatable:
             raise Unfollowed("the code uses a module or a built-in that is not known to be pure")
+
+    @contextmanager
+    def watching_frozen(self, node: object, arguments: object) -> Iterator[None]:
+        """A form forgets which frozen objects are one, so those must really be constant."""
+        received = [*parts_of(arguments)]
+        self.forms.aliased.update(map(type, received))
+        parts = (*parts_of(node), *received)
+        kinds = filter(is_frozen, {*map(type, parts)})
+        before = {kind: Contents(p for p in parts if type(p) is kind) for kind in kinds}
+        yield
+        self.thawed.update(kind for kind, contents in before.items() if contents.has_changed())
 
     def take(
         self, local: Local, event: str, arguments: Sequence[Any], is_symbolic: bool = False
@@ -201,6 +240,7 @@ class Steps:
             refuse(f"{event}: {error}")
         except BaseException as error:  # as in a check, the step does not happen
             pass_interruption(error)
+            require_own_error(error, error.__traceback__)
             kind, _, where = place_of(error).partition(" at ")
             if where == "?":  # not the model's fault, so a real step may well succeed
                 refuse(f"{event} cannot be called: {kind}: {error}")
@@ -234,7 +274,7 @@ class Steps:
         if not has_method(type(node), event):
             return None
         call = HandlerCall(local.me, event, tuple(arguments))
-        handler = getattr(node, event)
+        handler = bound_handler(node, event) if isinstance(node, Node) else getattr(node, event)
         if call.bind(handler) is not handler:
             refuse(f"{event} takes a `connection`, which the proof does not cover")
         sends: Sequence[Any] = effects.sends

@@ -12,6 +12,7 @@ import re
 import sys
 from collections.abc import Callable, Collection, Iterator, MutableSequence, Sequence
 from enum import Enum
+from string import whitespace
 from types import CodeType, FrameType
 from typing import Any, NoReturn
 
@@ -27,7 +28,6 @@ UNKNOWN = "\x01?\x01"  # stands for the digits of a number within a text
 ORDER = {"lt": "<", "le": "<=", "gt": ">", "ge": ">="}
 # f"t{name}" could equal "tn07", in which nothing shows a name.
 GLUED = re.compile(r"(?:[^\W_]|\x03)\x02|\x03[^\W_]")
-WORD = re.compile(r"[^\W_]+")
 SPELLING = "the code reads the spelling of a node's name"
 
 
@@ -45,17 +45,28 @@ class Spelled(Stop):
 
 
 class Spellings:
-    """Finds names in plain text: those that hunts draw, those of the default graph, and marks."""
+    """Finds names in plain text: those that hunts draw, those of the named graphs, and marks."""
 
     def __init__(self, literals: Sequence[str], own: Collection[str]) -> None:
         self.literals = sorted(literals)
         self.own = own
-        words = "|".join([r"n\d{2,}", *map(re.escape, literals)])
+        self.mentions: dict[str, list[str]] = {}  # the results of `own_within`
+        words = "|".join([r"n\d{2,}", *map(re.escape, sorted(literals, key=len, reverse=True))])
         self.pattern = re.compile(rf"((?:{words})?\x02\d+\x03|(?<![^\W_])(?:{words})(?![^\W_]))")
 
     def pieces(self, text: str) -> list[str]:
         """Split a text so that the names are at the odd places."""
         return ["", text, ""] if text in self.own else self.pattern.split(text)
+
+    def own_within(self, text: str) -> list[str]:
+        """Return the graphs' own names in a text such as "mote-3:mote-2". They may overlap."""
+        if text not in self.mentions:
+            self.mentions[text] = sorted(
+                name
+                for name in self.own
+                if name in text and re.search(rf"(?<![^\W_]){re.escape(name)}(?![^\W_])", text)
+            )
+        return self.mentions[text]
 
 
 def mark(index: int) -> str:
@@ -78,6 +89,7 @@ class Run:
         self.pinned: str | None = None  # where a number was first taken at its value
         self.stop: Stop | None = None
         self.has_sets = False
+        self.is_repetition = False  # of a symbolic run, which it tests: so it has no stand-ins
         self.needs_operands = True  # or else the watch only keeps the trail
         self.trail: list[tuple[CodeType, int]] = []  # the instructions of the model that have run
         # "via b" may spell a name of the default graph, but "a beacon" does not. So such a word
@@ -98,8 +110,8 @@ class Run:
         for name in self.spellings.pieces(text)[1::2]:
             if name not in self.places:
                 halt(Spelled(name, place()))
-        for word in WORD.findall(text):
-            if word in self.spellings.own and word not in self.places:
+        for word in self.spellings.own_within(text):
+            if word not in self.places:
                 self.word = word
         if self.word and self.compares_phrases:
             halt(Spelled(self.word, place()))
@@ -322,10 +334,10 @@ class Text:
 
         def divide(sep: Any = None, *rest: Any, **options: Any) -> Any:
             spelling(self)
-            if sep is not None:
-                letters = "".join(RUN.value.spellings.own)
-                if type(sep) is not str or any(c.isalnum() or c in letters for c in sep):
-                    refuse(SPELLING)
+            letters = "".join(RUN.value.spellings.own)
+            cuts = whitespace if sep is None else sep
+            if type(cuts) is not str or any(c.isalnum() or c in letters for c in cuts):
+                refuse(SPELLING)
             parts = method(sep, *rest, **options)
             return type(parts)(map(as_text, parts))
 

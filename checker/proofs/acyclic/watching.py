@@ -8,6 +8,7 @@ operand on the stack instead, so that common code keeps its proof.
 from __future__ import annotations
 
 import ctypes
+import math
 import re
 import sys
 from collections import deque
@@ -15,16 +16,18 @@ from collections.abc import Callable
 from dis import opname
 from enum import Enum
 from functools import _lru_cache_wrapper, partial
+from gc import get_referents
 from itertools import accumulate, starmap
 from operator import methodcaller
+from traceback import walk_tb
 from types import (
     CodeType,
     FrameType,
     FunctionType,
     GeneratorType,
-    MappingProxyType,
     MethodType,
     ModuleType,
+    TracebackType,
 )
 from typing import Any
 
@@ -48,6 +51,8 @@ from roamcheck.nodes.counters.watching import (
 )
 from roamcheck.nodes.guards.set_slots import diverted_iterations, plain_iterator
 from roamcheck.nodes.inspection import is_a
+from roamcheck.nodes.objects.class_layout import is_native
+from roamcheck.nodes.values.identity import attributes
 
 from .forms import SETS, Everyone, any_order, in_fixed_order
 from .symbols import RUN, UNKNOWN, Int, Text, as_text, marked, place, refuse
@@ -55,7 +60,7 @@ from .symbols import RUN, UNKNOWN, Int, Text, as_text, marked, place, refuse
 FORMATS = {"FORMAT_VALUE", "FORMAT_SIMPLE", "FORMAT_WITH_SPEC", "CONVERT_VALUE", "BUILD_STRING"}
 # These may hash a spelled name, which then misses a symbol without asking it.
 KEYED = {"BUILD_SET", "BUILD_MAP", "BUILD_CONST_KEY_MAP", "SET_ADD", "SET_UPDATE", "MAP_ADD"}
-KEYED |= {"DICT_UPDATE", "YIELD_VALUE"}
+KEYED |= {"DICT_UPDATE", "YIELD_VALUE", "MATCH_KEYS"}
 WANTED = frozenset({*CALLS, *BINARY, *FORMATS, *KEYED, "LIST_EXTEND", "MATCH_SEQUENCE"})
 VIEWS: tuple[type, ...] = (type({}.keys()), type({}.values()), type({}.items()))
 JOINED = (list, tuple, dict, GeneratorType)  # to go through these hides no order of a set
@@ -63,6 +68,9 @@ HAS_SPEC = 4  # in the argument of FORMAT_VALUE
 TELLING_SPEC = re.compile(r"(\.\d+s?|c)\Z")  # it would cut UNKNOWN short, or fails for some numbers
 TELLING_PERCENT = re.compile(r"%(\(.*\))?[-+ #.*\d]*c")
 REAL_TYPES: dict[type, type] = {Int: int, Text: str}
+NAMELESS = {Int, Text, Everyone, int, bool, float, bytes, type(None)}
+FLOAT_TESTS = (math.isinf, math.isfinite, math.isnan)  # each has one answer for all integers
+STAND_INS = {f"{__package__}.{name}" for name in ("forms", "symbols", "watching")}
 HIDDEN_ORDER = "the order of a set is used in a way that cannot be followed; sort it first"
 
 
@@ -94,6 +102,7 @@ def count_of(site: Operands) -> int:
         "BUILD_SET": argument,
         "BUILD_MAP": 2 * argument,
         "MAP_ADD": 2,
+        "MATCH_KEYS": 2,
         "FORMAT_WITH_SPEC": 2,
         "FORMAT_VALUE": 2 if argument & HAS_SPEC else 1,
     }
@@ -117,7 +126,7 @@ def inspect_data(operands: list[Any]) -> None:
     seen = set()
     for value in queue:  # which grows
         kind = type(value)
-        if kind is Int or kind is Text or id(value) in seen:
+        if kind in NAMELESS or id(value) in seen:
             continue
         seen.add(id(value))
         if issubclass(kind, str):
@@ -126,14 +135,39 @@ def inspect_data(operands: list[Any]) -> None:
             queue += tuple.__iter__(value)
         elif issubclass(kind, dict):
             queue += *dict.keys(value), *dict.values(value)
-        elif kind in (list, deque, MappingProxyType, *VIEWS):
+        elif kind in (list, deque, *VIEWS):
             queue += value
         elif kind in SETS:
             queue += plain_iterator(value)
         elif issubclass(kind, SETS):
             refuse(HIDDEN_ORDER)
-        elif is_a(kind.__hash__, FunctionType) and not issubclass(kind, Enum):  # it may be a key
-            queue += (part for part in parts_of(value) if type(part) is str)
+        elif not issubclass(kind, Enum):
+            queue += compared_parts(value)
+
+
+def compared_parts(value: object) -> list[Any]:
+    """Return what an object's `==` or hash may read unwatched, as those of a dataclass do."""
+    kind: Any = type(value)
+    parts = []
+    if is_a(kind.__hash__, FunctionType):  # it may be a key
+        parts += [part for part in parts_of(value) if type(part) is str]
+    if kind.__eq__ is not object.__eq__:
+        is_opaque = any(map(is_native, kind.__mro__[:-1]))
+        parts += get_referents(value) if is_opaque else attributes(value).values()
+    return parts
+
+
+def require_own_error(error: BaseException, traceback: TracebackType | None) -> None:
+    """Refuse an exception that a network would not raise, since the prover has caused it.
+
+    A symbol may raise as its value would, as in `n // 0`. The plain run must then do so too.
+    """
+    if RUN.value.is_symbolic or not isinstance(error, Exception):
+        return
+    modules = {frame.f_globals.get("__name__") for frame, _ in walk_tb(traceback)}
+    owner = type(error.obj).__module__ if isinstance(error, AttributeError) else ""
+    if modules & STAND_INS or owner.startswith(f"{__package__}."):
+        refuse(f"the prover itself causes a handler's {type(error).__name__}")
 
 
 def inspected(item: Any) -> Any:
@@ -177,6 +211,9 @@ class SymbolWatch:
         sys.settrace(tracer)
         try:
             return function()
+        except KeyboardInterrupt:  # it may have come within the trace function, which is no flaw
+            sys.settrace(tracer)
+            raise
         finally:
             is_intact = sys.gettrace() is tracer  # an error in a trace function removes it
             sys.settrace(previous)
@@ -227,6 +264,7 @@ class SymbolWatch:
                         formatted = site._replace(height=site.height - count + 1)
             elif event == "exception":
                 formatted = None
+                require_own_error(*argument[1:])  # the handler may catch it
                 if issubclass(argument[0], TypeError | SystemError | RecursionError):
                     RUN.value.mistyped = RUN.value.mistyped or place()
             elif event == "return" and last != frame.f_lasti:
@@ -287,13 +325,14 @@ class SymbolWatch:
         elif len(arguments) == 1 and self.answer(function, arguments[0], swap):
             return
         elif function is str.join and len(arguments) == 2 and type(arguments[1]) in JOINED:
-            swap(function, joined)
+            if RUN.value.is_symbolic:
+                swap(function, joined)
             return
         elif (function is hasattr or function is getattr) and len(arguments) > 1:
             real = REAL_TYPES.get(type(arguments[0]))
             if real and type(arguments[1]) is str and not hasattr(real(), arguments[1]):
                 swap(arguments[0], real())  # a symbol has more attributes, such as `__slots__`
-        if any(function is lazy for lazy in (map, starmap, accumulate)):
+        if RUN.value.is_symbolic and any(function is lazy for lazy in (map, starmap, accumulate)):
             # What they compute may go from C code to C code, and be a spelled name.
             swap(function, partial(inspecting, function))
             arguments += filter(probe_name, [*parts_of(arguments)])  # `operator.call` may get one
@@ -347,6 +386,8 @@ class SymbolWatch:
             swap(function, lambda same: same)
         elif kind in REAL_TYPES and (function is str or function is repr):
             swap(function, lambda _: Text(UNKNOWN))
+        elif kind is Int and any(function is test for test in FLOAT_TESTS):
+            swap(argument, 0)
         elif is_large_set(argument) and any(function is each for each in (sorted, min, max)):
             if not {*map(type, plain_iterator(argument))} <= {Text, str, Int, int}:
                 return False

@@ -90,8 +90,8 @@ class ProofResult:
     def evidence(self) -> dict[str, Result]:
         verdicts = self.proof.verdicts
         loops = {each.name: each.hunt for each in verdicts if each.answer == VIOLATED}
-        raised = {NO_EXCEPTION: each.exception for each in verdicts if each.exception is not None}
-        return loops or raised
+        raised = [each.exception for each in verdicts if each.exception is not None]
+        return {NO_EXCEPTION: raised[0]} if raised and not loops else loops
 
     def assert_holds(self) -> None:
         """Raise AssertionError, with the reasons and counterexamples, unless the result is `ok`."""

@@ -54,8 +54,8 @@ from roamcheck.checker.questions.samples import AnyHunt, GraphHunt, Hunt
 from roamcheck.model.interface import Disabled, Model, PropertyKind
 from roamcheck.nodes.errors import ReplayMismatch, RoamcheckError, RoamcheckWarning, UsageError
 
-from .engines import ask, cached_result, note_once, state_limit
-from .names import BY_DEVIATIONS, DOUBTFUL, SAMPLED, TRACE, suite_flag
+from .engines import ask, cached_result, note_once, state_limit, suite_defaults
+from .names import BY_DEVIATIONS, DOUBTFUL, SAMPLED, TRACE
 
 if TYPE_CHECKING:
     from roamcheck.checker.hunts.scenarios.result import HuntResult
@@ -171,7 +171,7 @@ class ModelAssertions:
         options = {name: value for name, value in self._options.items() if value is not None}
         params = options.pop("params", None)
         graph = options.pop("graph", None)
-        strict = bool(options.pop("strict", item.config.getoption(suite_flag("strict"), False)))
+        strict = bool(options.pop("strict", suite_defaults(item.config).get("strict")))
         if options:
             fail(item, f"proved() takes no {', '.join(options)}; pass only params, graph or strict")
         with self._muted():

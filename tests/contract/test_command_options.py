@@ -25,6 +25,7 @@ def examples(text):
 
 
 VALUES = examples(f"""
+    --graph site.txt
     --world ideal --protocol modular --readings amended --reading on-return=reroute --in-flight lost
     --bounce atomic --client-links queued --radio silent --notice together --losses 1 --repeats 1
     --periods 1 --property delivered --mutant {MUTANT} --set events=2 --json out.json --debug
@@ -180,8 +181,7 @@ FORMS = [
     ),
     Form(
         "prove simple-routing --property well-formed",
-        values="--property one-next-hop --filters MODEL --mutant rp16-1-l2-not-stored --peers 2"
-        " --graph site.txt",
+        values="--property one-next-hop --filters MODEL --mutant rp16-1-l2-not-stored --peers 2",
         refused="set peers graph strict traces",
         warned="all-scenarios",
         reaches={f"{CHECKER}.proofs.prover.Prover.prove": "reading readings property mutant"},
@@ -190,7 +190,7 @@ FORMS = [
         "prove --filters hot-and-cold",
         warned=f"{PROTOCOL} property timeout all-scenarios",
         refused="set peers graph strict traces",
-        values="--filters MODEL --peers 2 --graph site.txt",
+        values="--filters MODEL --peers 2",
     ),
     Form(
         f"scenarios {ENUMERATE}",

@@ -21,7 +21,6 @@ from roamcheck.checker.hunts.networks.system import (
     system_for,
 )
 from roamcheck.checker.hunts.networks.topology.reading import read_topology
-from roamcheck.model.compiler.predicates.properties import declared_properties
 from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.nodes.guards.barrier import as_callback
@@ -36,8 +35,8 @@ from .answers import (
     Verdict,
 )
 from .induction import Broken, Induction
-from .premises import PROBE_SIZE, Protocol, acyclic_properties
-from .ranks import Samples
+from .premises import PROBE_SIZE, Protocol, property_names
+from .ranks import Rank, Samples
 from .second_opinion import SecondOpinion
 from .steps import drop_record
 from .symbols import Spelled, Unfollowed
@@ -101,15 +100,15 @@ def answers_for(
     hunt = hunt_of(target, HUNTED_SIZES, (), "a proof", params=params, **options)
     system = system_for(hunt, hunt.sample(HUNTED_SIZES[0]))
     validate_keywords(system.network)
-    names = acyclic_properties(system.network)
+    with system.imports():
+        names, others = property_names(replace(hunt, topology=topology))
     if not names:
         raise UsageError(
             "only `acyclic` properties can be proved; add one, as in"
             " always=[acyclic(lambda node: node.next_hop)]"
         )
     compile_once(hunt)
-    others = tuple(name for name, _ in declared_properties(system.network) if name not in names)
-    result = ModelProof(hunt.factory.name, [*map(Verdict, names)], others, peers)
+    result = ModelProof(hunt.factory.name, [*map(Verdict, names)], tuple(others), peers)
     if topology is not None:
         on_map = replace(hunt, topology=topology, nodes=topology.sizes())
         whole = system_for(on_map, topology.graph)
@@ -187,17 +186,28 @@ class Attempt:
         protocol.roots = samples.roots()
         ranks = samples.ranks()
         protocol.collect_starts(self.peers)
+        proof = self.try_ranks(ranks, samples)
+        if proof is None and protocol.has_broken_root:
+            verdict.broken_step = None
+            protocol.rank_roots(self.peers)
+            proof = self.try_ranks(ranks, samples)
+        return proof
+
+    def try_ranks(self, ranks: list[Rank], samples: Samples) -> Induction | None:
+        verdict = self.verdict
         failures = []
         for rank in ranks:
-            proof = Induction(protocol, rank, self.tick)
+            proof = Induction(samples.protocol, rank, self.tick)
             try:
                 self.climb(proof, samples)
                 return proof
             except Broken as broken:
                 self.verdict.retract()
                 failures.append((proof, broken.step))
-        # A rank that is too short fails at a step that is not at fault.
-        proof, verdict.broken_step = max(failures, key=lambda each: len(each[0].rank.columns))
+        # A wrong rank fails at an innocent step, so take the one that the fewest samples refute.
+        proof, verdict.broken_step = min(
+            failures, key=lambda each: (each[0].rank.misses, -each[0].paths)
+        )
         verdict.rank = proof.rank.text
         verdict.statistics = proof.statistics()
         return None

@@ -11,7 +11,6 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import fields, replace
 from functools import partial
-from itertools import takewhile
 from random import Random
 
 from roamcheck.checker.core.check import check_system
@@ -45,15 +44,14 @@ SECONDS_AFTER_FAILURE = 5  # nothing passes then, so time may bound the hunt
 
 
 class TolerantHunt(NetworkHunt):
-    """The model's function may refuse a shape. There is no such network, so it has no loop."""
+    """The model's function may refuse a shape, or give it no such property. Skip those."""
 
     def draw(self, sizes: range, rng: Random) -> Graph:
         graph = super().draw(sizes, rng)
-        try:
-            self.network(graph)
-        except ModelError:
-            return super().draw(sizes[:1], Random(0))  # the sample, which was built before
-        return graph
+        with suppress(ModelError):
+            if acyclic_properties(self.network(graph)).keys() >= {*self.selected}:
+                return graph
+        return super().draw(sizes[:1], Random(0))  # the sample, which was built before
 
 
 class LoopSearch(GraphSearch):
@@ -122,7 +120,10 @@ class SecondOpinion:
         return None
 
     def check(self, own: NetworkSystem | None) -> None:
-        size = self.hunt.nodes[0]
+        sizes = self.sizes()
+        if own is None and not sizes:
+            return
+        size = sizes.start
         system = self.hunt.system(self.hunt.sample(size)) if own is None else own
         options = EngineOptions(max_states=CHECKED_STATES, audit=0)
         result = check_system(system.select([self.verdict.name]), options=options, diagnoses=False)
@@ -132,6 +133,8 @@ class SecondOpinion:
     def search(self, topology: Topology | None) -> None:
         verdict = self.verdict
         sizes = self.sizes() if topology is None else topology.sizes()
+        if not sizes or (topology is not None and not self.has_property(topology.graph)):
+            return
         budget = HUNTED_STEPS if topology is None else MAP_STEPS
         system = self.load(
             nodes=sizes,
@@ -149,15 +152,19 @@ class SecondOpinion:
 
     def sizes(self) -> range:
         """Return the sizes of random graphs for which the verdict claims something."""
-        least, *larger = self.hunt.nodes
-        if self.passes and (peers := self.verdict.peers) is not None:
-            larger = [size for size in larger if size <= peers + 1]
-        return range(least, max(takewhile(self.builds, larger), default=least) + 1)
+        hunt = self.hunt
+        valid = {size for size in hunt.nodes if self.has_property(hunt.sample(size))}
+        if not valid:
+            return range(0)
+        least = most = min(valid)
+        peers = self.verdict.peers if self.passes else None
+        while most + 1 in valid and (peers is None or most <= peers):
+            most += 1
+        return range(least, most + 1)
 
-    def builds(self, size: int) -> bool:
+    def has_property(self, graph: Graph) -> bool:
         with suppress(ModelError, UsageError):
-            network = self.hunt.system(self.hunt.sample(size)).network
-            return self.verdict.name in acyclic_properties(network)
+            return self.verdict.name in acyclic_properties(self.hunt.system(graph).network)
         return False
 
     def record(self, result: Result, tried: str) -> None:

@@ -33,7 +33,7 @@ def loop_free(node):
 def model(graph={default}):
     assert {accepts}
     nodes = {{name: Router() for name in graph}}
-    return Network(nodes, graph, transport="link", always=[loop_free])
+    return Network(nodes, graph, transport="link", always=[loop_free] * (len(graph) >= {least}))
 """
 LINE = {"a": ["b"], "b": ["a", "c"], "c": ["b"]}
 
@@ -51,9 +51,9 @@ def answer(monkeypatch, **fields):
 
 @pytest.fixture
 def write(tmp_path):
-    def write(bug="False", default=LINE, accepts="True"):
+    def write(bug="False", default=LINE, accepts="True", least=0):
         path = tmp_path / "hello.py"
-        path.write_text(MODEL.format(bug=bug, default=default, accepts=accepts))
+        path.write_text(MODEL.format(bug=bug, default=default, accepts=accepts, least=least))
         return str(path)
 
     return write
@@ -80,7 +80,13 @@ def test_a_large_default_network_is_hunted(write):
 
 @pytest.mark.parametrize(
     "parts",
-    [{}, {"default": None}, {"default": {}}, {"accepts": "max(map(len, graph.values())) < 4"}],
+    [
+        {},
+        {"default": None},
+        {"default": {}},
+        {"least": 5},
+        {"accepts": "max(map(len, graph.values())) < 4"},
+    ],
     ids=str,
 )
 def test_a_right_proof_says_what_was_tried(write, parts):
@@ -104,7 +110,7 @@ def test_the_hunt_runs_on_the_given_map(write, tmp_path, request):
 def test_an_exception_fails_only_strict_mode(write, request, monkeypatch):
     model = write("self.typo")
     assert "PASSED, but would fail --strict" in str(prove(model))
-    done = command("prove", model, "--strict", "--json", "-")
+    done = command("prove", model, "--strict", "--traces", "kept", "--json", "-")
     assert done.returncode == 3
     trace = json.loads(done.stdout)["exception_trace"]
     assert "typo" in command("replay", trace, "--model", model).stdout

@@ -64,6 +64,7 @@ USUAL_WALKS = 0.1  # of the pauses of other runs
 UNSETTLED_SHARE = 0.4  # of the other pauses, if the model has `settles`
 DUE_SHARE = 0.4  # of the moves at least, while one is due; a node that stays down tests little
 UNLIMITED_MOVES = 20  # the turns of a budget without a limit; a free run may have any more
+RETRIED_TURNS = 2  # in which nothing was enabled; a link cannot return before its loss is noticed
 PROPOSALS = 12  # for each move; most kinds are disabled in most places
 PATIENCE = 8  # one wait takes at most this fraction of a run's steps
 # A model with `on_rest` promises little before its first rest. So most of its runs *warm up*: they
@@ -230,6 +231,7 @@ class Driver(ABC, Generic[N]):
         left = self.draw_length(sum(turns.values()))
         count = left + len(running.actions.once)
         rest_share = self.rng.choice(REST_SHARES) if self.has_rest_move else 0
+        retries = RETRIED_TURNS
         while left or running.due_moves() or self.crashes_in_last_pause():
             self.pause(count, rest_share)
             if self.is_over():
@@ -245,6 +247,9 @@ class Driver(ABC, Generic[N]):
             is_stuck = self.has_rest_move and not self.move_after_rest()
             if is_stuck and [*turns] == [("call",)]:
                 left = 0
+            elif retries and not self.has_rest_move:
+                retries -= 1
+                left += 1
         if self.has_rest_move:
             self.calm_down()
             self.rest(is_patient=not running.needs_rest)  # otherwise the run's end waits for it

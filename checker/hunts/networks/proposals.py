@@ -121,7 +121,8 @@ class Proposer:
         if action in ("up", "down") and self.latest[0] in ("up", "down") and rng.random() < 0.2:
             return tuple(rng.sample(self.latest[1], 2))  # a link flaps
         if action == "up":
-            return who, self.node()
+            other = self.node()
+            return who, rng.choice(self.names) if other == who else other
         if action in ("down", "cut", "walk"):
             peer = rng.choice(sorted(state[who].links - {who}) or [who])
             return (who, peer, self.node()) if action == "walk" else (who, peer)

@@ -23,6 +23,7 @@ from contextlib import ExitStack, contextmanager
 from functools import cache, partial
 from importlib.machinery import ExtensionFileLoader
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE
+from itertools import repeat
 from types import CodeType, FrameType
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
@@ -138,7 +139,7 @@ class Block:
 class ThisThread(threading.local):
     is_deciding = False  # the barrier's own calls are not examined
     is_live = False  # see `uncontained`
-    collection_start: int | None = None  # the address of the frame that a collection interrupts
+    collection_start: FrameType | None = None  # the frame that a collection interrupts
     # While a program runs, this sees each operation first. It raises if it refuses that.
     program_rule: Callable[[str, FrameType | None, tuple[Any, ...]], None] | None = None
 
@@ -236,6 +237,7 @@ def raise_barrier() -> None:
     had_c_library |= HOST_USES_CTYPES.is_set()
     if had_c_library or any(map(is_foreign_extension, [*sys.modules.values()])):
         divert_c_library()
+    note_collection = partial(getattr, CollectionPhases())
     gc.callbacks.append(note_collection)
     LOWERING.callback(gc.callbacks.remove, note_collection)
     # A handler that rotates its file or has a thread cannot be stopped halfway.
@@ -254,8 +256,20 @@ def install_audit_hook() -> None:
     listen_to_events({**EVENTS, **others}, on_operation)
 
 
-def note_collection(phase: str, _: object) -> None:
-    THIS_THREAD.collection_start = id(sys._getframe().f_back) if phase == "start" else None
+def noting(frames: Iterator[FrameType | None]) -> property:
+    """Return a property that stores the next frame each time that it is read."""
+    return property(partial(next, map(partial(setattr, THIS_THREAD, "collection_start"), frames)))
+
+
+class CollectionPhases:
+    """The collector's callback reads the attribute that is named after its phase.
+
+    That runs only C code. Ctrl-C during a collection would be raised in a callback that is written
+    in Python, and the collector discards the exceptions of its callbacks.
+    """
+
+    start = noting(map(sys._getframe, repeat(0)))
+    stop = noting(repeat(None))
 
 
 def is_writing_handler(handler: logging.Handler) -> bool:
@@ -471,7 +485,7 @@ def frames_under_test(frame: FrameType | None) -> list[FrameType]:
     frames: list[FrameType] = []
     while frame is not None:
         module = str(frame.f_globals.get("__name__"))
-        if id(frame) == THIS_THREAD.collection_start:
+        if frame is THIS_THREAD.collection_start:
             return frames if any(map(is_finalizer_under_test, frames)) else []
         if module == Diversions.__module__:  # without the extension, it stands in for a C function
             frame = frame.f_back

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
+from ctypes import ArgumentError
 
 import z3
 
@@ -11,6 +12,9 @@ from .symbols import Unfollowed
 
 VARIABLES = [f"v{k}" for k in range(400)]
 VALUE = re.compile(r"(?:\(- (\d+)\)|(\d+))\)(?:\n \(|\)\n\Z)")  # ends each pair of `get-value`
+LIMIT = "(set-option :reproducible-resource-limit {})"
+BRIEF_CHECK = f"{LIMIT.format(1_000_000)}(check-sat){LIMIT.format(0)}"  # ample for a usual query
+HAS_CTRL_C_OPTION = z3.get_version() >= (4, 15)
 
 
 def all_of(formulas: Iterable[str]) -> str:
@@ -36,18 +40,29 @@ class Solver:
         self.queries = 0
         self.say("".join(f"(declare-const {name} Int)" for name in VARIABLES))
 
-    def say(self, text: str) -> str:
+    def say(self, text: str, may_be_slow: bool = False) -> str:
+        """Z3 loses a Ctrl-C that comes as it finishes, so it gets the signal only for slow work."""
+        keeps_signal = HAS_CTRL_C_OPTION and not may_be_slow
         try:
-            return str(z3.Z3_eval_smtlib2_string(self.context.ref(), text))
-        except z3.Z3Exception as error:
-            if "canceled" in str(error):
+            try:
+                if keeps_signal:
+                    z3.Z3_global_param_set("ctrl_c", "false")
+                return str(z3.Z3_eval_smtlib2_string(self.context.ref(), text))
+            finally:
+                if keeps_signal:
+                    z3.Z3_global_param_set("ctrl_c", "true")
+        except (z3.Z3Exception, ArgumentError) as error:  # ctypes keeps only an exception's name
+            if "canceled" in str(error) or "KeyboardInterrupt" in str(error):
                 raise KeyboardInterrupt from None
             raise
 
     def solve(self, formula: str, terms: Sequence[str]) -> list[int] | None:
         """Return values of the terms under which the formula holds, or None if there are none."""
         self.queries += 1
-        answer = self.say(f"(push)(assert {formula})(check-sat)").strip()
+        check = BRIEF_CHECK if HAS_CTRL_C_OPTION else "(check-sat)"
+        answer = self.say(f"(push)(assert {formula}){check}").strip()
+        if answer == "unknown" and HAS_CTRL_C_OPTION:
+            answer = self.say("(check-sat)", may_be_slow=True).strip()
         values = None
         if answer == "sat":
             asked = [*dict.fromkeys(terms)]

@@ -2,7 +2,7 @@
 # make sweep              on Spark, check enumerated scenarios and hunt in up to 32 brokers; your variant: PROTOCOL=mine.py
 # make check              lint, types and the cheap tests
 # make check-integration  the other tests that CI runs, as tests/costs.txt lists them; then check-newest
-# make check-newest       the tests of the extension, nodes and guards on the newest supported Python, which is installed if it is missing
+# make check-newest       the tests of the extension, nodes, guards and prover on the newest supported Python, which is installed if it is missing
 # make check-all          every test, in a fresh process for each folder
 # make measure            record what each new test costs and covers, and choose the tiers; to measure again: AGAIN='tests/spec'
 # make bench              time whole commands beside Spin and a naive BFS; options: ARGS='--help'
@@ -115,9 +115,9 @@ check-integration: $(VENV)/installed-for-work
 NEWEST_PYTHON := 3.15
 NEWEST := $(abspath $(VENV))/python$(NEWEST_PYTHON)
 NEWEST_TESTS := tests/native tests/nodes tests/programs tests/model/classes tests/model/compiler/test_property_functions.py tests/compat/test_other_pythons.py \
-	tests/checker/hunts/networks/test_live_nodes.py
-NEWEST_TOOLS := import re, tomllib; tools = tomllib.load(open("pyproject.toml", "rb"))["project"]["optional-dependencies"]["dev"]; \
-	print(*filter(re.compile("pytest|hypothesis|h2").match, tools))
+	tests/checker/hunts/networks/test_live_nodes.py tests/checker/proofs/acyclic/test_proof_rules.py
+NEWEST_TOOLS := import re, tomllib; extras = tomllib.load(open("pyproject.toml", "rb"))["project"]["optional-dependencies"]; \
+	print(*filter(re.compile("pytest|hypothesis|h2|z3").match, extras["dev"] + extras["guides"]))
 NEWEST_SELECTION := -m 'not integration and not slow or newest_python'
 comma := ,
 

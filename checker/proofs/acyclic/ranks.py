@@ -6,7 +6,7 @@ old message that comes again, long after its time.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import islice
@@ -29,9 +29,11 @@ STEPS = 220  # of each run: enough for routes to form, break and form again
 LINE_STEPS = 1_200
 MAX_WIDTH = 4
 MAX_GUESSES = 3
-FAR = 10**9  # stands for an infinite part of a rank; any function of the state would be sound
+BEAM = 30  # ranks of each width that `Evidence.likeliest` extends
+FAR = 7**120 + 141_421  # in no model, so it can mark an infinite part of a rank for `rank_term`
 HAS_HOP = "(has a next hop)"
 Keys = tuple[tuple[int, str], ...]  # the sign and the path of each part of a rank
+Pair = tuple[dict[str, Any], dict[str, Any], bool]  # what should be lower, than what, if strictly
 
 
 def call(function: Callable[..., Any], node: Any, noun: str) -> Any:
@@ -107,6 +109,7 @@ class Rank(NamedTuple):
     text: str
     columns: Sequence[tuple[int, type]]
     parts: Callable[[Any, Sequence[str]], Sequence[Any]]  # of a node, given the constant names
+    misses: float = 0  # see `Evidence.misses`; the rank with the fewest explains a failed proof
 
     def of(self, local: Local, constants: Sequence[str]) -> list[Any]:
         """Return the tier, and then the parts."""
@@ -155,6 +158,9 @@ class Samples:
         self.kinds: dict[Any, type] = {}  # of each feature
         # By whether old messages came again: what should be lower, than what, and if strictly.
         self.pairs: dict[bool, list[tuple[View, View, bool]]] = {False: [], True: []}
+        # The same of steps that learn a route, with the sender as it was when it sent. So the
+        # steps after a fault do not count against a rank, as they do in `pairs`.
+        self.lessons: list[tuple[View, View, bool]] = []
         self.has_long_route = False
         self.known = 0  # the most others that a node on a fixed line has named at once
         self.raising: set[str] = set()
@@ -194,6 +200,7 @@ class Samples:
         protocol = self.protocol
         views = {name: self.view(local, graph) for name, local in nodes.items()}
         flight: list[tuple[str, str, Any]] = []
+        senders: dict[tuple[str, int], View] = {}  # by name and the address of the message
 
         def copied(local: Local, arguments: Any) -> Any:
             form, integers, _, names = protocol.forms.split(local)
@@ -215,6 +222,11 @@ class Samples:
                 flight += [(name, receiver, message) for receiver in receivers]
             view = self.view(step.local, graph)
             self.pairs[is_wild].append((view, views[name], False))
+            if event == "receive" and arguments[0] in view.hops and view != views[name]:
+                sender = senders[arguments[0], id(arguments[1])]
+                if not is_fixed:  # on a line, names and mere tallies follow the routes too
+                    self.lessons += (view, views[name], False), (sender, view, True)
+            senders.update(((name, id(message)), view) for _, message in step.sends)
             views[name] = view
             for hop in filter(views.__contains__, view.hops):
                 self.pairs[is_wild].append((views[hop], view, True))
@@ -263,7 +275,7 @@ class Samples:
         routed = {role for view, *_ in self.pairs[False] if view.hops for role in view.roles}
         roles = [role for role in (min, max) if role not in routed]
         # The first node of a drawn graph has the lowest name, but that of the default may not.
-        for graph in (each for each in (protocol.ring, protocol.default) if len(each) > 1):
+        for graph in (each for each in (protocol.ring, *protocol.maps) if len(each) > 1):
             with suppress(RoamcheckError):  # `collect_starts` judges a graph that cannot be built
                 starts: dict[str, Any] = {
                     local.me: protocol.forms.split(local, protocol.constants(graph))[:2]
@@ -282,24 +294,39 @@ class Samples:
         guesses = self.fitting(tame + self.pairs[True])
         # If a restart spoils the true rank, a useless one such as `is_root` may still fit.
         guesses += self.fitting(tame)[: 1 if guesses else None]
-        # A rank that fits only the undisturbed line proves nothing, but leads to the step at fault.
         guesses += (self.fitting(tame[: self.undisturbed]) or self.fitting(tame[:STEPS]))[:1]
+        evidence = Evidence(self.distinct(self.lessons or tame), self.keys(), self.labels())
+        guesses += evidence.likeliest()
         if guesses:
-            return [*map(self.rank_of, dict.fromkeys(guesses))]
+            return [self.rank_of(keys, evidence.misses(keys)) for keys in dict.fromkeys(guesses)]
         advice = "search for a loop with `roamcheck hunt`, or pass rank= to acyclic"
         raise Unfollowed("no rank falls along the next hops of random runs", advice=advice)
 
-    def rank_of(self, keys: Keys) -> Rank:
+    def rank_of(self, keys: Keys, misses: float) -> Rank:
         text = ", ".join(path if sign > 0 else f"-{path}" for sign, path in keys)
         columns = [(sign, self.kinds[path]) for sign, path in keys]
-        return Rank(f"({text})", columns, partial(guessed_parts, self.protocol, keys))
+        return Rank(f"({text})", columns, partial(guessed_parts, self.protocol, keys), misses)
+
+    def keys(self) -> Keys:
+        return tuple((sign, path) for path in sorted(self.kinds) for sign in (1, -1))
+
+    def labels(self) -> set[str]:
+        """Return the features that measure no route, such as a node's name or its next hop."""
+        labels = {path for path, kind in self.kinds.items() if issubclass(kind, str)}
+        for hop, node, is_strict in self.pairs[False][: self.undisturbed]:
+            if is_strict:  # a name that spreads along a route, as an elected root's, does measure
+                labels -= {path for path, _ in {*hop.numbers} & {*node.numbers}}
+        return labels | {HAS_HOP}
+
+    def distinct(self, seen: list[tuple[View, View, bool]]) -> list[Pair]:
+        roots = {*self.protocol.roots}
+        pairs = {(a.numbers, b.numbers, s) for a, b, s in seen if roots.isdisjoint(a.roles)}
+        return [(dict(a), dict(b), is_strict) for a, b, is_strict in pairs]
 
     def fitting(self, seen: list[tuple[View, View, bool]]) -> list[Keys]:
         """Return the shortest tuples of features that never rise, and fall along next hops."""
-        roots = {*self.protocol.roots}
-        distinct = {(a.numbers, b.numbers, s) for a, b, s in seen if roots.isdisjoint(a.roles)}
-        keys = [(sign, path) for path in sorted(self.kinds) for sign in (1, -1)]
-        level: list[tuple[Keys, Any]] = [((), [(dict(a), dict(b), s) for a, b, s in distinct])]
+        keys = self.keys()
+        level: list[tuple[Keys, list[Pair]]] = [((), self.distinct(seen))]
         found: list[Keys] = []
         with_ties: list[tuple[int, Keys]] = []  # the time at which a rank was reached may decide
         for _ in range(MAX_WIDTH):
@@ -317,6 +344,54 @@ class Samples:
             level = longer
         with_ties.sort(key=lambda entry: entry[0])
         return (found or [rank for _, rank in with_ties])[:MAX_GUESSES]
+
+
+class Evidence:
+    """Finds the rank that the author meant, although a faulty step contradicts it.
+
+    A rank that fits all runs of faulty code does so by accident, and fails at an innocent step.
+    The intended one fails only at the fault, which is a small share of the steps.
+    """
+
+    def __init__(self, pairs: list[Pair], keys: Keys, labels: set[str]) -> None:
+        self.keys = keys
+        self.labels = labels
+        # Sets of pairs are bit masks, since thousands of ranks are compared.
+        self.strict = mask(is_strict for *_, is_strict in pairs)
+        self.rising: dict[tuple[int, str], int] = {}
+        self.equal: dict[tuple[int, str], int] = {}
+        for sign, path in keys:
+            absent = sign * inf
+            parts = [(a.get(path, absent), b.get(path, absent)) for a, b, _ in pairs]
+            self.rising[sign, path] = mask(sign * a > sign * b for a, b in parts)
+            self.equal[sign, path] = mask(a == b for a, b in parts)
+
+    def misses(self, rank: Keys) -> float:
+        """Return how many pairs contradict a rank, with a penalty for its length."""
+        _, first = rank[0]
+        varies = self.rising[1, first] or self.rising[-1, first]
+        if first in self.labels or not varies:
+            return inf
+        wrong, tied = 0, -1
+        for key in rank:
+            wrong |= tied & self.rising[key]
+            tied &= self.equal[key]
+        count = (wrong | tied & self.strict).bit_count()
+        return (count + 1) * 1.25 ** len(rank)  # any further part explains a few by chance
+
+    def likeliest(self) -> list[Keys]:
+        """Return the rank with the fewest misses, or none if a node has no features."""
+        level: list[Keys] = [()]
+        best: list[Keys] = []
+        for _ in range(MAX_WIDTH):
+            longer = ((*rank, key) for rank in level for key in self.keys)
+            level = sorted(longer, key=self.misses)[:BEAM]
+            best += level[:1]
+        return sorted(best, key=self.misses)[:1]
+
+
+def mask(bits: Iterable[bool]) -> int:
+    return sum(1 << k for k, bit in enumerate(bits) if bit)
 
 
 def still_tied(tied: list[Any], key: tuple[int, str], is_first: bool) -> list[Any] | None:

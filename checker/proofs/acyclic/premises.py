@@ -42,7 +42,7 @@ from roamcheck.model.network import (
 from roamcheck.nodes.analysis.origins import location, origin_of
 from roamcheck.nodes.class_node import Blueprint, Node, allocate, initialize
 from roamcheck.nodes.counters.rewriting import parts_of
-from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.nodes.errors import ModelError, RoamcheckError
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.handlers import HANDLERS, has_method
 from roamcheck.nodes.objects.class_layout import is_native
@@ -386,7 +386,11 @@ class Protocol:
         found: list[Local] = self.steps.guarded(run, lambda: [launch(*each) for each in entries])
         guards = self.steps.guards
         watches = [*guards.shared.scan.watches, *self.steps.classes.watches]
-        guards.require_unchanged(watches, "the builder or a constructor")
+        try:
+            guards.require_unchanged(watches, "the builder or a constructor")
+        except ModelError as error:
+            advice = "pass the value to each node's constructor, and keep it in self"
+            raise Unfollowed(str(error).rsplit("; ", 1)[0], advice=advice) from None
         return found
 
     def share_globals(self, given: object) -> None:
@@ -466,6 +470,8 @@ class Protocol:
         for size, has_all_shapes in dict(sorted({*sizes, *self.thresholds()})).items():
             for shape in ("line", "star", "random") if has_all_shapes else ("star",):
                 yield draw(shape, size)
+        # The others are small or sparse, and a builder may have a setting for dense networks.
+        yield from (draw("clique", size) for size in (PROBE_SIZE, SMALL))
 
     def thresholds(self) -> Iterator[tuple[int, bool]]:
         """Yield the sizes that the builder may treat specially, and if to try more than a star."""

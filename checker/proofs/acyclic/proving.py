@@ -38,7 +38,7 @@ from .induction import Broken, Induction
 from .premises import PROBE_SIZE, Protocol, property_names
 from .ranks import Rank, Samples
 from .second_opinion import SecondOpinion
-from .steps import drop_record
+from .steps import drop_record, without_harmless
 from .symbols import Spelled, Unfollowed
 
 HUNTED_SIZES = range(3, 9)
@@ -168,7 +168,7 @@ class Attempt:
             except Unfollowed as stop:
                 verdict.obstacle = stop.obstacle
             except ModelError as error:
-                verdict.obstacle = Obstacle(str(error))
+                verdict.obstacle = Obstacle(without_harmless(error))
             self.verdict.retract()
         return None
 

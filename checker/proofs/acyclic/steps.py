@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
@@ -38,6 +39,8 @@ from .symbols import RUN, Run, Spellings, Stop, Unfollowed, refuse
 from .watching import HIDDEN_ORDER, SymbolWatch, inspecting, require_own_error
 
 CHANGES_SHARED = "{} changes a constructor argument that other nodes received too; pass copies"
+# How the guards end a message whose last resort is `harmless`.
+HARMLESS_ADVICE = re.compile(r"(, or |; if )((?!, or )[^;])* (in harmless$|add harmless=.*)")
 
 
 class Local(NamedTuple):
@@ -154,6 +157,11 @@ def drop_record(_: object, record: LogRecord) -> None:
                     refuse(f"logging a {type(value).__name__} changes it")
 
 
+def without_harmless(complaint: object) -> str:
+    """Return a message of the guards without the advice that would itself prevent a proof."""
+    return HARMLESS_ADVICE.sub("", str(complaint))
+
+
 class Steps:
     def __init__(self, code: Iterable[object], spellings: Spellings) -> None:
         self.guards = Guards(code, harmless=())
@@ -201,7 +209,7 @@ class Steps:
             reason = f"a handler changes a frozen {min(names)}, which may be in two places"
             raise Unfollowed(reason, advice="make a new one with `dataclasses.replace`")
         if warning := next(self.guards.warnings(), None):
-            raise Unfollowed(str(warning))
+            raise Unfollowed(without_harmless(warning))
         traits = self.guards.shared.traits
         if traits.names_clock():
             raise Unfollowed("the code reads the time")

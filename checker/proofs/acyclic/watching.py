@@ -18,7 +18,7 @@ from enum import Enum
 from functools import _lru_cache_wrapper, partial
 from gc import get_referents
 from itertools import accumulate, starmap
-from operator import methodcaller
+from operator import itemgetter, methodcaller
 from traceback import walk_tb
 from types import (
     CodeType,
@@ -64,6 +64,7 @@ KEYED |= {"DICT_UPDATE", "YIELD_VALUE", "MATCH_KEYS"}
 WANTED = frozenset({*CALLS, *BINARY, *FORMATS, *KEYED, "LIST_EXTEND", "MATCH_SEQUENCE"})
 VIEWS: tuple[type, ...] = (type({}.keys()), type({}.values()), type({}.items()))
 JOINED = (list, tuple, dict, GeneratorType)  # to go through these hides no order of a set
+CURRIED = (itemgetter, methodcaller, partial)  # each holds operands that no instruction shows
 HAS_SPEC = 4  # in the argument of FORMAT_VALUE
 TELLING_SPEC = re.compile(r"(\.\d+s?|c)\Z")  # it would cut UNKNOWN short, or fails for some numbers
 TELLING_PERCENT = re.compile(r"%(\(.*\))?[-+ #.*\d]*c")
@@ -141,6 +142,8 @@ def inspect_data(operands: list[Any]) -> None:
             queue += plain_iterator(value)
         elif issubclass(kind, SETS):
             refuse(HIDDEN_ORDER)
+        elif kind in CURRIED:
+            queue += get_referents(value)
         elif not issubclass(kind, Enum):
             queue += compared_parts(value)
 
@@ -347,7 +350,7 @@ class SymbolWatch:
             refuse(f"the code calls {function.__name__}()")
         if type(function) is FunctionType or function is isinstance or function is issubclass:
             return
-        inspect_data(arguments)
+        inspect_data([function, *arguments] if type(function) in CURRIED else arguments)
         if function is dict.get:  # it calls no argument, and `deepcopy` looks up `type` so
             return
         if name := probe_name(function):

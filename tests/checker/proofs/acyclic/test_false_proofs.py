@@ -9,7 +9,7 @@ from roamcheck.checker.proofs.acyclic.induction import NOT_LOWER, RISES
 from roamcheck.checker.proofs.acyclic.proving import prove_alone
 
 MODEL = """
-import json, math
+import collections, functools, json, math, operator
 from dataclasses import dataclass
 from types import SimpleNamespace
 from roamcheck import *
@@ -41,6 +41,8 @@ class Entry:
     def expire(self): object.__setattr__(self, "is_stale", True)
 
 WIRED = [Box({{"m-3"}})]
+UPLINK = operator.itemgetter("m-3")
+IS_WIRED = functools.partial(operator.contains, {{"m-3"}})
 SPACE = SimpleNamespace(ends={{"m-3": 1}})
 
 class Router(Node):
@@ -109,12 +111,15 @@ def prove(tmp_path, monkeypatch):
         {"bug": "f'{sender}:x' in {'m-3:x'}"},
         {"bug": "Box({sender}) in WIRED"},
         {"bug": "SimpleNamespace(ends={sender: 1}) == SPACE"},
+        {"bug": "UPLINK(collections.Counter([sender]))"},
+        {"bug": "any(filter(IS_WIRED, [sender]))"},
         {"bug": "sender == 'm-3'", "default": "None"},
         {"bug": "sender in {'roof'}", "graph": MAP},
         {"bug": "self.setting", "setting": "name.startswith('mast')", "graph": MAP},
         {"bug": "self.setting.value", "setting": "Reset(True)"},
         {"bug": "len({self.name, self.setting, self.via or sender, sender}) > 3"}
         | {"setting": "'n78'", "peers": 2},
+        {"bug": "self.setting", "setting": "all(len(near) >= 8 for near in graph.values())"},
         {"has_other": "len(graph) > 3"},
         {"lost": POISON.format(0)},
         {"bug": "math.isfinite(hops)"},
@@ -148,7 +153,9 @@ def test_the_induction_reaches_the_faulty_step(prove, parts):
     ids=str,
 )
 def test_what_differs_from_a_network_prevents_a_proof(prove, parts, expected):
-    assert expected in prove(**parts).obstacle.reason
+    obstacle = prove(**parts).obstacle
+    assert expected in obstacle.reason
+    assert "harmless" not in obstacle.reason + obstacle.advice  # which prevents a proof too
 
 
 @pytest.mark.in_ci
@@ -174,6 +181,7 @@ def test_an_exception_of_the_prover_deletes_no_step(prove, monkeypatch):
         {"extra": "Error()"},
         {"setting": "Reset(True)"},
         {"setting": "Loadable()"},
+        {"setting": "Box(len(graph))"},  # as advised instead of `Box.size = len(graph)`
         {"setting": "'n78'"},
         {"setting": "{*graph}", "lost": "self.broadcast(self.setting, (0, 0, self.setting))"},
         {"init": "self.a = Entry()", "lost": "self.a.expire()"},

@@ -59,10 +59,16 @@ def hunt_target(reporter: Reporter, question: AnyHunt) -> ExitCode:
         from .papers.hunt import HuntOutput
 
         output = HuntOutput(reporter, system, question.first)
+    notices = {""}  # that were shown
     with reporter.model_output(), report.status() as show:
-        result = question.examine(
-            system, limit, lambda done: show(progress_text(system.name, done)), output.announce
-        )
+
+        def show_progress(done: SamplingProgress) -> None:
+            if done.notice not in notices:
+                notices.add(done.notice)
+                report.remark(done.notice)
+            show(progress_text(system.name, done))
+
+        result = question.examine(system, limit, show_progress, output.announce)
     output.finish(result)
     return result.exit_code
 

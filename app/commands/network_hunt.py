@@ -35,5 +35,6 @@ class GraphOutput(FindingOutput[GraphFinding]):
         if (path := self.saved(finding).trace) is not None:
             command = ["roamcheck", "replay", str(path), *replay_options(finding.result.system)]
             report.say("to replay it:\n" + wrap_command(command))
-        subject = "scope" if finding.seed is None else "graph"
-        report.say(f"to check its {subject}:\n" + wrap_command(finding.check_command()))
+        if finding.is_worth_checking:
+            subject = "scope" if finding.seed is None else "graph"
+            report.say(f"to check its {subject}:\n" + wrap_command(finding.check_command()))

@@ -78,7 +78,8 @@ def print_result(reporter: Reporter, result: ProofResult, paths: dict[str, Path]
             options = replay_options(found.traces[name].system)
             command = ["roamcheck", "replay", str(paths[name]), *options]
             report.say("to replay it:\n" + wrap_command(command))
-        if isinstance(found, GraphResult) and (finding := found.finding(name)) is not None:
+        finding = found.finding(name) if isinstance(found, GraphResult) else None
+        if finding is not None and finding.is_worth_checking:
             report.say("to check its graph:\n" + wrap_command(finding.check_command()))
     if postscript := result.postscript():
         report.say(f"\n{postscript}")

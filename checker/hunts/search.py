@@ -119,6 +119,8 @@ class SeedSearch(ABC, Generic[R, F, T]):
     def run_to_limit(self, between_batches: Callable[[], None]) -> None:
         try:
             with defer_interrupts():
+                if self.progress is not None and self.notice():
+                    self.show_progress()
                 while not self.is_over():
                     self.run_batch()
                     self.examine_latest()
@@ -212,6 +214,10 @@ class SeedSearch(ABC, Generic[R, F, T]):
             if self.on_finding is not None:
                 self.on_finding(finding)
 
+    def notice(self) -> str:
+        """Return what the user should be told before the result, if anything."""
+        return ""
+
     def show_progress(self, activity: str = "") -> None:
         if self.progress is not None:
             self.progress(
@@ -223,6 +229,7 @@ class SeedSearch(ABC, Generic[R, F, T]):
                     traces=len(self.findings),
                     seconds=self.elapsed,
                     activity=activity,
+                    notice=self.notice(),
                 )
             )
 

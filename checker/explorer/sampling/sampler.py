@@ -222,6 +222,7 @@ class SamplingProgress:
     traces: int
     seconds: float
     activity: str = ""  # what is being done with a finding, between two runs
+    notice: str = ""  # to be shown once, and kept on the screen
 
 
 class StopSampling(KeyboardInterrupt):

@@ -39,9 +39,10 @@ def measure_costs(hunt: NetworkHunt) -> dict[str, Any] | None:
             means = []
             for seed in range(GRAPHS_PER_SIZE):
                 rng = Random(seed)
-                graph = hunt.draw(range(size, size + 1), rng)
                 with launcher.guarding():
-                    network = hunt.network(graph)
+                    graph, network, _ = hunt.draw_network(range(size, size + 1), rng)
+                if len(graph) != size:  # the function refuses that size
+                    continue
                 if (workload := rubric_of(network).workload(rng.choice)) is None:
                     return None
                 cost |= {"operation": workload.operation, "nodes": workload.nodes}
@@ -50,7 +51,8 @@ def measure_costs(hunt: NetworkHunt) -> dict[str, Any] | None:
                 except NeedsGuards as doubt:
                     launcher = launcher.with_guards(str(doubt))
                     means.append(mean_messages(launcher, workload, graph, rng))
-            cost.setdefault("messages", []).append([size, round(fmean(means), 2)])
+            if means:
+                cost.setdefault("messages", []).append([size, round(fmean(means), 2)])
     except RoamcheckError as error:  # the verdicts stand all the same
         return {"error": str(error)}
     return cost or None

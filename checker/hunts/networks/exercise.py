@@ -31,12 +31,14 @@ from roamcheck.nodes.learned import NOTHING_LEARNED
 from roamcheck.nodes.snapshot import node_class
 
 from .actions import MOVE_MAKERS, Key, shape_of
+from .hunt import NetworkHunt
 from .lending import LentObjects
 from .network import ModelCode
 from .properties import WatchedProperty
 from .running import RunningNetwork
 from .runs import DYING, ON_REST, FastRun
-from .totals import Exercise
+from .topology.parts import Topology
+from .totals import Exercise, Shortfall
 
 # By action, the name that the model has for it.
 MOVE_NAMES = {action: make.__name__ for action, make in MOVE_MAKERS.items()} | {
@@ -59,7 +61,7 @@ Claim = tuple[str, bool]  # a warning that something never happens, and whether 
 
 
 def exercise_of(
-    running: RunningNetwork, run: FastRun, code: ModelCode, has_selection: bool
+    running: RunningNetwork, run: FastRun, code: ModelCode, hunt: NetworkHunt
 ) -> Exercise:
     layout = running.layout
     classes = {name: node_class(node).__name__ for name, node in layout.nodes.items()}
@@ -85,6 +87,7 @@ def exercise_of(
         *move_claims(running, taken),
         *handler_claims(running, classes, code),
         *history_claims(running),
+        *activity_claims(running, run, hunt.topology),
         *running.waits.items(),
     ]
     is_spent = running.moves_left() < layout.net.concurrent_moves
@@ -93,7 +96,7 @@ def exercise_of(
     refuted = frozenset(str(text) for text, is_refuted in claims if is_refuted)
     supported = frozenset(str(text) for text, _ in claims) - refuted
     warnings = [*observed_warnings(running, classes)]
-    if not has_selection:
+    if not hunt.selected:
         warnings += unrequested_failures(layout.net, layout.guards.texts)
     return Exercise(
         moves=Counter(map(move_name, taken)),
@@ -104,6 +107,19 @@ def exercise_of(
         supported=frozenset() if run.failures else supported,  # a failure ends a run early
         refuted=refuted,
     )
+
+
+def activity_claims(
+    running: RunningNetwork, run: FastRun, topology: Topology | None
+) -> Iterator[Claim]:
+    """A real map has offline nodes. If the root is among them, nothing is tested."""
+    layout = running.layout
+    receivers = {name for name, event in layout.handled if event == "receive"}
+    # Synchronous messages need no step, and a constraint that allows none has its own warning.
+    yield Shortfall.NO_STEP, bool(run.length or receivers) or not run.is_complete
+    if topology is not None and 1 < len(group := topology.largest_group) < len(topology.graph):
+        is_left_out = group.isdisjoint(layout.nodes)  # by the model's function
+        yield Shortfall.SILENT_GROUP, is_left_out or not group.isdisjoint(receivers)
 
 
 def move_name(key: Key) -> str:

@@ -38,7 +38,7 @@ from .pauses import long_exchange
 from .runs import FastRun, Graph
 from .searches import SearchedRun, result_of_failures, search_graph, shrink_by_searches, with_search
 from .shrinking import SMALL, Shrinker
-from .system import GraphSystem, with_size
+from .system import GraphSystem
 from .timed_shrinking import TimedShrinker
 from .totals import distinct
 from .watching import NeedsGuards, audit
@@ -71,6 +71,16 @@ class GraphFinding(Finding):
         found = f"{plural(self.found_size, 'node')}, {plural(self.discovery.length, 'step')}"
         size = f"{plural(len(self.graph), 'node')} and {plural(self.moves, 'move')}"
         return f"seed {self.seed} ({found}), shrunk to {size}"
+
+    @property
+    def is_worth_checking(self) -> bool:
+        """Whether to suggest `check_command`, which is not so for a timed model's hunt.
+
+        `check` counts ticks, so it seldom gets as far as a hunt. It also has other clocks.
+        """
+        system = self.result.system
+        assert isinstance(system, NetworkSystem)
+        return self.seed is None or system.network.latency is None
 
     def check_command(self) -> list[str]:
         target = self.result.system.trace_files.required_target
@@ -140,35 +150,37 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
     def run_among(self, sizes: range, seed: int, launcher: Launcher) -> GraphRun:
         rng = Random(seed)
         rounds = rounds_of(seed)
-        graph = self.hunt.draw(sizes, rng)
+        graph, network, refusals = self.hunt.draw_network(sizes, rng)
         is_searched = len(graph) in self.smallest and rng.random() < SEARCHED_SHARE
-        if self.fast.launcher.obstacle is None:
-            try:
-                network = self.hunt.network(graph)
-            except ModelError as error:
-                raise with_size(error, graph) from error
-            if why_not_fast(network) is None:
-                running = launcher.start(network, graph, rng)
-                lowest = sizes[:LONGEST_RUN_SIZES]
-                if rounds == MOST_ROUNDS and running.timed and len(graph) not in lowest:
-                    return self.run_among(lowest, seed, launcher)
-                running.rounds = rounds
-                run = self.fast.random_run(running, seed, rng)
-                is_uneventful = run.is_complete and not (run.failures or run.is_restless)
-                if is_uneventful and (exchange := long_exchange(run.steps, len(graph))):
-                    reached = run.reached
-                    running = launcher.start(self.hunt.network(graph), graph, rng)
-                    running.rounds = rounds
-                    run = self.fast.random_run(running, seed, rng, exchange)
-                    run = replace(run, reached=reached | run.reached)
-                exercise = exercise_of(running, run, launcher.latest_code, bool(self.hunt.selected))
-                run = replace(run, exercise=exercise)
-                if run.failures or not seed % AUDIT_INTERVAL:
-                    with running.guarding():
-                        audit(running.state[name].node for name in running.layout.nodes)
-                is_due = is_searched and not run.failures
-                return with_search(self.hunt, run, seed) if is_due else run
-        return search_graph(self.hunt, graph, seed)
+        if self.fast.launcher.obstacle is not None or why_not_fast(network) is not None:
+            return replace(search_graph(self.hunt, graph, seed), refusals=refusals)
+        running = launcher.start(network, graph, rng)
+        lowest = sizes[:LONGEST_RUN_SIZES]
+        if rounds == MOST_ROUNDS and running.timed and len(graph) not in lowest and sizes != lowest:
+            return self.run_among(lowest, seed, launcher)
+        running.rounds = rounds
+        run = self.fast.random_run(running, seed, rng)
+        is_uneventful = run.is_complete and not (run.failures or run.is_restless)
+        if is_uneventful and (exchange := long_exchange(run.steps, len(graph))):
+            reached = run.reached
+            running = launcher.start(self.hunt.network(graph), graph, rng)
+            running.rounds = rounds
+            run = self.fast.random_run(running, seed, rng, exchange)
+            run = replace(run, reached=reached | run.reached)
+        exercise = exercise_of(running, run, launcher.latest_code, self.hunt)
+        run = replace(run, exercise=exercise, refusals=refusals)
+        if run.failures or not seed % AUDIT_INTERVAL:
+            with running.guarding():
+                audit(running.state[name].node for name in running.layout.nodes)
+        return with_search(self.hunt, run, seed) if is_searched and not run.failures else run
+
+    def why_always_guarded(self) -> str | None:
+        """Return why no run can use live nodes, if the source alone shows that."""
+        launcher = self.fast.launcher
+        if launcher.obstacle is not None:
+            return None
+        with launcher.guarding():
+            return launcher.code_of(launcher.system.network).guarded_because
 
     def unjudged(self, run: GraphRun) -> list[str]:
         judged = {NO_EXCEPTION, *run.judged, *(failure.property for failure in run.failures)}

@@ -93,7 +93,7 @@ def graph_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> Iterator[str]:
     """`hunt` is `fitted`, and `largest` is its system for a graph of its greatest size."""
     topology = hunt.topology
     built = len(largest.network.initial_nodes()[0])
-    if built < (size := hunt.nodes[-1]):
+    if built < (size := len(hunt.sample(hunt.nodes[-1]))):
         yield f"the network for a graph of {size} nodes has only {plural(built, 'node')}"
     if topology is None:
         return

@@ -5,14 +5,17 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import nullcontext
 from dataclasses import dataclass, field, replace
+from itertools import chain, filterfalse, repeat
 from random import Random
-from typing import Any
+from typing import Any, NamedTuple
 
 from roamcheck.checker.core.loading.factories import build_network
 from roamcheck.checker.core.loading.projects import Project, model_errors
 from roamcheck.checker.core.networks.loading import NetworkFactory
 from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.support.text import plural
 from roamcheck.model.network import Network
+from roamcheck.nodes.errors import ModelError, RoamcheckError
 
 from .graphs import draw_graph
 from .runs import Graph
@@ -22,6 +25,15 @@ GRAPH = "graph"  # the parameter
 # A least size up to this is what the protocol needs, as for a quorum, and shrinking keeps it.
 # A greater one only asks for large runs.
 MAX_REQUIRED_NODES = 5
+# If the function refuses graphs. About one in twenty is a plain ring, and as few are a plain line.
+DRAWS_OF_SIZE = 60  # after so many, it is probably the size that it refuses
+DRAWS = 500  # of any size
+
+
+class DrawnNetwork(NamedTuple):
+    graph: Graph
+    network: Network
+    refusals: tuple[str, ...]  # the function's reason for each graph that was drawn before
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -42,7 +54,42 @@ class NetworkHunt:
         return draw_graph(sizes, rng) if self.topology is None else self.topology.draw(sizes, rng)
 
     def sample(self, size: int) -> Graph:
-        return self.draw(range(size, size + 1), Random(0))
+        """Return a graph that the function accepts, of this size or else a near one.
+
+        If there is none, or the size is not the hunt's, return one that it may refuse.
+        """
+        rng = Random(0)
+        exact = range(size, size + 1)
+        first = self.draw(exact, rng)
+        if self.topology is not None or size not in self.nodes or not self.refuses(first):
+            return first
+        same = (self.draw(exact, rng) for _ in range(DRAWS_OF_SIZE))
+        if graph := next(filterfalse(self.refuses, same), None):
+            return graph
+        others = [self.draw(self.nodes, rng) for _ in range(DRAWS)]
+        others.sort(key=lambda graph: abs(len(graph) - size))
+        return next(filterfalse(self.refuses, others), first)
+
+    def refuses(self, graph: Graph) -> bool:
+        try:
+            self.system(graph)
+        except ModelError as error:
+            return is_refusal(error)
+        return False
+
+    def draw_network(self, sizes: range, rng: Random) -> DrawnNetwork:
+        """Draw until the function accepts a graph. As `network`, but an error names the size."""
+        refusals: list[str] = []
+        for choice in chain(repeat(sizes, DRAWS_OF_SIZE), repeat(self.nodes, DRAWS)):
+            graph = self.draw(choice, rng)
+            try:
+                return DrawnNetwork(graph, self.network(graph), tuple(refusals))
+            except ModelError as error:
+                if not is_refusal(error):
+                    raise with_size(error, graph) from error
+                refusals.append(str(error.__cause__) or type(error.__cause__).__name__)
+        graph = self.sample(self.nodes[0])  # the hunt was loaded with it
+        return DrawnNetwork(graph, self.network(graph), tuple(refusals))
 
     def shrunk_sizes(self) -> range:
         if self.topology is not None:
@@ -67,6 +114,15 @@ class NetworkHunt:
         with model_errors(factory.file or factory.function):
             network = build_network(factory.name, factory.function, self.arguments(graph))
         return replace(network, **self.overrides) if self.overrides else network
+
+
+def is_refusal(error: RoamcheckError) -> bool:
+    """A function leaves a graph out on purpose by these. A KeyError is more likely its bug."""
+    return isinstance(error.__cause__, ValueError | AssertionError)
+
+
+def with_size(error: ModelError, graph: Graph) -> ModelError:
+    return ModelError(f"with a graph of {plural(len(graph), 'node')}: {error}")
 
 
 def link_list(graph: Graph) -> str:

@@ -147,6 +147,7 @@ class FastRun(HuntRun):
     longest_pause: int = 0  # before a move: in microseconds on a clock, or else in rounds of timers
     is_kept_young: bool = False  # whether `--steps` has cut a long pause short
     clock_seed: int = 0  # see `nodes/clock.py`; 0 if the run has read no clock
+    refusals: tuple[str, ...] = ()  # as in `DrawnNetwork`
     timing: Timing | None = None
     exercise: Exercise | None = None  # only for the run of a seed
     convergence: float | None = None  # in seconds, the least `converges_within` that it meets

@@ -17,6 +17,7 @@ from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.checker.core.verdicts.verdict import Unknown, Verdict
 from roamcheck.checker.hunts.result import SeedResult
 from roamcheck.checker.hunts.search import SeedSearch
+from roamcheck.checker.hunts.sizes import counted
 from roamcheck.model.compiler.durations import format_microseconds
 from roamcheck.model.compiler.predicates.properties import declared_properties
 from roamcheck.model.interface import PropertyKind
@@ -55,6 +56,10 @@ class GraphResult(SeedResult[GraphFinding]):
     restless_runs: int = 0  # `on_rest` could not happen after their last move
     reached_goals: tuple[str, ...] = ()
     unreached_goals: tuple[str, ...] = ()
+    goal_seeds: Mapping[str, int] = field(default_factory=dict)
+    refused_graphs: int = 0  # that were drawn, and for which the function raised ValueError
+    refusal: str = ""  # the first such error
+    sizes: range = range(0)  # of the graphs that ran
     thinned: tuple[str, ...] = ()  # the properties that were not called after every step
     endings: Mapping[Ending, int] = field(default_factory=dict)  # of the runs on the clock
     slowest_convergence: Convergence | None = None
@@ -68,6 +73,8 @@ class GraphResult(SeedResult[GraphFinding]):
             "guarded_because": self.guarded_because,
             "unfinished_runs": self.unfinished_runs,
             "restless_runs": self.restless_runs,
+            "goal_seeds": dict(self.goal_seeds),
+            "refused_graphs": self.refused_graphs,
             "thinned": list(self.thinned),
             "endings": {ending.name.lower(): runs for ending, runs in self.endings.items()},
             "slowest_convergence": slowest and slowest._asdict(),
@@ -84,6 +91,9 @@ class GraphResult(SeedResult[GraphFinding]):
         return [*super().footer(), *self.limits()]
 
     def limits(self) -> Iterator[str]:
+        if self.refused_graphs:
+            note = refused_note(plural(self.refused_graphs, "drawn graph"))
+            yield f"{note} ({self.refusal}); the others have {counted(self.sizes, 'node')}"
         if self.exercised is not None and not self.findings:
             yield self.exercised.line()
             if self.exercised.young_runs:
@@ -103,8 +113,12 @@ class GraphResult(SeedResult[GraphFinding]):
             yield guarded_note(self.guarded_because)
 
 
-def guarded_note(reason: str) -> str:
-    return f"handlers ran on copies of their nodes, which is slower, because {reason}"
+def refused_note(graphs: str) -> str:
+    return f"skipped {graphs} that the function refuses"
+
+
+def guarded_note(reason: str, verb: str = "ran") -> str:
+    return f"handlers {verb} on copies of their nodes, which is slower, because {reason}"
 
 
 def unjudged_note(runs: str) -> str:
@@ -173,6 +187,10 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
         declared = declared_properties(system.network)
         self.goals = [name for name, (kind, _) in declared if kind is PropertyKind.REACHABILITY]
         self.reached = Counter[str]()
+        self.goal_seeds: dict[str, int] = {}  # of the first run that has reached each
+        self.sizes: set[int] = set()  # of the runs' graphs
+        self.refused_graphs = 0
+        self.refusal = ""  # the function's first reason
         self.search_warnings: tuple[str, ...] = ()
         self.caveats: dict[str, str] = {}  # the first of each key
         self.outlasting = 0  # the searched runs that have left no timer unfired
@@ -184,6 +202,11 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
         self.absences = Absences()
         self.observed: list[str] = []  # the warnings of single runs
 
+    def notice(self) -> str:
+        """Whoever waits for a slow hunt should learn at once what would make it fast."""
+        reason = self.guarded_because if self.runs else self.graph_hunter.why_always_guarded()
+        return "" if reason is None else guarded_note(reason, "run")
+
     def is_enough(self, finding: GraphFinding) -> bool:
         """On a clock, a growing number may keep every run from being more than suspected."""
         is_timed = self.graph_hunter.is_timed
@@ -192,6 +215,11 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
     def count(self, seed: int, run: GraphRun, is_cut_short: bool) -> None:
         super().count(seed, run, is_cut_short)
         self.reached.update(run.reached)
+        for name in sorted(run.reached):
+            self.goal_seeds.setdefault(name, seed)
+        self.sizes.add(len(run.graph))
+        self.refused_graphs += len(run.refusals)
+        self.refusal = self.refusal or next(iter(run.refusals), "")
         if (exercise := run.exercise) is not None:
             self.exercised.add(exercise, run.longest_pause, run.is_kept_young)
             self.absences.add(exercise.supported, exercise.refuted)
@@ -271,7 +299,9 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
         runs = plural(self.runs, "run")
         if not self.reached[name]:
             return Unknown(f"not reached in {runs}")
-        return Unknown(f"reached in {self.reached[name]:,} of {runs}; a hunt keeps no witness")
+        return Unknown(
+            f"reached in {self.reached[name]:,} of {runs}, first with seed {self.goal_seeds[name]}"
+        )
 
     def result(self, interrupted: bool) -> GraphResult:
         result = self.result_as(GraphResult, self.system, self.system.property_names(), interrupted)
@@ -295,6 +325,10 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
             restless_runs=self.restless_runs,
             reached_goals=tuple(name for name in self.goals if self.reached[name]),
             unreached_goals=tuple(name for name in self.goals if not self.reached[name]),
+            goal_seeds=self.goal_seeds,
+            refused_graphs=self.refused_graphs,
+            refusal=self.refusal,
+            sizes=range(min(self.sizes), max(self.sizes) + 1) if self.sizes else range(0),
             thinned=tuple(sorted(self.thinned)),
             endings={each: self.endings[each] for each in Ending if self.endings[each]},
             slowest_convergence=self.slowest,

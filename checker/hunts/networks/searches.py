@@ -71,6 +71,7 @@ class SearchedRun(HuntRun):
     exercise: Exercise | None = None
     longest_pause: int = 0
     is_kept_young: bool = False
+    refusals: tuple[str, ...] = ()
     # These are as in `ForwardReport`.
     is_natural: bool = False
     unfired_timer: int = 0
@@ -151,6 +152,7 @@ def with_search(hunt: NetworkHunt, run: FastRun, seed: int) -> SearchedRun:
         transitions=run.length + searched.length,
         judged=run.judged,
         exercise=run.exercise,
+        refusals=run.refusals,
         longest_pause=run.longest_pause,
         is_kept_young=run.is_kept_young,
         reached=run.reached | searched.reached,

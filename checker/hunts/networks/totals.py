@@ -25,8 +25,15 @@ EXAMPLE = re.compile(r"\bn\d\d+\b| \(.*\)(?=, but)|(?<=the text ).*(?=, which)")
 
 
 class Shortfall(StrEnum):
-    """A wait for which the steps did not suffice. That is not chance, so one run supports it."""
+    """What leaves a pass nearly empty if all runs lack it, however few they are."""
 
+    NO_STEP = (
+        "no run took a step, so only the start was checked; see that a node sends or sets a timer"
+    )
+    SILENT_GROUP = (
+        "no node of the graph's largest group ever got a message; if the protocol has a root, name"
+        " one in that group"
+    )
     EXPIRY = (
         "no run had the steps to wait for time_limit before a move, so a late expiry can hide;"
         " raise --steps, or shorten the expiry and time_limit"

@@ -20,7 +20,7 @@ import networkx as nx
 
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.hunts.networks.graphs import editable, node_names
-from roamcheck.checker.hunts.networks.hunt import NetworkHunt, link_list
+from roamcheck.checker.hunts.networks.hunt import NetworkHunt, is_refusal, link_list
 from roamcheck.checker.hunts.networks.runs import Graph
 from roamcheck.model.compiler.network_layout import both_directions
 from roamcheck.model.compiler.validation import validate_keywords
@@ -55,11 +55,6 @@ def on_graph(error: RoamcheckError, graph: Graph) -> ModelError:
     return ModelError(f"with {len(graph)} nodes (links: {link_list(graph)}): {error}")
 
 
-def is_refusal(error: RoamcheckError) -> bool:
-    """A function leaves a graph out on purpose by these. A KeyError is more likely its bug."""
-    return isinstance(error.__cause__ or error, ValueError | AssertionError | RoamcheckError)
-
-
 @dataclass
 class Grouping:
     hunt: NetworkHunt
@@ -72,7 +67,9 @@ class Grouping:
             try:
                 network = self.hunt.system(graph).network
             except (ModelError, UsageError) as error:
-                if not is_refusal(error):
+                # An error of our own, as for a move that lacks its node, leaves it out too.
+                is_own = isinstance(error.__cause__ or error, RoamcheckError)
+                if not is_own and not is_refusal(error):
                     advice = "to leave out such a graph, raise ValueError"
                     raise ModelError(f"{on_graph(error, graph)}; {advice}") from error
                 self.refusals.append(error)

@@ -25,6 +25,7 @@ from roamcheck.checker.hunts.networks.graph_use import built_links
 from roamcheck.checker.hunts.networks.search import (
     brief_note,
     guarded_note,
+    refused_note,
     restless_warning,
     thinned_note,
     unfinished_warning,
@@ -102,6 +103,8 @@ class GraphWorker(SeedWorker[GraphRun, GraphFinding]):
             row["warnings"] += run.exercise.warnings
             row["supported"] = sorted(run.exercise.supported)
             row["refuted"] = sorted(run.exercise.refuted)
+        if run.refusals:
+            row["warnings"].append(refused_note("some graphs"))
         if run.is_kept_young:
             row["warnings"].append(young_note("some runs"))
         if run.unchecked and run.is_out_of_steps:

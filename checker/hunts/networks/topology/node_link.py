@@ -66,6 +66,8 @@ def graph_of(document: Any) -> tuple[nx.Graph[str], str | None]:
 def find_links(document: Any) -> tuple[dict[str, Any], list[Any]]:
     """Return the links and the object that has them, which may be wrapped: {"graph": {...}}."""
     owners = [document, *document.values()] if isinstance(document, dict) else []
+    if owners and isinstance(collection := document.get("collection"), list):
+        owners += collection  # of NetJSON, whose other members describe routes or devices
     found = [
         (owner, owner[key])
         for owner in owners

@@ -35,6 +35,12 @@ class Topology:
         return {name: number for number, group in enumerate(groups) for name in group}
 
     @cached_property
+    def largest_group(self) -> set[str]:
+        """Of equally large ones, that with the lowest name."""
+        groups = nx.connected_components(editable(self.graph))
+        return min(groups, key=lambda group: (-len(group), min(group)))
+
+    @cached_property
     def backbone(self) -> set[str]:
         """The required nodes, and paths between them."""
         return self.graph.keys() - dead_ends(self.graph, self.graph.keys() - self.required)
@@ -49,7 +55,13 @@ class Topology:
         owner = "the model's own" if self.is_fixed else "the given"
         size = f"{plural(len(self.graph), 'node')} and {plural(len(links_of(self.graph)), 'link')}"
         count = len({*self.components.values()})
-        return f"{owner} graph of {size}" + (f", in {count} separate groups" if count > 1 else "")
+        text = f"{owner} graph of {size}"
+        if count > 1:
+            largest = plural(len(self.largest_group), "node")
+            text += f", in {count:,} separate groups; the largest has {largest}"
+            if (lowest := min(self.graph)) not in self.largest_group:
+                text += f", and the lowest name, {lowest}, lies outside it"
+        return text
 
     def has_part(self, graph: Graph) -> bool:
         if self.is_fixed:

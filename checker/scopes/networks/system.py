@@ -11,12 +11,11 @@ from roamcheck.checker.core.support.options import as_sizes, require_integer
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.hunts.networks.graph_use import graph_warnings, ignores
 from roamcheck.checker.hunts.networks.graphs import node_names
-from roamcheck.checker.hunts.networks.hunt import GRAPH, NetworkHunt
+from roamcheck.checker.hunts.networks.hunt import GRAPH, NetworkHunt, with_size
 from roamcheck.checker.hunts.networks.system import (
     GraphSystem,
     hunt_of,
     require_properties,
-    with_size,
 )
 from roamcheck.checker.hunts.sizes import counted
 from roamcheck.checker.scopes.verdict import DEFAULT_CONCURRENT_MOVES, STORED_NAME, require_overlap

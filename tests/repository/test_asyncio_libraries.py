@@ -5,30 +5,16 @@ Some libraries are development dependencies. The other cases run if their releas
 
 import subprocess
 import sys
-from importlib.metadata import distributions
 from pathlib import Path
 
 import pytest
 
 from roamcheck import check, load, replay
+from support.libraries import last_words, require
 
 ROOT = Path(__file__).parents[2]
 EXAMPLES = ROOT / "examples" / "programs"
 MODELS = ROOT / "benchmarks" / "programs"
-SCRIPTS = ROOT / "docs" / "findings" / "scripts"
-
-
-def require(release):
-    name, version = release.split("==")
-    if version not in [found.version for found in distributions(name=name)]:
-        pytest.skip(f"needs {release}")
-
-
-def last_words(script):
-    path = SCRIPTS / f"{script}.py"
-    assert "roamcheck" not in path.read_text(encoding="utf-8")
-    output = subprocess.check_output([sys.executable, path], text=True)
-    return [line.split()[-1] for line in output.splitlines()]
 
 
 def test_the_streams_example_charges_twice_with_a_replayable_trace(tmp_path):

@@ -12,6 +12,7 @@ class CodeGuards(Protocol):
 
     sampled_sets: set[str]
     unsettled_sets: set[str]
+    deciding_sets: set[str]
     explores_built_sets: bool
 
     @property

@@ -11,7 +11,7 @@ from roamcheck.nodes.analysis.origins import is_in_large_library
 from roamcheck.nodes.analysis.syntax_trees import Compiled
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards.explored_sets import ExploredScope
-from roamcheck.nodes.guards.holes import FULL_SCOPE, Scope, find_order_holes
+from roamcheck.nodes.guards.holes import FULL_SCOPE, Scope, Wording, find_order_holes
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.runtime import reruns_handlers
 from roamcheck.nodes.values.all_orders import node_view
@@ -25,11 +25,12 @@ def set_warnings(
     network: Network,
     class_nodes: Iterable[object] = (),
     class_scan: Scan | None = None,
-    executed: Iterable[int] = (),
+    executed: Collection[int] = (),
     keeps_sets: bool = False,
     scope: Scope = FULL_SCOPE,
     observed: Iterable[Compiled] = (),
     unsettled: Collection[str] | None = None,
+    wording: Wording | None = None,
 ) -> Iterator[str]:
     """Yield the warnings for all handlers, properties and function moves.
 
@@ -66,7 +67,8 @@ def set_warnings(
     functions = [unwrap(getattr(function, "func", function)) for function in properties]
     if unsettled is not None and reruns_handlers(network_runtime(network)):
         kinds = [node.kind if isinstance(node, Blueprint) else type(node) for node in nodes]
-        scope = ExploredScope(scan, kinds, [*properties, *function_moves(network)], unsettled)
+        outside = [*properties, *function_moves(network)]
+        scope = ExploredScope(scan, kinds, outside, unsettled, executed)
     return find_order_holes(
         scan,
         executed={*executed, *ran},
@@ -76,4 +78,5 @@ def set_warnings(
         keeps_sets=keeps_sets,
         observes_sends=observes_send_order(network),
         scope=scope,
+        wording=wording,
     )

@@ -15,6 +15,7 @@ from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.guards.set_slots import diverted_iterations
 from roamcheck.nodes.handlers import HANDLERS, QUERIES
 from roamcheck.nodes.overriding import override
+from roamcheck.nodes.values.set_order import SOME_ORDERS
 
 from .sets.flow import SetUse
 
@@ -22,7 +23,9 @@ from .sets.flow import SetUse
 class ExploredScope(Scope):
     """`scan` has all code, `kinds` are the node classes, and `outside` the properties and moves.
 
-    At the places in `unsettled`, only a sample of the orders was run; see `built_sets.py`.
+    At the places in `unsettled`, only a sample of the orders was run; see `built_sets.py`. Of a
+    library, only the code counts that class nodes have `executed`: names do not show who else may
+    call a function of a large one.
     """
 
     def __init__(
@@ -31,21 +34,26 @@ class ExploredScope(Scope):
         kinds: Iterable[type],
         outside: Iterable[object],
         unsettled: Collection[str],
+        executed: Collection[int],
     ) -> None:
         self.scan = scan
         self.kinds = {*kinds}
         self.outside = [*outside]
         self.unsettled = unsettled
+        self.executed = executed
 
     @override
     def warning_for(self, use: SetUse) -> str | None:
         warning = super().warning_for(use)
-        if warning is not OWN_SET or diverted_iterations().isdisjoint(use.form or Iteration(0)):
-            return warning
         code = use.function.code
+        is_run = warning is OWN_SET or id(code) in self.executed
+        if not is_run or diverted_iterations().isdisjoint(use.form or Iteration(0)):
+            return warning
+        if id(code) in self.unwatched:
+            return warning
         lines = range(code.co_firstlineno, (use.function.tree.end_lineno or use.last_line) + 1)
         is_unsettled = any(location(code, line) in self.unsettled for line in lines)
-        return warning if is_unsettled or id(code) in self.unwatched else None
+        return SOME_ORDERS if is_unsettled else None
 
     @cached_property
     def unwatched(self) -> set[int]:

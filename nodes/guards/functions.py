@@ -29,7 +29,7 @@ from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.mutation import ACTIVE
 from roamcheck.nodes.objects.class_layout import is_native
 from roamcheck.nodes.values.identity import MUTABLE, SERIAL, is_standard, referent
-from roamcheck.nodes.values.set_order import sample_warning
+from roamcheck.nodes.values.set_order import AgreeingOrders, sample_warning
 
 from .external import only_varies, reads_clock, uses_files, uses_process
 from .purity import Guards
@@ -85,6 +85,7 @@ class FunctionGuards(Guards):
             self.import_time = None  # a property runs in no real process
         self.serials: set[str] = set()  # of the objects that `add_input` has seen
         self.sampled_sets: set[str] = set()  # the places at which set orders were left out
+        self.deciding_sets: set[str] = set()  # where an order has changed a property's verdict
         self.unsettled_sets: set[str] = set()  # see `Reordered`
         self.holes: dict[int, list[str]] = {}  # by how much code had run when they were sought
 
@@ -219,7 +220,10 @@ class FunctionGuards(Guards):
     def warnings(self) -> Iterator[str]:
         """Yield a warning for what is on trial, and for what the profile hook cannot see."""
         yield from self.observed_warnings()
-        yield from (sample_warning([place]) for place in sorted(self.sampled_sets))
+        for place in sorted(self.sampled_sets):
+            warning = sample_warning([place])
+            has_agreed = self.may_remember and place not in self.deciding_sets
+            yield AgreeingOrders(warning) if has_agreed else warning
         if not self.shared.traits.is_predictable:
             yield from self.hidden_uses()
 

@@ -6,7 +6,7 @@ import ast
 import os
 import sys
 import weakref
-from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from dis import get_instructions
 from functools import partial
 from types import BuiltinFunctionType, CodeType, ModuleType
@@ -60,6 +60,9 @@ EXACT_TYPE = (
 )
 ORDER_NAMES = {"set", "frozenset", "hash"}
 EXTERNAL_NAMES = {"environ", "getenv", "putenv", "time", "random", "datetime"}
+Places = Mapping[str, Sequence[str]]  # by the template of their warning
+Unreadable = Mapping[CodeType, set[str]]  # the risky names in code that has no source
+Wording = Callable[[Places, Unreadable], Iterator[str]]
 
 
 class Scope:
@@ -146,12 +149,14 @@ def find_order_holes(
     keeps_sets: bool,
     observes_sends: bool,
     scope: Scope,
+    wording: Wording | None = None,
 ) -> Iterator[str]:
     """Yield warnings for uses of `hash` and `type`, and of sets that get only one order.
 
     Of the library code whose address is in `watched`, that in `executed` has run. Other library
     code is inspected where a call names it. That is hopeless in a large library, where a few names
-    lead to nearly all functions, so it gets a warning. For the other parameters, see `SetFlow`.
+    lead to nearly all functions, so it gets a warning. `wording` takes the place of `describe`.
+    For the other parameters, see `SetFlow`.
     """
     relevant = relevant_code(scan, executed)
     roots, unreadable = parse_functions(relevant)
@@ -184,7 +189,7 @@ def find_order_holes(
         places[EXACT_TYPE] = [location(f.code, line) for f, line in flow.type_tests]
     for function in dict.fromkeys(function for function, _ in flow.summaries):
         places[HASH] += [location(function.code, line) for line in hash_uses(function)]
-    yield from describe(places, {code: order_names(code) for code in unreadable})
+    yield from (wording or describe)(places, {code: order_names(code) for code in unreadable})
 
 
 def relevant_code(scan: Scan, executed: Container[int]) -> list[Compiled]:
@@ -208,9 +213,7 @@ def library_callees(callers: Iterable[Compiled], candidates: Iterable[Compiled])
     return found
 
 
-def describe(
-    places: Mapping[str, Sequence[str]], unreadable: Mapping[CodeType, set[str]]
-) -> Iterator[str]:
+def describe(places: Places, unreadable: Unreadable) -> Iterator[str]:
     """Yield the warnings, given the places by template, and the risky names in unreadable code."""
     for template, where in places.items():
         if where:

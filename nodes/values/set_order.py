@@ -155,11 +155,19 @@ class SkippedOrders(str):
     __slots__ = ()
 
 
+class AgreeingOrders(SkippedOrders):
+    """Such a warning about a property that had one verdict in all the orders that were tried."""
+
+    __slots__ = ()
+
+
+SOME_ORDERS = SkippedOrders(
+    "a set is iterated at {}, and only some of its orders were tried; " + SORT_OR_LIST
+)
+
+
 def sample_warning(places: Iterable[str]) -> str:
-    return SkippedOrders(
-        f"a set is iterated at {format_places(sorted(places))}, and only some of its orders were"
-        f" tried; {SORT_OR_LIST}"
-    )
+    return SkippedOrders(SOME_ORDERS.format(format_places(sorted(places))))
 
 
 def note_sampled(places: set[str]) -> None:
@@ -233,6 +241,8 @@ def decisive_result(call: Callable[[], T], seeks_true: bool | None) -> T:
         enumeration = Enumeration(first)
         for schedule in enumeration:
             if ((other := schedule.run(call)) is True) is not (result is True):
+                if (guards := ACTIVE.value) is not None:
+                    guards.deciding_sets |= enumeration.places()
                 if seeks_true is not None:
                     return other
                 note_sampled(enumeration.places())

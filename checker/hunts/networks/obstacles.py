@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dis
+from collections.abc import Iterator
 
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.compiler.guards import NetworkGuards
@@ -11,8 +12,17 @@ from roamcheck.model.network import Network
 from roamcheck.nodes.analysis.bytecode import assigned_attributes
 from roamcheck.nodes.analysis.origins import location
 from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.guards import holes
 from roamcheck.nodes.guards.determinism import is_generated, is_predictable, is_pure_builtin
 from roamcheck.nodes.guards.reachability import Scan
+
+CAUSES: dict[str, str] = {
+    holes.OWN_SET: "a set may be iterated at {}",
+    holes.LIBRARY_SET: "a library may iterate over a set at {}",
+    holes.HASH: "hash() is used at {}",
+    holes.UNREAD: "there is too much code behind {} to search it for sets",
+    holes.EXACT_TYPE: "a type is compared with set or frozenset at {}",
+}
 
 
 def why_guarded(
@@ -26,25 +36,24 @@ def why_guarded(
     if has_frozen and not guards.steps.shared.traits.is_predictable:
         return f"a frozen node or a move uses {unpredictable_use(guards.steps.shared.scan)}"
     if classes is None:
-        return subject_of(next(set_warnings(network), None))
+        return next(set_warnings(network, wording=causes), None)
     if place := class_change(classes):  # only a snapshot reports the change
         return f"a node may change its class in the function at {place}"
     if is_cleared:
         return None
-    for kind, stubs in classes.stubs.items():
-        if stubs.patches:
-            return f"{kind.__name__} has stubs"
     initial = [state.restore() for each in classes.initial_states for state in each.values()]
     # A watch sees the loops of class nodes, but neither `pop` nor a loop in any other code.
     unsettled = None if has_frozen else ()
     scan = classes.guards.shared.scan
-    unseen = set_warnings(network, initial, scan, keeps_sets=True, unsettled=unsettled)
-    return subject_of(next(unseen, None))
+    unseen = set_warnings(
+        network, initial, scan, keeps_sets=True, unsettled=unsettled, wording=causes
+    )
+    return next(unseen, None)
 
 
-def subject_of(warning: str | None) -> str | None:
-    """Drop a warning's consequence and advice, which need not hold under the guards."""
-    return warning and warning.partition(";")[0].partition(", where")[0]
+def causes(places: holes.Places, unreadable: holes.Unreadable) -> Iterator[str]:
+    """Word holes without their consequence and advice, which need not hold under the guards."""
+    return holes.describe({CAUSES[kind]: at for kind, at in places.items() if at}, unreadable)
 
 
 def class_change(classes: ClassNodes) -> str | None:

@@ -29,7 +29,12 @@ from roamcheck.model.compiler.faults.registry import idle_options
 from roamcheck.model.compiler.predicates.properties import default_properties
 from roamcheck.model.network import kind_of
 from roamcheck.nodes.errors import ModelError, RebuildModel, UsageError
+from roamcheck.nodes.guards.holes import LIBRARY_SET, Scope, describe
+from roamcheck.nodes.guards.set_slots import diverted_iterations
+from roamcheck.nodes.guards.sets.flow import SetUse
 from roamcheck.nodes.learned import READS_CLOCK
+from roamcheck.nodes.overriding import override
+from roamcheck.nodes.values.set_order import AgreeingOrders
 
 from .driver import UNIFORM, Driver
 from .graphs import MAX_NODES
@@ -98,12 +103,38 @@ def rehearse(hunt: NetworkHunt, largest: NetworkSystem, graph: Graph) -> Iterato
             found = [*stale_reads(running.layout), *code.builder.guards.warnings()]
             if code.builder.lowering is not None:
                 found += code.builder.lowering.own_warnings()
-        yield from found
+        # A sample of orders is enough for a hunt; see `property_orders.py`.
+        yield from (text for text in found if not isinstance(text, AgreeingOrders))
         is_read |= running.layout.reads_clock()
+    with launcher.guarding():
+        found = undrawn_library_sets(code)
+    yield from found
     if code.classes is not None and code.has_clock:
         with launcher.guarding():
             found = [*stamp_warnings(network, code.classes, is_read=is_read)]
         yield from found
+
+
+class UndrawnScope(Scope):
+    """Keeps the iterations that the watch of a live node does not see, such as `pop`."""
+
+    @override
+    def warning_for(self, use: SetUse) -> str | None:
+        if use.form and diverted_iterations().isdisjoint(use.form):
+            return super().warning_for(use)
+        return None
+
+
+def undrawn_library_sets(code: ModelCode) -> list[str]:
+    """Warn of what `why_guarded` could not know: a library is read only once it has run."""
+    if code.classes is None or code.is_cleared or code.guarded_because:
+        return []
+    return code.set_warnings(
+        executed=code.classes.guards.executed,
+        keeps_sets=True,
+        scope=UndrawnScope(),
+        wording=lambda places, _: describe({LIBRARY_SET: places[LIBRARY_SET]}, {}),
+    )
 
 
 def stateless_properties(code: ModelCode, names: set[str]) -> list[str]:

@@ -16,6 +16,7 @@ from random import Random
 from typing import NamedTuple, TypeVar
 
 from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.networks.warnings import SampleCaveat
 from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.core.support.options import DEFAULT_RUN_LENGTH, SamplingOptions
@@ -136,7 +137,7 @@ def sampled_run(
         graph=graph,
         origin=origin,
         confirm=lambda _: result,
-        warnings=result.warnings,
+        warnings=tuple(text for text in result.warnings if not isinstance(text, SampleCaveat)),
         failures=tuple(ordered),
         transitions=result.stats.transitions,
         reached=frozenset(name for name in result if isinstance(result[name].verdict, Reachable)),

@@ -26,8 +26,8 @@ from roamcheck.nodes.built_sets import BuiltOrders, works_for_model
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.set_slots import plain_iterator
-from roamcheck.nodes.handlers import MAY_BRANCH
-from roamcheck.nodes.values.sets import ORDERS, SetOrders, place_of
+from roamcheck.nodes.handlers import MAY_ORDER
+from roamcheck.nodes.values.sets import MAX_PERMUTED, ORDERS, SetOrders, place_of
 
 
 class NeedsGuards(RoamcheckError):
@@ -50,7 +50,7 @@ class DrawnOrders(BuiltOrders):
             return sorted(members, key=self.sort_key)
         ordered = super().ordered(source, members, usage, frame)
         # A check assumes less of a stored set than of a built one, and they look alike here.
-        if self.has_assumed or effects.event not in MAY_BRANCH:
+        if self.has_assumed or effects.event not in MAY_ORDER:
             self.doubt = self.doubt or f"a set is iterated at {place_of(frame)}"
         return ordered
 
@@ -79,16 +79,24 @@ class CallWatch:
         self.guards = guards
         self.is_hooked = is_hooked
         self.doubt: str | None = None  # kept, since a step turns any exception into a failure
+        self.unsettled: set[str] = set()  # where a set had orders that no seed draws
 
     def __call__(self, effects: LiveCall, run: Callable[[], Any], call: object) -> Any:
         orders = DrawnOrders(effects)
         outer = ORDERS.set(cast(SetOrders, orders))
         try:
+            if (stubs := effects.definition.stubs).patches:
+                with stubs:  # under the hook, since a stub may itself draw a number
+                    return orders.run(self.guards.run, run, partial(self.guards.refuse, call))
             if self.is_hooked:
                 return orders.run(self.guards.run, run, partial(self.guards.refuse, call))
             return orders.run(run)
         finally:
             ORDERS.reset(outer)
+            for place, usage, size in orders.loops:
+                # Where a fold or a broadcast depends on the order, the rotations show it.
+                if size > MAX_PERMUTED and usage is Usage.UNKNOWN:
+                    self.unsettled.add(place)
             if orders.doubt is not None:
                 self.doubt = self.doubt or orders.doubt
                 raise NeedsGuards(self.doubt)

@@ -97,6 +97,8 @@ from .taints import (
 )
 
 MAX_CALL_DEPTH = 12
+# To give up on a call that gets a set means a warning, even if the callee only adds to it.
+MAX_DEPTH_WITH_SET = 24
 # A function is analyzed once for each combination of taints, and those can grow exponentially.
 # So the work is limited. Its unit is the visit of one expression with a small taint.
 MAX_WORK = 500_000
@@ -252,7 +254,9 @@ class SetFlow:
         """
         key = function, frozenset(item for item in taints.items() if item[1])
         if key not in self.summaries:
-            if depth == MAX_CALL_DEPTH:
+            arguments = (taint for name, taint in taints.items() if not name.startswith("."))
+            is_deep = depth >= MAX_CALL_DEPTH
+            if is_deep and (depth == MAX_DEPTH_WITH_SET or not any(map(holds_set, arguments))):
                 self.give_up(function, taints)
                 return CLEAN, {}
             self.summaries[key] = CLEAN, {}  # for recursive calls

@@ -220,7 +220,7 @@ def test_a_library_keeps_the_nodes_live_and_a_late_draw_is_still_refused():
 
 class ListsOnLoss(Greeter):
     def receive(self, sender, message):
-        self.peers = {sender, self.name}
+        self.peers = {sender, self.name} if self.is_fixed else {1, 2}
 
     def link_down(self, other):
         if hasattr(self, "peers"):
@@ -236,12 +236,77 @@ def runs_of(model, seeds, nodes=3, **options):
 
 
 def test_a_fallback_to_the_guards_names_its_line_and_ends_with_its_seed():
-    model = model_of(ListsOnLoss, may=[LinkDown], at_most=1, terminates=True)
+    model = model_of(ListsOnLoss, is_fixed=False, may=[LinkDown], at_most=1, terminates=True)
     runs = runs_of(model, range(16))
     (reason,) = {run.guarded_because for run in runs.values()} - {None}
     assert "a set is iterated at test_live_nodes.py:" in reason
     assert any(run.guarded_because is None for run in runs.values())
     assert runs == runs_of(model, reversed(range(16)))
+
+
+def test_a_loop_over_names_in_link_down_keeps_the_nodes_live():
+    model = model_of(ListsOnLoss, may=[LinkDown], at_most=1, terminates=True)
+    assert {run.guarded_because for run in runs_of(model, range(8)).values()} == {None}
+
+
+class Stubbed(Greeter):
+    stubs = {"random.random": lambda node: 0.5}  # noqa: RUF012
+
+    def actions(self):
+        return [] if random.random() == 0.5 else ["unstubbed"]
+
+    def act(self, action):
+        raise AssertionError(action)
+
+    def receive(self, sender, message):
+        assert random.random() == 0.5
+        if self.is_fixed == "draws":
+            self.items.append(random.getrandbits(8))
+        elif self.is_fixed == "reads":
+            with open(__file__) as file:
+                self.items.append(file.read(1))
+
+
+def test_a_stub_keeps_the_nodes_live_and_excuses_nothing_else():
+    (run,) = runs_of(model_of(Stubbed, terminates=True), [1]).values()
+    assert (run.guarded_because, run.failures) == (None, ())
+    for fault, call in ("draws", "getrandbits"), ("reads", "open"):
+        with pytest.raises(ModelError, match=f"calls .*{call}"):
+            runs_of(model_of(Stubbed, fault, terminates=True), [1])
+
+
+class ListsLate(Greeter):
+    def receive(self, sender, message):
+        if message < 70:  # beyond the rehearsal
+            self.send(sender, message + 1)
+            return
+        for letter in set(self.is_fixed):
+            self.items.append(letter)
+
+
+@pytest.mark.parametrize(("members", "warnings"), [("abc", 0), ("abcde", 1), ((1, 2), 1)])
+def test_a_built_set_gets_a_warning_only_for_orders_that_no_seed_draws(members, warnings):
+    result = hunt(model_of(ListsLate, members, terminates=True), nodes=2, examples=1)
+    assert ["only some of its orders" in text for text in result.warnings] == [True] * warnings
+
+
+def has_links(net):
+    ends = [a for a, b in net.links]
+    return len(ends) > 1
+
+
+def begins_low(net):
+    ends = [a for a, b in net.links]
+    return ends[0] != "n03"
+
+
+def test_a_loop_over_the_links_is_reported_only_if_its_order_matters():
+    blind, dependent = (
+        hunt(model_of(ListsOnLoss, always=[each]), nodes=4, examples=1)
+        for each in (has_links, begins_low)
+    )
+    assert not blind.warnings
+    assert "only some of its orders" in " ".join(dependent.warnings)
 
 
 def test_workers_agree_on_a_property_that_writes():

@@ -1,0 +1,72 @@
+"""Notice a property whose verdict depends on the order of a set such as `net.links`.
+
+A check tries up to 120 orders for each call, and warns if there are more. A triangle's links have
+720, so nearly every hunt would warn. It repeats some calls in a few orders instead, and warns only
+if their verdicts differ.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from types import FrameType
+from typing import Any, cast
+
+from roamcheck.nodes.analysis.usage import Usage
+from roamcheck.nodes.built_sets import sampled_order, works_for_model
+from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.nodes.values.identity import identity
+from roamcheck.nodes.values.sets import ORDERS, SetOrders, place_of, set_usage
+
+MAX_ROTATED = 12  # the links of four nodes; a larger set makes calls dear, and is only reversed
+
+
+class SampledOrders:
+    """Gives each view its `sampled_order` of this number, at a fraction of a `Schedule`'s cost."""
+
+    def __init__(self, number: int) -> None:
+        self.number = number
+        self.places: set[str] = set()
+        self.orders: dict[frozenset[Any], list[Any]] = {}
+
+    def iterate(
+        self, source: Any, members: list[Any], caller: FrameType, is_loop: bool
+    ) -> Iterator[Any]:
+        if not works_for_model(caller):
+            return iter(members)
+        if is_loop and set_usage().usage_in(caller, members, is_property=True) is Usage.FREE:
+            return iter(members)
+        self.places.add(place_of(caller))
+        content = frozenset(map(id, members))
+        if content not in self.orders:  # the entry keeps these addresses in use
+            members.sort(key=identity)
+            ranks = sampled_order(len(members), self.number)
+            self.orders[content] = [members[rank] for rank in ranks]
+        return iter(self.orders[content])
+
+    def on_derived(self, result: Any, source: Any) -> None:
+        """A set is known by its members here, so its origin does not matter."""
+
+    def verdict(self, call: Callable[[], bool | str]) -> bool | None:
+        """Return whether the property holds in these orders, or None if it raises."""
+        outer = ORDERS.set(cast(SetOrders, self))
+        try:
+            return call() is True
+        except (RoamcheckError, MemoryError):
+            raise
+        except Exception:
+            return None
+        finally:
+            ORDERS.reset(outer)
+
+
+def deciding_places(call: Callable[[], bool | str], holds: bool) -> set[str]:
+    """Return where a property iterates over sets, if some order contradicts `holds`."""
+    first = SampledOrders(0)
+    if first.verdict(call) is not holds:
+        return first.places
+    size = max(map(len, first.orders), default=0)
+    others = size if size <= MAX_ROTATED else 1
+    for orders in map(SampledOrders, range(1, others + 1)):
+        if orders.verdict(call) is not holds:
+            return orders.places
+    return set()

@@ -7,13 +7,15 @@ ask for the user's own function, through `acyclic_parts`.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
 from inspect import signature
 from typing import Any
 
 from roamcheck.nodes.errors import ModelError
 
-NextHop = Callable[[Any], str | Iterable[str | None] | None]
-Rank = Callable[[Any], Any]
+# Both get a node, and perhaps the name of a destination.
+NextHop = Callable[..., str | Iterable[str | None] | None]
+Rank = Callable[..., Any]
 DESCRIPTION = "the next hops never form a cycle"
 
 
@@ -29,34 +31,60 @@ def acyclic(next_hop: NextHop, rank: Rank | None = None) -> Callable[[Any], bool
 
     Args:
         next_hop: Gets each node, and returns a node's name, None, or several names. A node that
-            is its own next hop is a cycle.
+            is its own next hop is a cycle. A second parameter without a default gets the name of
+            each other node, as the destination; `prove` does not cover that.
         rank: Only for `prove`, which otherwise infers it. Gets a node, and returns a tuple that
             never rises, and that is lower at each next hop.
     """
-    require_function_of_node("next_hop", next_hop)
-    if rank is not None:
-        require_function_of_node("rank", rank)
+    has_destination = takes_destination(next_hop)
+    if not (has_destination or accepts(next_hop, 1)):
+        raise ModelError(
+            "acyclic: next_hop must be a function of one node, or of a node and a destination"
+        )
+    if not (rank is None or accepts(rank, 1) or (has_destination and accepts(rank, 2))):
+        raise ModelError(
+            "acyclic: rank must be a function of one node;"
+            " it may also take a destination if next_hop does"
+        )
 
     def has_no_cycle(net: Any) -> bool | str:
         # Nodes go only to `next_hop`, so the analysis of the fields read can follow them.
         cycle = find_cycle({name: next_hop(node) for name, node in net.nodes.items()})
         return f"the next hops form a loop: {' → '.join(cycle)}" if cycle else True
 
+    def has_no_cycle_to_any(net: Any) -> bool | str:
+        for destination in net.nodes:
+            # Not in a helper, where that analysis would no longer know `next_hop`.
+            results = {
+                name: None if name == destination else next_hop(node, destination)
+                for name, node in net.nodes.items()
+            }
+            if cycle := find_cycle(results):
+                return f"the next hops to {destination} form a loop: {' → '.join(cycle)}"
+        return True
+
+    prop = has_no_cycle_to_any if has_destination else has_no_cycle
     name = getattr(next_hop, "__name__", "<lambda>")
     is_named = name != "<lambda>"
-    has_no_cycle.__name__ = name if is_named else "acyclic"
-    has_no_cycle.__doc__ = (next_hop.__doc__ if is_named else None) or DESCRIPTION
-    vars(has_no_cycle)["acyclic_parts"] = next_hop, rank  # the scan of the guards follows this
-    return has_no_cycle
+    prop.__name__ = name if is_named else "acyclic"
+    prop.__doc__ = (next_hop.__doc__ if is_named else None) or DESCRIPTION
+    vars(prop)["acyclic_parts"] = next_hop, rank  # the scan of the guards follows this
+    return prop
 
 
-def require_function_of_node(parameter: str, function: Any) -> None:
+def accepts(function: Any, arguments: int) -> bool:
     try:
-        signature(function).bind(None)
+        signature(function).bind(*[None] * arguments)
     except ValueError:  # some built-ins have no signature
         pass
     except TypeError:
-        raise ModelError(f"acyclic: {parameter} must be a function of one node") from None
+        return False
+    return True
+
+
+def takes_destination(next_hop: NextHop) -> bool:
+    """A default, as in `lambda node, root=root: …`, is the user's choice of one destination."""
+    return not accepts(next_hop, 1) and accepts(next_hop, 2)
 
 
 def acyclic_parts(func: Any) -> tuple[NextHop, Rank | None] | None:
@@ -65,15 +93,42 @@ def acyclic_parts(func: Any) -> tuple[NextHop, Rank | None] | None:
     return None if hasattr(func, "__wrapped__") else getattr(func, "acyclic_parts", None)
 
 
-def hop_recorder(func: Any, hops: dict[str, list[str]]) -> Callable[[Any], bool]:
-    """Return a property that always holds, and writes the next hops that `func` sees to `hops`."""
+@dataclass
+class Routes:
+    """The next hops that a page draws, by node."""
+
+    destination: str | None = None
+    hops: dict[str, list[str]] = field(default_factory=dict)
+
+
+def hop_recorder(func: Any, routes: Routes) -> Callable[[Any], bool]:
+    """Return a property that always holds, and writes the next hops that `func` sees to `routes`.
+
+    If a destination is needed and none is set, it takes the one that a violation would name.
+    Without a loop, it takes the one to which most nodes have a route.
+    """
     next_hop, _ = func.acyclic_parts
 
+    def hops_to(net: Any, *destination: str) -> dict[str, list[str]]:
+        return {
+            name: [] if name in destination else sorted(hops_of(next_hop(node, *destination)))
+            for name, node in net.nodes.items()
+        }
+
+    def interest(hops: dict[str, list[str]]) -> int:
+        return len(hops) if find_cycle(hops) else sum(map(bool, hops.values()))
+
     def record(net: Any) -> bool:
-        hops.update({name: sorted(hops_of(next_hop(node))) for name, node in net.nodes.items()})
+        routes.hops = hops_to(net)
         return True
 
-    return record
+    def record_one_destination(net: Any) -> bool:
+        if routes.destination is None:
+            routes.destination = max(net.nodes, key=lambda name: interest(hops_to(net, name)))
+        routes.hops = hops_to(net, routes.destination)
+        return True
+
+    return record_one_destination if takes_destination(next_hop) else record
 
 
 def hops_of(result: Any) -> tuple[str, ...]:

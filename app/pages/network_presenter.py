@@ -25,7 +25,7 @@ from roamcheck.checker.core.verdicts.failures import user_frames
 from roamcheck.checker.core.wording.changes import slot_differences
 from roamcheck.checker.core.wording.display import display_violation
 from roamcheck.checker.core.wording.readable import readable
-from roamcheck.model.acyclic import find_cycle
+from roamcheck.model.acyclic import Routes, find_cycle
 from roamcheck.model.compiler.network_layout import is_history
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import NodeState, method_of
@@ -161,28 +161,36 @@ class NetworkPagePresenter(PagePresenter):
             if peer != name and peer in nodes and (name, peer) not in half_open
         }
         crashed = tuple(name for name, value in nodes.items() if not value.up)
-        next_hops, cycle = self.routes(state)
+        routes, cycle = self.routes(state, self.destination)
         return Topology(
             tuple(sorted(links)),
             crashed=crashed,
             half_open=half_open,
             blocked=blocked,
             connections=connections,
-            next_hops=next_hops,
+            next_hops=routes.hops or None,
+            destination=routes.destination,
             cycle=cycle,
         )
 
-    def routes(self, state: State) -> tuple[dict[str, list[str]] | None, list[str]]:
+    @cached_property
+    def destination(self) -> str | None:
+        """The last state chooses it for all, so that the reader sees one loop form."""
+        routes, _ = self.routes(self.trace.vectors[-1], None)
+        return routes.destination
+
+    def routes(self, state: State, destination: str | None) -> tuple[Routes, list[str]]:
         """Return the next hops and the cycle of an `acyclic` property, preferably the trace's."""
         trace = self.trace
         for prop in sorted(trace.model.properties, key=lambda each: each.name != trace.property):
-            if prop.predicates and (next_hops := prop.predicates[0].next_hops):
+            if prop.predicates and (record_hops := prop.predicates[0].record_hops):
                 # A function that raises here must not cost the user the page.
                 with suppress(Exception), HandlerOutput().diverted(), trace.system.imports():
-                    hops = next_hops(state)
-                    return hops, find_cycle(hops)
+                    routes = Routes(destination)
+                    record_hops(state, routes)
+                    return routes, find_cycle(routes.hops)
                 break
-        return None, []
+        return Routes(), []
 
     def node_tables(self, state: State) -> dict[str, Table]:
         """Return the fields of each node, with extra rows for its timers and a crash."""

@@ -165,7 +165,8 @@ function describeFaults(net) {
 function describeRoutes(net) {
   if (net.nextHops) {
     const loop = net.cycle ? `<span class="bad">${net.cycle.map(esc).join(" → ")} ✗ routing loop</span>` : "no loop";
-    return `<p class="route"><span class="key"></span>Next hops: ${loop}.</p>`;
+    const to = net.destination ? ` to <b>${esc(net.destination)}</b>` : "";
+    return `<p class="route"><span class="key"></span>Next hops${to}: ${loop}.</p>`;
   }
   if (!subscriber) return "";
   const home = net.at[subscriber];

@@ -281,6 +281,7 @@ def topology_data(topology: Topology) -> dict[str, object]:
         "at": topology.attachments,
         "hops": topology.hops,
         "nextHops": topology.next_hops,
+        "destination": topology.destination,
         "cycle": topology.cycle or None,
         "halfOpen": topology.half_open,
         "blocked": topology.blocked,

@@ -82,6 +82,7 @@ class Topology:
     connections: tuple[ConnectionEnd, ...] = ()  # over tcp, numbered by the trace's names
     next_hops: Mapping[str, list[str]] | None = None  # by node, if a property is `acyclic`
     cycle: Sequence[str] = ()  # among those, such as (a, b, a)
+    destination: str | None = None  # of those, if the property takes one
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import pytest
 
-from roamcheck import ModelError, Network, Node, Program, acyclic, check, hunt
+from roamcheck import ModelError, Network, Node, Program, acyclic, check, hunt, prove
 from roamcheck.app.pages.network_presenter import NetworkPagePresenter
 from roamcheck.checker.hunts.networks.network import code_key
 from roamcheck.model.acyclic import acyclic_parts, find_cycle
@@ -125,7 +125,17 @@ def test_a_hop_that_is_no_node_does_not_pass(hop):
         check(network({"a": hop, "b": None}))
 
 
-@pytest.mark.parametrize("arguments", [["hop"], [lambda: None], [lambda router: None, 3]])
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        ["hop"],
+        [lambda: None],
+        [lambda router: None, 3],
+        [lambda a, b, c: None],
+        [lambda a, *, to: None],
+        [lambda a: None, lambda a, to: ()],
+    ],
+)
 def test_bad_arguments_are_refused(arguments):
     with pytest.raises(ModelError, match="must be a function of one node"):
         acyclic(*arguments)
@@ -173,3 +183,53 @@ class Daemon(Program):
 def test_it_sees_the_globals_of_a_program():
     prop = acyclic(lambda daemon: ROUTES.get("default"))
     assert check(Network({"a": Daemon()}, always=[prop]))[prop].failed
+
+
+def towards(router, destination):
+    return router.hop if destination in "cd" else None
+
+
+@pytest.mark.in_ci
+@pytest.mark.parametrize("kind", [Router, Frozen])
+def test_a_loop_to_one_destination_is_named_and_drawn(kind):
+    prop = acyclic(towards, rank=lambda router, destination: ())
+    trace = check(network(RING | {"d": "a"}, prop, kind))[prop].trace
+    assert "the next hops to d form a loop: a → b → c → a" in str(trace)
+    first, *_, last = map(NetworkPagePresenter(trace).topology, trace.vectors)
+    assert (first.destination, first.cycle) == ("d", [])
+    assert (last.destination, last.cycle) == ("d", [*"abca"])
+    assert node_reads(prop, ["net"]).attributes == {"hop"}
+
+
+@pytest.mark.in_ci
+def test_the_destination_is_not_asked():
+    prop = acyclic(lambda router, to: 1 / 0 if to == router.name else router.hop)
+    result = check(network(RING, prop))
+    assert result.ok
+    assert not result.warnings
+
+
+@pytest.mark.in_ci
+def test_a_parameter_with_a_default_is_no_destination():
+    prop = acyclic(lambda router, to="elsewhere": router.hop if to == "elsewhere" else None)
+    assert check(network(RING, prop))[prop].failed
+
+
+@pytest.mark.in_ci
+def test_destinations_are_interchangeable_if_the_function_treats_them_alike():
+    def checked(hub, function=lambda router, to: router.hop):
+        choices = {"hub": hub, "b": "hub", "c": "hub"}
+        return check(network(choices, acyclic(function), symmetric=[["b", "c"]]))
+
+    assert checked(None).stats.states == 3
+    assert checked(frozenset("bc"))["acyclic"].failed
+    with pytest.raises(ModelError, match="not interchangeable"):
+        checked(frozenset("bc"), towards)
+
+
+@pytest.mark.in_ci
+def test_a_proof_needs_one_destination():
+    pytest.importorskip("z3")
+    result = prove(lambda graph: network(dict.fromkeys(graph), acyclic(towards), links=graph))
+    assert result.exit_code == 3
+    assert "needs a model of one destination" in result.summary()

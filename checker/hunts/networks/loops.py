@@ -3,6 +3,7 @@
 A property of `net` reads all nodes, so among 200 it is called only once in 200 steps. Most loops
 are gone by then. But a new loop must pass through a node whose next hop has just changed. So it is
 enough to ask the nodes that a step has changed, and to follow the stored hops from there.
+With destinations, such a node is asked for each, and only the hops that differ are followed.
 
 This only says when to call the property, which still gives the verdict.
 """
@@ -10,14 +11,20 @@ This only says when to call the property, which still gives the verdict.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
+from itertools import compress, count
+from operator import ne
 from typing import Any
 
 from roamcheck.checker.core.live.sparse_slots import SparseState
-from roamcheck.model.acyclic import NextHop, acyclic_parts, hops_of
+from roamcheck.model.acyclic import NextHop, acyclic_parts, find_cycle, hops_of, takes_destination
 from roamcheck.model.compiler.predicates.properties import PropertyCaller
 from roamcheck.model.interface import PropertyKind
+from roamcheck.nodes.errors import ModelError
 
 from .properties import Part, WatchedProperty
+
+Hops = str | tuple[str, ...] | None
+SINGLE_HOPS = frozenset({str, type(None)})
 
 
 class LoopWatch:
@@ -25,11 +32,21 @@ class LoopWatch:
 
     def __init__(self, prop: WatchedProperty, next_hop: NextHop) -> None:
         self.prop = prop
-        self.hops: dict[str, tuple[str, ...]] = {}
+        # By node, a row with a column for each destination, or with one if the function takes none.
+        self.hops: dict[str, list[Hops]] = {}
         self.has_seen_all = True  # false once a node could not be asked
+        has_destination = takes_destination(next_hop)
 
         def store(name: str, node: Any) -> bool:
-            self.hops[name] = hops_of(next_hop(node))
+            row: list[Any]
+            if has_destination:
+                row = [None if each == name else next_hop(node, each) for each in prop.names]
+            else:
+                row = [next_hop(node)]
+            # Several hops are copied, since they may be in a list that the node goes on to change.
+            if not SINGLE_HOPS.issuperset(map(type, row)):
+                row = [hops_of(result) for result in row]
+            self.hops[name] = row
             return True
 
         self.store = PropertyCaller(prop.layout, store, prop.kind).call
@@ -38,12 +55,20 @@ class LoopWatch:
         """Return whether the property may have become false in this step."""
         if not self.has_seen_all:
             return False
-        names: Any = filter(self.hops.__contains__, changed) if self.hops else self.prop.names
-        before = {name: self.hops.get(name) for name in names}
+        if not self.hops:
+            self.has_seen_all = all(self.ask(state, name) for name in self.prop.names)
+            return not self.has_seen_all or self.any_goes_astray()
+        names: Any = filter(self.hops.__contains__, changed)
+        before = {name: self.hops[name] for name in names}
         self.has_seen_all = all(self.ask(state, name) for name in before)
         if not self.has_seen_all:
             return True
-        return any(self.goes_astray(name) for name in before if self.hops[name] != before[name])
+        return any(
+            self.goes_astray(name, column)
+            for name, row in before.items()
+            if row != self.hops[name]
+            for column in compress(count(), map(ne, row, self.hops[name]))
+        )
 
     def ask(self, state: SparseState, name: str) -> bool:
         """Store a node's next hops, and return whether that has worked."""
@@ -57,9 +82,17 @@ class LoopWatch:
                 # change without a step.
                 return False
 
-    def goes_astray(self, start: str) -> bool:
+    def any_goes_astray(self) -> bool:
+        """Search each column once. A walk from every entry would take cubic time on a line."""
+        columns = zip(*self.hops.values(), strict=True)
+        try:
+            return any(find_cycle(dict(zip(self.hops, each, strict=True))) for each in columns)
+        except ModelError:
+            return True
+
+    def goes_astray(self, start: str, column: int) -> bool:
         """Return whether the hops from a node lead back to it, or to a name that is no node's."""
-        pending = [*self.hops[start]]
+        pending = [*hops_of(self.hops[start][column])]
         seen = set()
         while pending:
             name = pending.pop()
@@ -67,7 +100,7 @@ class LoopWatch:
                 return True
             if name not in seen:
                 seen.add(name)
-                pending += self.hops[name]
+                pending += hops_of(self.hops[name][column])
         return False
 
 

@@ -23,7 +23,7 @@ from roamcheck.checker.core.loading.factories import build_network
 from roamcheck.checker.core.loading.projects import model_errors
 from roamcheck.checker.hunts.networks.graphs import MAX_NODES, draw_graph
 from roamcheck.checker.hunts.networks.hunt import GRAPH, NetworkHunt
-from roamcheck.model.acyclic import acyclic_parts
+from roamcheck.model.acyclic import acyclic_parts, takes_destination
 from roamcheck.model.compiler.predicates.properties import declared_properties
 from roamcheck.model.network import (
     PROPERTY_LISTS,
@@ -221,15 +221,19 @@ def networks_on(hunt: NetworkHunt, graphs: Iterable[Graph]) -> Iterator[tuple[Gr
         yield graph, network
 
 
-def property_names(hunt: NetworkHunt) -> tuple[list[str], list[str]]:
-    """Return the `acyclic` properties and the others, even those that small graphs lack."""
+def property_names(hunt: NetworkHunt) -> tuple[dict[str, bool], list[str]]:
+    """Return the `acyclic` properties and the others, even those that small graphs lack.
+
+    Each of the former comes with whether it takes a destination.
+    """
     graphs = [draw_graph(range(3, 4), Random(0)), graph_of("ring", PROBE_SIZE, Random(0))]
-    judged: dict[str, Any] = {}
+    judged: dict[str, bool] = {}
     declared: dict[str, Any] = {}
     for _, network in networks_on(hunt, graphs):
-        judged.update(acyclic_properties(network))
+        for name, (next_hop, _) in acyclic_properties(network).items():
+            judged[name] = judged.get(name) or takes_destination(next_hop)
         declared.update(declared_properties(network))
-    return [*judged], [name for name in declared if name not in judged]
+    return judged, [name for name in declared if name not in judged]
 
 
 def has_copy_hook(kind: type) -> bool:

@@ -46,6 +46,10 @@ MAX_LITERALS = 3
 # If nodes stop learning names, a step names only these more: a sender, and those in its message.
 SPARE_PEERS = 3
 CPU_SECONDS = 100  # for a property, unless the user has asked for a bound
+MANY_DESTINATIONS = Obstacle(
+    "a proof needs a model of one destination, but this property ranges over all",
+    advice="let each node keep only its route to one, or search with `roamcheck hunt`",
+)
 
 
 class OutOfTime(Unfollowed):
@@ -101,14 +105,14 @@ def answers_for(
     system = system_for(hunt, hunt.sample(HUNTED_SIZES[0]))
     validate_keywords(system.network)
     with system.imports():
-        names, others = property_names(replace(hunt, topology=topology))
-    if not names:
+        has_destination, others = property_names(replace(hunt, topology=topology))
+    if not has_destination:
         raise UsageError(
             "only `acyclic` properties can be proved; add one, as in"
             " always=[acyclic(lambda node: node.next_hop)]"
         )
     compile_once(hunt)
-    result = ModelProof(hunt.factory.name, [*map(Verdict, names)], tuple(others), peers)
+    result = ModelProof(hunt.factory.name, [*map(Verdict, has_destination)], tuple(others), peers)
     if topology is not None:
         on_map = replace(hunt, topology=topology, nodes=topology.sizes())
         whole = system_for(on_map, topology.graph)
@@ -118,6 +122,9 @@ def answers_for(
     load = partial(load_network_hunt, target, params=params, **options)
     try:
         for verdict in result.verdicts:
+            if has_destination[verdict.name]:
+                verdict.obstacle = MANY_DESTINATIONS
+                continue
             with system.imports(), silenced():
                 with_map = replace(hunt, topology=topology)
                 Attempt(with_map, verdict, peers, as_callback(progress)).run()

@@ -11,9 +11,17 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
 
 from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.traces.calm_phases import without_middles
 from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
 from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.news import ROUTINE_ACTIONS, News, Place, find_news, grouped
+from roamcheck.checker.core.traces.news import (
+    ROUTINE_ACTIONS,
+    News,
+    Place,
+    Truths,
+    find_news,
+    grouped,
+)
 from roamcheck.checker.core.traces.reasons import packed
 from roamcheck.checker.core.traces.trace import (
     UNFOLDING,
@@ -38,11 +46,12 @@ MAX_CHANGES = 6  # of one node in a fold; a dict may gain a key in every round
 
 
 def round_folds(trace: Trace) -> list[Fold]:
-    """Return a fold for each run of steps without news. None crosses the start of the cycle."""
+    """Return a fold for each run of steps that is left out. None crosses the cycle's start."""
     if len(without_ticks(trace.steps)) <= FEW_STEPS:
         return []
-    news = find_news(trace)
-    kept = {*news.steps}
+    truths = Truths(trace)
+    news = find_news(trace, truths)
+    kept = {*without_middles(trace, news.steps, truths)}
     if trace.loop_start is None:
         kept.add(trace.length)
     elif len(cycle := without_ticks(trace.steps[trace.loop_start :])) <= FEW_STEPS:
@@ -72,6 +81,8 @@ def fold_of(run: Sequence[TraceStep], news: News) -> Fold:
     numbers = numbers_of(run)
     recurring = [change.place for change in news.recurring if change.step in numbers]
     title = "earlier changes recur" if recurring else "no news"
+    if not news.steps.isdisjoint(numbers):
+        title = "changes go on"
     changes = packed([*net_changes(run, recurring)], "; ")
     return Fold(numbers, f"{title} {extent(run)}", tuple(changes))
 
@@ -90,11 +101,15 @@ def net_changes(run: Sequence[TraceStep], recurring: Sequence[Place]) -> Iterato
         if not isinstance(old, NodeState) or presenter.is_hidden(spec.name):
             continue
         if texts := [each.description for each in slot_differences(spec.name, old, new)]:
-            if len(texts) > MAX_CHANGES:
-                texts[MAX_CHANGES - 1 :] = [f"and {len(texts) - MAX_CHANGES + 1} more"]
-            yield f"{spec.name}: {', '.join(texts)}"
+            yield f"{spec.name}: {first_few(texts)}"
         if paths := dict.fromkeys(place.path for place in recurring if place.owner == spec.name):
-            yield f"{spec.name}: changes again in {', '.join(paths)}"
+            yield f"{spec.name}: changes again in {first_few([*paths])}"
+
+
+def first_few(texts: Sequence[str]) -> str:
+    if len(texts) > MAX_CHANGES:
+        texts = [*texts[: MAX_CHANGES - 1], f"and {len(texts) - MAX_CHANGES + 1} more"]
+    return ", ".join(texts)
 
 
 def folded_text(

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from itertools import islice
 
 from roamcheck.checker.core.live.sparse import LANES
 from roamcheck.checker.core.networks.system import NetworkSystem
@@ -26,7 +28,7 @@ from roamcheck.checker.core.verdicts.verdict import (
 )
 from roamcheck.checker.hunts.interface import Failure
 from roamcheck.model.compiler.durations import MICROSECONDS
-from roamcheck.model.interface import Model, PropertyKind
+from roamcheck.model.interface import Model, PropertyKind, State
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.learned import ANY_DELAYS, CLOCK_SEED, READS_CLOCK, Learned
 
@@ -36,6 +38,7 @@ from .translation import executions
 
 DEADLINE_ADVICE = "to make that a violation, set converges_within=SECONDS"
 KEPT_CALM_STEPS = 100  # of a run that does not end
+TRIED_REPEATS = 8  # each is judged on the whole trace, and the first nearly always fails alike
 
 
 def as_hunted(system: NetworkSystem, clock_seed: int = 0) -> NetworkSystem:
@@ -100,10 +103,36 @@ def verdict_of(builder: ModelBuilder, model: Model, run: FastRun, failure: Failu
         except ReplayMismatch as error:
             mismatch = error
         else:
+            steps = execution.steps
+            if run.timing is not None and (shorter := at_first_repeat(trace, failure)):
+                trace = shorter
+                steps = steps[: trace.length]
+                loop = trace.loop_start
             assert trace.violation is not None
-            path = Counterexample(execution.initial, execution.steps, loop, trace.violation)
-            return Violated(path)
+            return Violated(Counterexample(execution.initial, steps, loop, trace.violation))
     raise mismatch
+
+
+def at_first_repeat(trace: Trace, failure: Failure) -> Trace | None:
+    """Return a shorter lasso that ends when a state of the cycle first recurs, if that fails too.
+
+    A run on the clock compares few of its states, so it may go round many times before it notices.
+    """
+    if trace.loop_start is None:
+        return None
+    states = trace.vectors
+    cycle = {*states[trace.loop_start :]}
+    prefix = trace.steps[: trace.loop_start]
+    calm_start = max((step.number for step in prefix if is_disturbance(step.step)), default=0)
+    first_seen: dict[State, int] = {}
+    ends = (end for end in range(calm_start, trace.length) if states[end] in cycle)
+    repeats = (end for end in ends if first_seen.setdefault(states[end], end) < end)
+    for end in islice(repeats, TRIED_REPEATS):
+        shorter = replace(trace, steps=trace.steps[:end])
+        loop = first_seen[states[end]]
+        with suppress(ReplayMismatch):  # a part of the cycle may be unfair, or violate nothing
+            return with_violation(shorter, failure.property, loop, failure.violation)
+    return None
 
 
 def beginning(system: NetworkSystem, model: Model, run: FastRun, length: int) -> Execution:

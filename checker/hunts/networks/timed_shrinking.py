@@ -59,11 +59,31 @@ class TimedShrinker(Shrinker):
             self.reduce(self.quick_spans[0])
             self.failure = self.original.failures[0]
             if verified := self.verified():
-                return verified
+                self.best = verified
+                self.quick_spans.clear()
+                self.close_sooner()
+                return self.best
             self.best = self.original
             del self.quick_spans[0]
         self.reduce(None)
         return self.best
+
+    def close_sooner(self) -> None:
+        """Let a lasso turn punctual soon after its last move: drawn delays repeat no state.
+
+        The failure may need the first few of them. Their number doubles, so this needs no budget.
+        """
+        run = self.best
+        if run.loop is None or self.is_small_enough():
+            return
+        calm_start = max(self.move_positions(), default=-1) + 1
+        drawn = 0
+        while calm_start + drawn < run.loop and self.best is run:
+            script = Script(run.graph, run.steps[: calm_start + drawn])
+            candidate = next(self.runs_of(script, 0))
+            if candidate.loop is not None:
+                self.adopt(candidate)
+            drawn = 2 * drawn or len(run.graph)
 
     def use(self, spans: int | None) -> None:
         self.runner = self.hunter.looking_for(self.failure.property, Patience(self.hold, spans))
@@ -81,6 +101,8 @@ class TimedShrinker(Shrinker):
 
     def reduce(self, spans: int | None) -> None:
         self.use(spans)
+        if self.best.length > MOST_COST:  # each candidate would repeat its idle end
+            self.close_sooner()
         self.budget = SMALL_BUDGET
         self.try_edit(around_moves)
         if len(self.best.graph) > FEW_NODES:
@@ -101,6 +123,7 @@ class TimedShrinker(Shrinker):
         self.edit_network()
         was_cut_short = self.budget <= 0
         length = self.best.length
+        self.close_sooner()
         self.shorten_pauses()
         self.budget = SMALL_BUDGET // 4
         self.apply([sooner])

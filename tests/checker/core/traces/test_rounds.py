@@ -195,3 +195,25 @@ def test_longer_intervals_and_timestamps_are_no_news(grow, clock):
     text = str(run(Network(nodes, latency=(0.5, 0.5)), length=60))
     assert "heard" in text
     assert len(text.splitlines()) <= 16, text
+
+
+def restless(number):
+    """No rule takes this for counting, so every message is news."""
+    return f"route{number}"
+
+
+def test_the_middle_of_a_long_calm_phase_keeps_only_changes_of_truth():
+    trace = run(network(restless, goal=lambda b: b.value == "route30"), length=300)
+    text = str(trace)
+    shown = {*map(int, re.findall(r"b receives (\d+)", text))}
+    assert shown & {1, *range(16, 53), 60} == {1, 30, 31, 60}
+    assert text.count("changes go on") == 2
+    assert str(replace(trace, shows_every_step=True)).count("b receives") == 60
+
+
+def test_a_long_violation_of_safety_keeps_its_middle():
+    def is_early(listener: Listener):
+        return listener.value != "route50"
+
+    trace = run(network(restless, always=[is_early]), "is_early", length=252)
+    assert str(trace).count("b receives") == 50

@@ -130,3 +130,37 @@ def test_an_interrupt_keeps_the_failure_that_is_being_shrunk(monkeypatch):
     result = roamcheck.hunt(coast, nodes=6, params={"within": 1}, strategy="swarm")
     assert result.stats.interrupted
     assert result["lit"].failed
+
+
+class Racer(Node):
+    """It fails only if a timer is early, so a wholly punctual run passes."""
+
+    def __init__(self):
+        self.winner = None
+
+    def start(self):
+        self.set_timer("hare", (1, 3))
+        self.set_timer("tortoise", 2.9)
+        self.timeout("beacon")
+
+    def timeout(self, name):
+        if name == "beacon":
+            self.set_timer("beacon", (0.5, 1))
+        else:
+            self.winner = self.winner or name
+
+
+def tortoise_wins(node: Racer):
+    return node.winner == "tortoise"
+
+
+def race(graph):
+    nodes = {name: Racer() for name in graph}
+    return Network(nodes, graph, latency=0.1, eventually_always=[tortoise_wins])
+
+
+def test_a_shrunk_lasso_closes_at_its_first_repeat():
+    trace = roamcheck.hunt(race, nodes=2, first=True, strategy="swarm")["tortoise_wins"].trace
+    assert trace.loop_start is not None
+    assert trace.time < 10
+    assert len({*trace.vectors}) == trace.length

@@ -16,11 +16,18 @@ from .chart import Box, draw_text
 from .probability_plot import LogAxis, coordinates
 from .sweep_causes import MAX_DRAWN_CAUSES, Traces
 from .sweep_costs import cost_section
+from .sweep_headline import sweep_headline, with_headline
 from .sweep_page import document, errors, note, text_table
 
 WIDTH, HEIGHT = 500, 230  # of a plot, in pixels
 LEFT, RIGHT, TOP, BOTTOM = 34, 466, 10, 186  # of the area within its axes
 MAX_COUNT_TICKS = 6
+FINDINGS = {
+    "violated": "a violation",
+    "errors": "an error",
+    "suspected": "a suspected failure",
+    "never_judged": "an unjudged property",
+}
 CONVERGENCE_NOTE = (
     "A run's time is the least converges_within that it meets."
     " Runs that failed, were suspected or were not judged are left out."
@@ -49,17 +56,39 @@ def render_hunt(location: str, summary: Row, traces: Traces) -> str:
     sections["Bounds"] = "".join(f"<p>{escape(line)}</p>" for line in hunt_overview.bounds(summary))
     runs = plural(sum(hunt["seeds"] for hunt in summary["hunts"]), "run")
     steps = plural(sum(hunt["steps"] for hunt in summary["hunts"]), "step")
-    result = [*hunt_overview.comparison_sentences(summary)]
+    result = summary["result"]
     overview = failure_rates(summary)
-    if result:  # the comparison matters most, so the rest is small print
-        overview += "".join(map(note, hunt_overview.outcome_sentences(summary)))
-    return document(location, f"{runs} · {steps}", result or summary["result"], overview, sections)
+    if any(hunt_overview.comparison_sentences(summary)):  # then the rest is small print
+        outcomes = hunt_overview.outcome_sentences(summary)
+        result = [sentence for sentence in result if sentence not in outcomes]
+        overview += "".join(map(note, outcomes))
+    if not is_one_subject(summary):
+        result = with_headline(headline(summary["hunts"]), result, summary)
+    return document(location, f"{runs} · {steps}", result, overview, sections)
+
+
+def is_one_subject(summary: Row) -> bool:
+    """Return whether the first sentence covers the sweep: one model, or a variant and its base."""
+    hunts = summary["hunts"]
+    if len(hunts) == 2:
+        return any(hunt["comparison"] for hunt in hunts) and not summary["errors"]
+    # "Is not shown to break anything" would hide the failures that a lone variant inherits.
+    is_compared = any(hunt_overview.comparison_sentences(summary))
+    return len(hunts) == 1 and (
+        not is_compared or any(hunt_overview.blamed(summary["causes"], "own"))
+    )
+
+
+def headline(hunts: list[Row]) -> str:
+    findings = {text: [h["label"] for h in hunts if h.get(key)] for key, text in FINDINGS.items()}
+    sentence = sweep_headline(findings, len(hunts), "configuration")
+    return sentence if any(findings.values()) else f"{sentence} That is not a proof."
 
 
 def failure_rates(summary: Row) -> str:
     """Return a bar for each configuration: the share of its seeds that fail, with an interval."""
     rows = []
-    for hunt in summary["hunts"]:
+    for hunt in hunt_overview.failures_first(summary):
         if seeds := hunt["seeds"] - hunt["errors"]:
             rate = with_rate({"violated": hunt["cut_short"], "searches": seeds})
             style = ";".join(f"--{name}:{rate[name]:.1%}" for name in ("low", "rate", "high"))
@@ -160,7 +189,8 @@ def grid(unit: str, columns: dict[float, str], rows: dict[float, str]) -> Iterat
 
 
 def convergence_section(summary: Row) -> str:
-    plots = "".join(convergence_plot(hunt) for hunt in summary["hunts"] if hunt.get("convergence"))
+    hunts = hunt_overview.failures_first(summary)
+    plots = "".join(convergence_plot(hunt) for hunt in hunts if hunt.get("convergence"))
     return plots and f'<div class="plots">{plots}</div>{note(CONVERGENCE_NOTE)}'
 
 

@@ -87,7 +87,7 @@ def render_page(
     sizes = (
         f"--lanes:{lifelines};--wide:{chart.pitch}px;--narrow:{narrow}px;--row:{chart.row_height}px"
     )
-    sizes += f";--ahead:{len(view.next_rows)}"
+    sizes += f";--ahead:{len(view.next_rows)};--number:{number_width(view)}px"
     parts = {
         "TITLE": escape(view.title),
         "SENTENCE": escape(view.sentence or view.title),
@@ -187,7 +187,12 @@ def idle_nodes_note(view: TraceView) -> str:
     return f"not involved: {listed}"
 
 
-def step_items(view: TraceView) -> Iterator[str]:
+def number_width(view: TraceView) -> int:
+    """Return the pixels that the longest step number needs: 10 a digit, in bold DejaVu Sans."""
+    return 10 * len(str(view.step_numbers[-1]))
+
+
+def step_items(view: TraceView, can_unfold: bool = True) -> Iterator[str]:
     """Yield a clickable list item for each step, and one for each fold."""
     folds = {row: fold for fold in view.folds for row in fold.rows}
     deviating = {row for each in view.deviations for row in each.rows}
@@ -204,6 +209,8 @@ def step_items(view: TraceView) -> Iterator[str]:
             summary = f"<b>…</b><span><em>{escape(fold.text)}</em></span>"
             button = f'<button data-fold="{index}" title="{escape(fold.text)}">{summary}</button>'
             yield f'<li class="folded">{button}</li>'
+        if fold is not None and not can_unfold:
+            continue
         item = "<li>" if fold is None else '<li class="unfolded">'
         yield f'{item}<button data-step="{index}" title="{title}">{markup}</button></li>'
 

@@ -34,6 +34,7 @@ from roamcheck.spec.protocols import ALGORITHMS, KNOWN_PROTOCOLS
 from . import page
 from .chart import fit_chart
 from .export import view_of
+from .folding import folded_view
 from .sweep_topology import start_strip, topology_strip
 from .view import TraceView
 
@@ -174,11 +175,12 @@ def critical_step(view: TraceView) -> str:
 
 
 def chart(view: TraceView) -> str:
-    """Return the sequence chart of a trace's own page, without its controls."""
-    fitted = fit_chart(view)
+    """Return the sequence chart of a trace's own page, without its controls: folds stay shut."""
+    fitted = fit_chart(folded_view(view))
     sizes = f"--lanes:{len(view.lifelines)};--pitch:{fitted.pitch}px;--row:{fitted.row_height}px"
+    sizes += f";--number:{page.number_width(view)}px"
     heads = "".join(page.lifeline_headers(view))
-    steps = "".join(page.step_items(view))
+    steps = "".join(page.step_items(view, can_unfold=False))
     end = f'<p class="end bad">{escape(view.end)}</p>'
     rows = f'<div class="rows">{fitted.svg()}<ol>{steps}</ol>{end}</div>'
     markup = f'<div class="heads">{heads}</div>{rows}'

@@ -19,6 +19,7 @@ from .chart import MARKERS
 from .page import ASSETS, stylesheet
 from .sweep_causes import Traces, render_causes
 from .sweep_changes import ChangeRows
+from .sweep_headline import sweep_headline, with_headline
 
 T = TypeVar("T")
 MAX_COLUMNS = 100
@@ -45,7 +46,18 @@ def render_sweep(location: str, summary: Row, traces: Traces) -> str:
             "Rates": rates(summary),
             "Coverage": coverage(summary),
         }
-    return document(location, effort(summary), summary["result"], bars, sections)
+    return document(location, effort(summary), headed_result(summary), bars, sections)
+
+
+def headed_result(summary: Row) -> list[str]:
+    """Return the result, under a headline unless its first sentence covers every protocol."""
+    models = {} if "probabilities" in summary else overview.outcomes_by_model(summary)
+    if len(models) < 2 or summary["comparison"]:
+        return [*summary["result"]]
+    texts = {"violated": "a violation", "errors": "an error", "undecided": "an undecided check"}
+    findings = {text: [name for name in models if models[name][key]] for key, text in texts.items()}
+    headline = sweep_headline(findings, len(models), "protocol")
+    return with_headline(headline, summary["result"], summary)
 
 
 def document(

@@ -10,13 +10,26 @@ from roamcheck.checker.sweeps.report.overview import Row
 
 from .hunt_page import cause_item
 from .sweep_causes import Traces
+from .sweep_headline import sweep_headline
 from .sweep_page import document, errors, note, text_table
+
+FINDINGS = {
+    "violated": "a violation",
+    "error": "an error",
+    "suspected": "a suspected failure",
+    "not closed": "an undecided scope",
+    "not run": "an unchecked scope",
+}
 
 
 def render_scopes(location: str, summary: Row, traces: Traces) -> str:
     """Return the page of the sweep at `location`."""
     sections = dict.fromkeys(("Scopes", "Verdicts", "Errors", "Causes", "Asked for"), "")
-    for entry, own in scopes.by_configuration(summary):
+    configurations = sorted(scopes.by_configuration(summary), key=lambda each: urgency(each[1]))
+    findings: dict[str, list[str]] = {text: [] for text in FINDINGS.values()}
+    for entry, own in configurations:
+        for status in FINDINGS.keys() & {row["status"] for row in own}:
+            findings[FINDINGS[status]].append(entry["label"])
         causes = [cause for cause in summary["causes"] if cause["label"] == entry["label"]]
         parts = {
             "Scopes": text_table(scopes.COLUMNS, map(scopes.cells, own))
@@ -39,4 +52,11 @@ def render_scopes(location: str, summary: Row, traces: Traces) -> str:
     sections["Scopes"] = note(scopes.legend(summary)) + sections["Scopes"]
     sections["Errors"] = errors(summary)
     states = plural(sum(row["states"] or 0 for row in summary["scopes"]), "state")
-    return document(location, states, summary["result"], "", sections)
+    result = [scopes.result_sentence(entry["label"], own) for entry, own in configurations]
+    if len(configurations) > 1:
+        result.insert(0, sweep_headline(findings, len(configurations), "configuration"))
+    return document(location, states, result, "", sections)
+
+
+def urgency(rows: list[Row]) -> int:
+    return min([*scopes.STATUSES].index(row["status"]) for row in rows)

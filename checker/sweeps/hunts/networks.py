@@ -116,7 +116,8 @@ class GraphWorker(SeedWorker[GraphRun, GraphFinding]):
             if run.unfired_timer:
                 row["warnings"].append(brief_note("some runs", run.unfired_timer))
             return row
-        if (timing := run.timing) and timing.held < timing.unawaited:
+        # `held` is negative if a property is false until a deadline after the last step.
+        if (timing := run.timing) and max(timing.held, 0) < timing.unawaited:
             row["warnings"].append(brief_note("some runs", timing.unawaited))
         if run.guarded_because is not None:
             row["warnings"].append(guarded_note(run.guarded_because))

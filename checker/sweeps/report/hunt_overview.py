@@ -76,9 +76,14 @@ def causes_of(summary: Row, hunt: Row) -> list[Row]:
     return [cause for cause in summary["causes"] if cause["number"] == hunt["number"]]
 
 
+def failures_first(summary: Row) -> list[Row]:
+    worst_first = ("violated", "errors", "suspected")
+    return sorted(summary["hunts"], key=lambda hunt: [not hunt[key] for key in worst_first])
+
+
 def by_urgency(summary: Row) -> list[tuple[Row, list[Row]]]:
     """Return each configuration with its causes. A variant that breaks something comes first."""
-    groups = [(hunt, causes_of(summary, hunt)) for hunt in summary["hunts"]]
+    groups = [(hunt, causes_of(summary, hunt)) for hunt in failures_first(summary)]
     return sorted(groups, key=lambda group: not blamed(group[1], "own"))
 
 
@@ -108,7 +113,7 @@ def comparison_sentences(summary: Row) -> Iterator[str]:
 
 def outcome_sentences(summary: Row) -> list[str]:
     outcomes = []
-    for hunt in summary["hunts"]:
+    for hunt in failures_first(summary):
         causes = causes_of(summary, hunt)
         outcomes.append(outcome_sentence(hunt, causes))
         if never := hunt.get("never_judged"):

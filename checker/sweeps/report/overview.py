@@ -134,7 +134,8 @@ def outcomes_by_model(summary: Row) -> dict[str, Counter[str]]:
             counts = {key: value for key, value in row.items() if isinstance(value, int)}
             models.setdefault(name, Counter()).update(counts)
     comparison = summary["comparison"]
-    order = (comparison["first"], comparison["second"]) if comparison else models
+    order = [comparison["first"], comparison["second"]] if comparison else [*models]
+    order.sort(key=lambda name: not models[name]["violated"])
     return {name: models[name] for name in order}
 
 

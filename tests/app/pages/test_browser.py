@@ -7,6 +7,7 @@ import re
 import shutil
 import threading
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +15,7 @@ import pytest
 from test_pages import hostile_page
 
 from roamcheck import check, load, replay
-from roamcheck.app.pages import export
+from roamcheck.app.pages import export, page, sweep_causes, sweep_page
 from roamcheck.app.pages.server import serve
 from roamcheck.checker.core.storage.files import write_text
 from support.deviating import deviating_trace
@@ -108,6 +109,42 @@ def test_idle_rounds_unfold_when_one_is_selected(tab: Any, tmp_path: Path) -> No
     assert rows.count() == 11
     selected = tab.locator("ol [aria-current]").bounding_box()
     assert tab.locator("#band").bounding_box()["y"] == selected["y"]
+
+
+MEASURE = """() => {
+  const shown = (query) => [...document.querySelectorAll(query)].filter((e) => e.checkVisibility());
+  const chart = shown(".chart")[0].getBoundingClientRect();
+  const rowAt = (y) => shown("ol button").find((row) => row.getBoundingClientRect().bottom > y);
+  const tips = shown(".chart .shaft[marker-end]").map((shaft) =>
+    [+shaft.parentNode.dataset.m, rowAt(shaft.getBoundingClientRect().bottom).dataset.step]);
+  const range = new Range();
+  range.selectNodeContents(shown("ol [data-step] b").at(-1));
+  const lines = [...range.getClientRects()];
+  return [tips, lines.map((line) => line.right <= chart.left)];
+}"""
+
+
+@pytest.mark.in_ci
+def test_arrows_end_beside_their_steps_and_numbers_clear_the_chart(tab: Any) -> None:
+    view = export.view_of(deviating_trace())
+    view = replace(view, rows=(view.rows[0], replace(view.rows[1], steps=88_800), *view.rows[2:]))
+    folded = {row for fold in view.folds for row in fold.rows}
+    own = page.render_page(view, "", "")  # as for the explorer
+    pages = [
+        (own, folded),
+        (own.replace('id="unfold"', 'id="unfold" checked'), set()),
+        (sweep_page.document("out", "", ["Fails"], sweep_causes.chart(view), {}), folded),
+    ]
+    for markup, hidden in pages:
+        tab.goto("about:blank")
+        tab.set_content(markup)
+        for width in (1400, 400):
+            tab.set_viewport_size({"width": width, "height": 900})
+            tips, is_clear_by_line = tab.evaluate(MEASURE)
+            ends = [view.arrows[index].message.ended_at for index, _ in tips]
+            assert max(ends) > max(folded)
+            assert [row for _, row in tips] == [None if n in hidden else str(n) for n in ends]
+            assert is_clear_by_line == [True]
 
 
 def test_markup_in_node_names_is_not_executed(tab: Any, tmp_path: Path) -> None:

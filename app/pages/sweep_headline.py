@@ -1,0 +1,31 @@
+"""One sentence for a whole sweep. That of its first model would hide a failure of the second."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.sweeps.report.overview import Row
+
+MAX_NAMED = 3  # more would not fit in two lines of a heading
+
+
+def sweep_headline(findings: Mapping[str, Sequence[str]], total: int, noun: str) -> str:
+    """Return the headline. `findings` says who has each, such as "a violation", the worst first."""
+    parts = []
+    for finding, names in findings.items():
+        if names and parts:
+            parts.append(f"{finding} in {len(names):,}")
+        elif names:
+            named = f": {', '.join(names)}" if len(names) <= MAX_NAMED else ""
+            parts.append(
+                f"{finding.capitalize()} in {len(names):,} of {plural(total, noun)}{named}"
+            )
+    return ("; ".join(parts) or f"No violation was found in {plural(total, noun)}") + "."
+
+
+def with_headline(headline: str, result: Sequence[str], summary: Row) -> list[str]:
+    """Return `result` under the headline, which keeps any notice that the sweep is unfinished."""
+    is_unexplored = summary.get("explored", 0) < summary.get("questions", 0)
+    notices = bool(summary.get("missing_seeds")) + is_unexplored
+    return [" ".join([*result[:notices], headline]), *result[notices:]]

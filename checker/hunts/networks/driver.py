@@ -231,7 +231,7 @@ class Driver(ABC, Generic[N]):
         left = self.draw_length(sum(turns.values()))
         count = left + len(running.actions.once)
         rest_share = self.rng.choice(REST_SHARES) if self.has_rest_move else 0
-        retries = RETRIED_TURNS
+        retries = RETRIED_TURNS * (1 + len(running.actions.once))
         while left or running.due_moves() or self.crashes_in_last_pause():
             self.pause(count, rest_share)
             if self.is_over():
@@ -239,8 +239,11 @@ class Driver(ABC, Generic[N]):
                 return
             if self.make_due_move(left):
                 continue
-            if not left:  # a listed move is disabled; the run's end tries it again
+            if not left and not retries:  # a listed move is disabled; the run's end tries it again
                 break
+            if not left:
+                retries -= 1
+                continue
             left -= 1
             if self.make_optional_move(turns) or self.make_due_move(0):
                 continue

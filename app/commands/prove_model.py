@@ -14,6 +14,7 @@ from roamcheck.checker.core.loading.projects import FILE_TARGET, model_errors
 from roamcheck.checker.core.networks.loading import locate
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.support.output import HandlerOutput
+from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.hunts.networks.search import GraphResult
@@ -75,7 +76,9 @@ def print_result(reporter: Reporter, result: ProofResult, paths: dict[str, Path]
     for name, found in result.evidence().items():
         reporter.print_trace(name, found[name])
         if name in paths:
-            options = replay_options(found.traces[name].system)
+            system = found.traces[name].system
+            assert isinstance(system, System)
+            options = replay_options(system)
             command = ["roamcheck", "replay", str(paths[name]), *options]
             report.say("to replay it:\n" + wrap_command(command))
         finding = found.finding(name) if isinstance(found, GraphResult) else None

@@ -79,6 +79,30 @@ class World:
     def begun(self) -> World:
         return replace(self, moves=self.moves - 1, unfinished=self.unfinished + 1)
 
+    def restored(self) -> World:
+        """Return the world with its flapping links back. No move may close a cycle in that."""
+        return self
+
+
+@dataclass(frozen=True)
+class FlappingWorld(World):
+    """A further field in `World` itself would change the digests in stored traces."""
+
+    flapping: tuple[tuple[str, str], ...] = ()  # (child, parent) of each link that will come back
+
+    def restored(self) -> World:
+        parents = dict(self.parents) | dict(self.flapping)
+        return replace(self, parents=tuple(parents.items()), flapping=())
+
+
+class Reopening(Change):
+    """Any link opens only once both ends have noticed its failure. This awaits `returned` too."""
+
+    __slots__ = ()
+
+    def _awaited_returns(self) -> list[tuple[str, str]]:
+        return [end for u, v in self.opens for end in ((u, v), (v, u))]
+
 
 def moved(world: World, tells: Iterable[tuple[str, Any]] = (), **links: Any) -> Change:
     served = () if world.splits() else tuple(c.name for c in world.clients if c.phase == "attached")
@@ -183,7 +207,7 @@ def migrate(broker: str, to: str, environment: World) -> Change | str:
     if not environment.may_begin():
         return MAY_BEGIN
     old = dict(environment.parents)[broker]
-    if old in (None, to) or broker in environment.path(to):
+    if old in (None, to) or broker in environment.restored().path(to):
         return "the broker has another parent, and the new one is outside its subtree"
     return joined(environment.begun(), broker, to, falls=[(broker, old)])
 
@@ -195,8 +219,28 @@ def link_down(broker: str, environment: World) -> Change | str:
     return moved(environment.begun().with_parent(broker, None), cuts=[(broker, old)])
 
 
+def link_flap(broker: str, environment: FlappingWorld) -> Change | str:
+    parent = dict(environment.parents)[broker]
+    if parent is None:
+        return "the broker has a parent"
+    flapping = tuple(sorted([*environment.flapping, (broker, parent)]))
+    return link_down(broker, replace(environment, flapping=flapping))
+
+
+def link_back(broker: str, environment: FlappingWorld) -> Change | str:
+    """The broker does not choose this move, so its other links may have failed unnoticed."""
+    flapping = dict(environment.flapping)
+    if broker not in flapping:
+        return "the link to the broker's parent is flapping"
+    parent = flapping.pop(broker)
+    world = replace(environment, flapping=tuple(flapping.items()))
+    change = moved(world.with_parent(broker, parent))
+    return Reopening(opens=[(broker, parent)], tells=change.tells, environment=change.environment)
+
+
 def merge(broker: str, to: str, environment: World) -> Change | str:
-    if dict(environment.parents)[broker] or environment.joins(broker, to):
+    restored = environment.restored()
+    if dict(restored.parents)[broker] or restored.joins(broker, to):
         return "the broker is the root of another tree"
     return joined(environment, broker, to)
 

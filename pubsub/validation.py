@@ -25,7 +25,8 @@ HOOKS_OF = {
 RESERVED = {
     **dict.fromkeys(("nodes", "links"), "brokers or graph"),
     **dict.fromkeys(("may", "settles", "environment", "on_rest"), "kinds"),
-    **dict.fromkeys(("disconnects", "partitions"), 'kinds="link-down"'),
+    "disconnects": 'kinds="link-down" or "link-flap"',
+    "partitions": 'kinds="link-down"',
     "crashes": 'kinds="crash-volatile"',
     "at_most": "moves",
     "background": "periodic",

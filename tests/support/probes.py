@@ -279,6 +279,7 @@ def pubsub_probes(latency):
         "unsubscribe": probe("unsubscribe"),
         "migrate": probe("migrate", LINE),
         "link-down": probe("link-down"),
+        "link-flap": probe("link-flap"),
         # A crash and its repair take up to four moves, so the histories of two take minutes.
         "crash-durable": probe("crash-durable", moves=1),
         "crash-volatile": probe("crash-volatile", moves=1),

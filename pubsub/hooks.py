@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import field
 from os.path import dirname
 from typing import Any
 
@@ -12,14 +13,23 @@ from roamcheck.model.network import kind_of
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.overriding import override
+from roamcheck.nodes.records import record
 
 from .judge import Judge
 from .nodes import JUDGE, Participant
 from .rubric import ComparableNetwork
 
+# The defaults suit `check`. A race of two moves needs them to overlap, and an event afterwards.
+WIDER_BOUNDS = {"moves": 6, "overlap": 2, "events": 12}
+REMARK = {"is_remark": True}  # see `scoped`
 
+
+@record(frozen=True, kw_only=True)
 class PubSubNetwork(ComparableNetwork, GuardHooks, NetworkHooks):
     """It has the semantics of any `Network`. The wording loads on first use."""
+
+    dropped_links: tuple[tuple[str, str], ...] = field(default=(), metadata=REMARK)
+    has_default_bounds: bool = field(default=False, metadata=REMARK)
 
     @override
     def presenter(self, plain: Any) -> Any:
@@ -53,9 +63,33 @@ class PubSubNetwork(ComparableNetwork, GuardHooks, NetworkHooks):
     @override
     def vouches_for_move(self, function: str) -> bool:
         """All kinds share `moves`, so a run may spend that before it tries this one."""
-        least = {"migrate": 3, "link_down": 2, "merge": 2}.get(function, 1)
+        least = {"migrate": 3, "link_down": 2, "merge": 2, "link_flap": 2, "link_back": 2}.get(
+            function, 1
+        )
         return len(self.initial_world().parents) >= least
 
     @override
     def hides_file(self, path: str) -> bool:
         return dirname(path) == dirname(__file__)
+
+    @override
+    def shown_handler(self, kind: type, event: str, subject: str) -> tuple[str, str] | None:
+        from .wording import hook_of
+
+        return hook_of(kind, event, subject) if issubclass(kind, Participant) else None
+
+    @override
+    def shown_move(self, name: str, arguments: Sequence[str]) -> str | None:
+        from . import wording
+
+        return wording.kind_of(name, arguments)
+
+    @override
+    def graph_caveats(self) -> Iterable[str]:
+        from .wording import dropped_links_warning
+
+        return [dropped_links_warning(self.dropped_links)] if self.dropped_links else []
+
+    @override
+    def wider_settings(self) -> Mapping[str, int]:
+        return WIDER_BOUNDS if self.has_default_bounds else {}

@@ -65,6 +65,10 @@ class Broker(Participant):
         subscribers: The names of all subscribers.
     """
 
+    # A result may cut a node's text short, so the protocol's own attributes come first.
+    __shown_last__ = ("parent", "neighbours", "clients")
+    __not_shown__ = ("former_parent", "subscribers", "_links", "_has_lines")
+
     def __init__(
         self,
         parent: str | None,
@@ -167,6 +171,8 @@ class Subscriber(Participant):
         broker: The broker to which it is attached, or None while it is away.
         filters: What its application wants, as a sorted tuple.
     """
+
+    __shown_last__ = ("broker", "filters")
 
     def __init__(self, filters: tuple[str, ...]) -> None:
         self.broker: str | None = None

@@ -52,7 +52,7 @@ def hunt_target(reporter: Reporter, question: AnyHunt) -> ExitCode:
         system: Any = limit.run(question.load)
     output: FindingOutput[Any]
     if isinstance(question, GraphHunt):
-        from .network_hunt import GraphOutput
+        from .network_hunt import GraphOutput, print_wider_hunt
 
         output = GraphOutput(reporter, question.first)
     else:
@@ -70,6 +70,8 @@ def hunt_target(reporter: Reporter, question: AnyHunt) -> ExitCode:
 
         result = question.examine(system, limit, show_progress, output.announce)
     output.finish(result)
+    if isinstance(question, GraphHunt) and result.ok and not reporter.lines.quiet:
+        print_wider_hunt(question, system)
     return result.exit_code
 
 

@@ -161,6 +161,11 @@ def init_example(file: str | None, name: str) -> None:
         return
     report.say(f"wrote {written}; check it:")
     report.say(f"  roamcheck check {quoted} --strict{examples.CHECK_OPTIONS.get(source, '')}")
+    if "pubsub.model(" in texts[target]:
+        from roamcheck.pubsub.hooks import WIDER_BOUNDS
+
+        options = " ".join(f"--set {name}={value}" for name, value in WIDER_BOUNDS.items())
+        report.say(f"then hunt races beyond its bounds:\n  roamcheck hunt {quoted} {options}")
 
 
 def init_variant(file: str, algorithm: str) -> None:

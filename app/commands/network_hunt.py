@@ -10,6 +10,8 @@ from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.hunts.interface import FindingFiles
 from roamcheck.checker.hunts.networks.findings import GraphFinding
 from roamcheck.checker.hunts.networks.graph_use import built_links
+from roamcheck.checker.hunts.networks.system import GraphSystem
+from roamcheck.checker.questions.samples import GraphHunt
 
 from .hunt_output import FindingOutput
 
@@ -38,3 +40,21 @@ class GraphOutput(FindingOutput[GraphFinding]):
         if finding.is_worth_checking:
             subject = "scope" if finding.seed is None else "graph"
             report.say(f"to check its {subject}:\n" + wrap_command(finding.check_command()))
+
+
+def print_wider_hunt(question: GraphHunt, system: GraphSystem) -> None:
+    if not system.wider_settings:
+        return
+    hunt = system.hunt
+    command = ["roamcheck", "hunt", str(question.target)]
+    if question.graph is None:
+        command += ["--nodes", f"{hunt.nodes[0]}-{hunt.nodes[-1]}"]
+    else:
+        command += ["--graph", str(question.graph)]
+    for name, value in {**system.params, **system.wider_settings}.items():
+        command += ["--set", f"{name}={value}"]
+    for name, value in hunt.overrides.items():
+        command += [f"--{name}", str(value)]
+    for name in hunt.selected:
+        command += ["--property", system.label(name)]
+    report.say("to hunt with those bounds:\n" + wrap_command(command))

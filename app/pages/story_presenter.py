@@ -9,12 +9,12 @@ from roamcheck.checker.core.traces.tracking import TrackedMessage
 from roamcheck.checker.core.wording.published import message_kind
 from roamcheck.model.interface import State
 from roamcheck.pubsub import story
-from roamcheck.pubsub.wording import INTERNAL, is_relayed
+from roamcheck.pubsub.wording import is_relayed
 
 from .builder import Captions, NodePlacement, half_open_ends
 from .network_presenter import NetworkPagePresenter
 from .pubsub_presenter import build_arrow, tree_order
-from .view import Arrow, Row, Table, Topology, TraceView
+from .view import Arrow, Row, Topology, TraceView
 
 
 class StoryPagePresenter(NetworkPagePresenter):
@@ -75,10 +75,6 @@ class StoryPagePresenter(NetworkPagePresenter):
             attachments={client.name: client.at for client in world.clients},
             half_open=half_open_ends(self.trace.model, state, [*parents]),
         )
-
-    def node_tables(self, state: State) -> dict[str, Table]:
-        tables = super().node_tables(state).items()
-        return {name: [row for row in rows if row[0] not in INTERNAL] for name, rows in tables}
 
     def annotate(self, view: TraceView) -> TraceView:
         view = super().annotate(view)

@@ -6,7 +6,7 @@ passes what serves plain nodes, and a runtime returns something of that kind in 
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, TypeVar
 
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
@@ -73,3 +73,19 @@ class NetworkHooks(Hooks):
 
     def hides_file(self, path: str) -> bool:
         return False
+
+    def shown_handler(self, kind: type, event: str, subject: str) -> tuple[str, str] | None:
+        """Return a call's handler and subject in the user's terms; None for a library's node."""
+        return event, subject
+
+    def shown_move(self, name: str, arguments: Sequence[str]) -> str | None:
+        """Return what the user calls a step of the environment; None if that is no move."""
+        return name
+
+    def graph_caveats(self) -> Iterable[str]:
+        """Return warnings of what the network leaves out of its graph, if the user chose that."""
+        return ()
+
+    def wider_settings(self) -> Mapping[str, int]:
+        """Return the parameters that suit a hunt, if the network has bounds meant for `check`."""
+        return {}

@@ -39,8 +39,8 @@ PLAIN = (
 )
 
 
-def sources() -> Iterator[tuple[str, str]]:
-    for package in PACKAGES:
+def sources(*more_packages: str) -> Iterator[tuple[str, str]]:
+    for package in (*PACKAGES, *more_packages):
         for path in sorted((ROOT / package).rglob("*.py")):
             yield path.relative_to(ROOT).as_posix(), path.read_text(encoding="utf-8")
 
@@ -136,7 +136,7 @@ def strings_in(code: CodeType) -> Iterator[str]:
 @pytest.mark.sampled_in_ci
 def test_each_quoted_phrase_is_in_a_string_of_the_source() -> None:
     # Optimizing removes the docstrings, which may repeat a message that has since changed.
-    modules = (compile(source, path, "exec", optimize=2) for path, source in sources())
+    modules = (compile(source, path, "exec", optimize=2) for path, source in sources("pubsub"))
     strings = "\n".join(text for module in modules for text in strings_in(module))
     assert sorted(phrase for phrase in quoted_phrases() if phrase not in strings) == []
 

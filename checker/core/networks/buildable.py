@@ -33,6 +33,8 @@ class BuildableNetwork(System):
     pairing: Pairing = field(default=Pairing.DISTINCT, kw_only=True)
     # Whether `when_quiescent` is judged in cycles instead; see `networks/unrest.py`.
     seeks_unrest: bool = field(default=False, kw_only=True)
+    # Whether a hunt or a scope chose its graph. Those warn of a user's graph themselves.
+    has_drawn_graph: bool = field(default=False, kw_only=True)
     # Builds `network` again. It is set only if that calls `counter`, whose ints bear no mark.
     remake: Callable[[], Network] | None = field(default=None, kw_only=True, compare=False)
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from roamcheck.checker.core.hooks import NetworkHooks
 from roamcheck.checker.core.system.system import OtherMeaning, Review
-from roamcheck.checker.core.verdicts.unreached import Unreached
+from roamcheck.checker.core.verdicts.unreached import Caveat, Unreached
 from roamcheck.checker.core.verdicts.verdict import Exploration
 from roamcheck.model.compiler.guards import NetworkGuards
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
@@ -47,6 +47,8 @@ class NetworkReview(Review):
 
     def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
         yield from self.system.symmetry_notes()
+        if not self.system.has_drawn_graph:
+            yield from map(Caveat, NetworkHooks.of(self.system.network).graph_caveats())
         yield from map(as_caveat, self.guards.warnings())
         # A scope selects its properties by name, even if its user has not.
         selected = set(self.system.selected) - {NO_EXCEPTION}

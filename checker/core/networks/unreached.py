@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import product
 
+from roamcheck.checker.core.hooks import NetworkHooks
 from roamcheck.checker.core.verdicts.unreached import Unreached
 from roamcheck.checker.core.verdicts.verdict import Exploration
 from roamcheck.model.compiler.budget import BUDGET_ACTIONS, Call, FaultBudget, Names
@@ -107,13 +108,15 @@ class SearchGaps:
 
     def handlers(self) -> Iterator[Unreached]:
         """Yield the handlers that a bound cut off each time, with the nodes that share one."""
+        hooks = NetworkHooks.of(self.net)
         nodes_by_handler: dict[tuple[type, str, str], list[str]] = {}
         for name, node in self.compiler.nodes.items():
             kind = node_class(node)
             for call in sorted(self.cut_off):
                 # A node also gets the events for which it has no handler.
-                if call.node == self.merged(name) and call.event in handler_names(kind):
-                    nodes_by_handler.setdefault((kind, call.event, call.subject), []).append(name)
+                is_handled = call.node == self.merged(name) and call.event in handler_names(kind)
+                if is_handled and (shown := hooks.shown_handler(kind, call.event, call.subject)):
+                    nodes_by_handler.setdefault((kind, *shown), []).append(name)
         for (kind, event, subject), nodes in nodes_by_handler.items():
             # The calls of `start` for an initial state are not steps.
             occasion = " after a restart" if event == "start" else subject and f" for {subject}"
@@ -121,6 +124,8 @@ class SearchGaps:
             verb, pronoun = ("was", "it") if len(nodes) == 1 else ("were", "they")
             text = f"{handler} {verb} cut off by {self.bounds} every time that {pronoun} ran"
             code = handler_code(kind, event)
+            if code is not None and hooks.hides_file(code.co_filename):
+                code = None
             line = None if code is None else code.co_firstlineno
             yield Unreached("cut-off", text, None if code is None else code.co_filename, line, line)
 

@@ -245,6 +245,12 @@ def node_attributes(node: Snapshot) -> dict[str, str]:
     }
     if not any(prefixes(path)[0] == "name" for path in paths):  # it only repeats the node's name
         texts.pop("name", None)
+    # A library's base class may keep its own attributes out of the way of its user's.
+    for name in stored_attribute(node.kind, "__not_shown__", ()):
+        texts.pop(name, None)
+    for name in stored_attribute(node.kind, "__shown_last__", ()):
+        if name in texts:
+            texts[name] = texts.pop(name)
     return texts | running_timers(node)
 
 

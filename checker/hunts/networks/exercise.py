@@ -27,6 +27,7 @@ from roamcheck.model.compiler.budget import RENEW
 from roamcheck.model.compiler.faults.registry import idle_options
 from roamcheck.model.compiler.layout import BUDGET
 from roamcheck.model.compiler.network_layout import NOTED_RETURN, is_history, unused_link_up
+from roamcheck.model.network import Network
 from roamcheck.nodes.learned import NOTHING_LEARNED
 from roamcheck.nodes.snapshot import node_class
 
@@ -65,6 +66,7 @@ def exercise_of(
 ) -> Exercise:
     layout = running.layout
     classes = {name: node_class(node).__name__ for name, node in layout.nodes.items()}
+    hooks = NetworkHooks.of(layout.net)
     actions = Counter(step.action for step in run.steps)
     faults = Counter[str]()
     for action, count in actions.items():
@@ -80,7 +82,8 @@ def exercise_of(
     ]
     handlers = Counter[str]()
     for (name, event), count in layout.handled.items():
-        if layout.has_handler(name, event):
+        is_shown = hooks.shown_handler(node_class(layout.nodes[name]), event, "") is not None
+        if is_shown and layout.has_handler(name, event):
             handlers[f"{classes[name]}.{event}"] += count
     layout.events_seen.update(layout.handled)
     claims = [
@@ -99,7 +102,7 @@ def exercise_of(
     if not hunt.selected:
         warnings += unrequested_failures(layout.net, layout.guards.texts)
     return Exercise(
-        moves=Counter(map(move_name, taken)),
+        moves=Counter(filter(None, (hooks.shown_move(move_name(key), key[1]) for key in taken))),
         faults=faults,
         budgets={FAULT_NAMES[action]: n for action, n in running.actions.fault_budgets().items()},
         handlers=handlers,
@@ -124,6 +127,16 @@ def activity_claims(
 
 def move_name(key: Key) -> str:
     return key[2] if key[0] == "call" else MOVE_NAMES[key[0]]
+
+
+def count_moves(network: Network, run: FastRun) -> int:
+    """Count the moves and faults, without the steps that a library does not call moves."""
+    hooks = NetworkHooks.of(network)
+    keys = ((step.action, step.nodes, step.detail) for step in run.moves)
+    return sum(
+        key[0] not in ("call", ON_REST) or hooks.shown_move(move_name(key), key[1]) is not None
+        for key in keys
+    )
 
 
 def move_claims(running: RunningNetwork, taken: list[Key]) -> Iterator[Claim]:
@@ -176,9 +189,14 @@ def handler_claims(
     if code.classes is not None:
         for path in {path for kind in code.classes.stubs for path in kind.stubs}:
             yield idle_stub_warning(path), path in code.classes.called_stubs()
+    hooks = NetworkHooks.of(layout.net)
     for call in running.cut_offs.made:
-        if layout.has_handler(call.node, call.event):
-            handler = f"{classes[call.node]}.{call.event}{call.subject and f' for {call.subject}'}"
+        if not layout.has_handler(call.node, call.event):
+            continue
+        kind = node_class(layout.nodes[call.node])
+        if shown := hooks.shown_handler(kind, call.event, call.subject):
+            event, subject = shown
+            handler = f"{classes[call.node]}.{event}{subject and f' for {subject}'}"
             text = f"{handler} was cut off by the constraint or capacity every time that it ran"
             yield text, call in running.cut_offs.inside
 

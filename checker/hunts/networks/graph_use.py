@@ -14,6 +14,7 @@ from typing import NoReturn
 
 import networkx as nx
 
+from roamcheck.checker.core.hooks import NetworkHooks
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.system.system import System
@@ -47,7 +48,12 @@ def built_graph(network: Network) -> Graph:
 def built_links(system: System, given: Graph) -> str:
     """Describe the links that ran. A function may build others than those that it is `given`."""
     assert isinstance(system, NetworkSystem)
-    built = built_graph(system.network)
+    is_hidden = system.presenter.is_hidden
+    built = {
+        name: [other for other in near if not is_hidden(other)]
+        for name, near in built_graph(system.network).items()
+        if not is_hidden(name)
+    }
     if system.network.links is not None or built == given:
         return link_list(built)
     text = f"{', '.join(built)}, each with all others"
@@ -97,6 +103,7 @@ def graph_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> Iterator[str]:
         yield f"the network for a graph of {size} nodes has only {plural(built, 'node')}"
     if topology is None:
         return
+    yield from map(Caveat, NetworkHooks.of(largest.network).graph_caveats())
     if topology.guess is not None:
         yield Caveat(topology.guess)
     if topology.is_fixed:

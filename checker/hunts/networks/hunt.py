@@ -106,7 +106,7 @@ class NetworkHunt:
         context = self.import_context
         with nullcontext() if context is None else context.imports():
             system = self.factory.system(self.arguments(graph)).assuming(**self.overrides)
-        return replace(system, import_context=context).select(self.selected)
+        return replace(system, import_context=context, has_drawn_graph=True).select(self.selected)
 
     def network(self, graph: Graph) -> Network:
         """Return `system(graph).network` at less cost. Call it within a system's `imports`."""

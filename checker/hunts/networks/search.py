@@ -23,6 +23,7 @@ from roamcheck.model.compiler.predicates.properties import declared_properties
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import ReplayMismatch
 
+from .exercise import count_moves
 from .findings import GraphFinding, GraphHunter, GraphRun
 from .runs import Ending, FastRun
 from .searches import SearchedRun
@@ -64,6 +65,7 @@ class GraphResult(SeedResult[GraphFinding]):
     endings: Mapping[Ending, int] = field(default_factory=dict)  # of the runs on the clock
     slowest_convergence: Convergence | None = None
     exercised: Exercised | None = None  # None on the slow path
+    wider_settings: Mapping[str, int] = field(default_factory=dict)  # to try, if no run has failed
 
     def outcome_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:
         slowest = self.slowest_convergence
@@ -98,6 +100,9 @@ class GraphResult(SeedResult[GraphFinding]):
             yield self.exercised.line()
             if self.exercised.young_runs:
                 yield young_note(plural(self.exercised.young_runs, "run"))
+        if self.wider_settings:
+            wider = ", ".join(f"{name}={value}" for name, value in self.wider_settings.items())
+            yield f"note: the default bounds suit `check`, and can hide a race; also try {wider}"
         if brief := self.endings.get(Ending.BRIEF):
             yield f"{plural(brief, 'run')} ended within 8 calm rounds of the longest timer"
         if (slowest := self.slowest_convergence) is not None:
@@ -273,7 +278,7 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
             warning = unfinished_warning(self.system, plural(self.unfinished, "run"), run.unchecked)
             size = plural(len(run.graph), "node")
             if isinstance(run, FastRun):
-                size += f", {plural(len(run.moves), 'move')}"
+                size += f", {plural(count_moves(self.system.network, run), 'move')}"
             yield Caveat(f"{warning}; the smallest is seed {seed} ({size})")
 
     def never_judged_warnings(self) -> Iterator[Caveat]:
@@ -317,6 +322,7 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
             warnings=tuple(distinct(warnings)),
             exercised=self.exercised if self.obstacle is None else None,
             warning_traces={} if interrupted else self.unfinished_traces(),
+            wider_settings={} if result.findings or interrupted else self.system.wider_settings,
             searched_runs=self.searched,
             slow_path=self.obstacle,
             guarded_because=self.guarded_because,

@@ -128,7 +128,7 @@ class Exercised:
             uses = ", ".join(map(self.use_of, sorted(self.budgets)))
             parts.append(f"{plural(self.faults.total(), 'fault')} (in one run, {uses})")
         text = f"exercised: {' and '.join(parts) or 'no move and no fault'}"
-        if not self.longest_pause:
+        if not self.longest_pause or not parts:
             return text
         if self.is_timed:
             pause = format_seconds(self.longest_pause / MICROSECONDS)

@@ -15,6 +15,7 @@ from roamcheck.checker.core.loading.libraries import require_libraries
 from roamcheck.checker.core.networks.unrest import unrest_warning
 from roamcheck.checker.core.storage.resume import SOURCES
 from roamcheck.checker.hunts.networks.costs import measure_costs
+from roamcheck.checker.hunts.networks.exercise import count_moves
 from roamcheck.checker.hunts.networks.findings import (
     SHRUNK_PER_KIND,
     GraphFinding,
@@ -125,7 +126,7 @@ class GraphWorker(SeedWorker[GraphRun, GraphFinding]):
         if run.is_restless:
             row["warnings"].append(restless_warning("some runs"))
         row["warnings"] += map(thinned_note, sorted(run.thinned))
-        return row | {"moves": len(run.moves)}
+        return row | {"moves": count_moves(hunter.system.network, run)}
 
     def details(self, number: int, finding: GraphFinding) -> JobRow:
         return {

@@ -92,10 +92,11 @@ def failure_rates(summary: Row) -> str:
         if seeds := hunt["seeds"] - hunt["errors"]:
             rate = with_rate({"violated": hunt["cut_short"], "searches": seeds})
             style = ";".join(f"--{name}:{rate[name]:.1%}" for name in ("low", "rate", "high"))
+            digits = max(0, -floor(log10(100 * rate["high"])))  # "0%–0%" would claim a proof
             rows.append(
                 f'<b>{escape(hunt["label"])}</b><div class="share" style="{style}"></div>'
                 f"<span>{hunt['cut_short']:,} of {plural(seeds, 'seed')} fail"
-                f" (95% interval: {rate['low']:.0%}–{rate['high']:.0%})</span>"
+                f" (95% interval: {rate['low']:.{digits}%}–{rate['high']:.{digits}%})</span>"
             )
     return f'<div class="shares">{"".join(rows)}</div>'
 

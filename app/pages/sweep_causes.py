@@ -133,7 +133,7 @@ def drawing(cause: Row, text: str, model: str | None) -> tuple[str, str]:
         trace = f'<p class="over">{escape(view)}</p>{recorded_steps(cause, text)}'
     else:
         sentence = view.sentence or cause["conjunct"]
-        detail = f"<p>{escape(view.detail)} {escape(critical_step(view))}</p>"
+        detail = f'<p class="detail">{escape(view.detail)} {escape(critical_step(view))}</p>'
         trace = f"{detail}{topology_strip(view)}{chart(view)}"
     return sentence, f"{trace}{pseudocode(cause)}{replay_hint(cause)}"
 

@@ -12,10 +12,13 @@ MAX_NAMED = 3  # more would not fit in two lines of a heading
 
 def sweep_headline(findings: Mapping[str, Sequence[str]], total: int, noun: str) -> str:
     """Return the headline. `findings` says who has each, such as "a violation", the worst first."""
-    parts = []
-    for finding, names in findings.items():
+    parts: list[str] = []
+    counted: set[str] = set()  # each only once, or a lesser finding would seem to be another's
+    for finding, owners in findings.items():
+        names = [name for name in owners if name not in counted]
+        counted.update(names)
         if names and parts:
-            parts.append(f"{finding} in {len(names):,}")
+            parts.append(f"{finding} in {len(names):,} more")
         elif names:
             named = f": {', '.join(names)}" if len(names) <= MAX_NAMED else ""
             parts.append(

@@ -120,8 +120,9 @@ def outcome_sentences(summary: Row) -> list[str]:
             outcomes.append(f"But {never_judged_text(hunt['label'], never)}.")
         outcomes += (f"Warning for {hunt['label']}: {text}." for text in hunt.get("warnings", ()))
         if slowest := hunt.get("slowest_convergence"):
+            among = " in a passing run" if hunt["cut_short"] else ""
             outcomes.append(
-                f"The slowest convergence of {hunt['label']} took"
+                f"The slowest convergence of {hunt['label']}{among} took"
                 f" {format_seconds(slowest['seconds'])}"
                 f" (seed {slowest['seed']}, {plural(slowest['nodes'], 'node')})."
             )

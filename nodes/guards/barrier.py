@@ -139,7 +139,7 @@ class Block:
 class ThisThread(threading.local):
     is_deciding = False  # the barrier's own calls are not examined
     is_live = False  # see `uncontained`
-    collection_start: FrameType | None = None  # the frame that a collection interrupts
+    collection_start: int | None = None  # the address of the frame that a collection interrupts
     # While a program runs, this sees each operation first. It raises if it refuses that.
     program_rule: Callable[[str, FrameType | None, tuple[Any, ...]], None] | None = None
 
@@ -256,20 +256,23 @@ def install_audit_hook() -> None:
     listen_to_events({**EVENTS, **others}, on_operation)
 
 
-def noting(frames: Iterator[FrameType | None]) -> property:
-    """Return a property that stores the next frame each time that it is read."""
-    return property(partial(next, map(partial(setattr, THIS_THREAD, "collection_start"), frames)))
-
-
 class CollectionPhases:
     """The collector's callback reads the attribute that is named after its phase.
 
-    That runs only C code. Ctrl-C during a collection would be raised in a callback that is written
-    in Python, and the collector discards the exceptions of its callbacks.
+    Ctrl-C during a collection is raised in the next Python code, and the collector discards the
+    exceptions of its callbacks. So `stop` runs only C code. `start` cannot: the collector may
+    interrupt a frame that is half built, and on Python 3.11 `sys._getframe()` from C then corrupts
+    memory. `f_back` skips such a frame.
     """
 
-    start = noting(map(sys._getframe, repeat(0)))
-    stop = noting(repeat(None))
+    @property
+    def start(self) -> None:
+        THIS_THREAD.collection_start = id(sys._getframe().f_back)
+
+    # `next` ignores the instance, which it gets as its default.
+    stop = property(
+        partial(next, map(partial(setattr, THIS_THREAD, "collection_start"), repeat(None)))
+    )
 
 
 def is_writing_handler(handler: logging.Handler) -> bool:
@@ -485,7 +488,7 @@ def frames_under_test(frame: FrameType | None) -> list[FrameType]:
     frames: list[FrameType] = []
     while frame is not None:
         module = str(frame.f_globals.get("__name__"))
-        if frame is THIS_THREAD.collection_start:
+        if id(frame) == THIS_THREAD.collection_start:
             return frames if any(map(is_finalizer_under_test, frames)) else []
         if module == Diversions.__module__:  # without the extension, it stands in for a C function
             frame = frame.f_back

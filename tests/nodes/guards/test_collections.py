@@ -1,7 +1,9 @@
 """The barrier follows the garbage collector, which discards the exceptions of its callbacks."""
 
 import gc
+import os
 import signal
+import subprocess
 import sys
 import weakref
 from _thread import interrupt_main
@@ -46,4 +48,23 @@ def test_the_interrupted_frame_is_known_only_during_a_collection():
     seen = []
     with contained():
         frame = collect(lambda _: seen.append(THIS_THREAD.collection_start))
-        assert (seen, THIS_THREAD.collection_start) == ([frame], None)
+        assert (seen, THIS_THREAD.collection_start) == ([id(frame)], None)
+
+
+HALF_BUILT_FRAMES = """
+import gc
+from roamcheck.nodes.guards.barrier import contained
+
+def with_cells(a, b, c):
+    return (a + b + c for _ in "ab")
+
+with contained():
+    gc.set_threshold(1)
+    for generator in [with_cells(n, n, n) for n in range(2_000)]:
+        sum(generator)
+"""
+
+
+def test_a_collection_may_interrupt_a_frame_that_is_half_built():
+    environment = os.environ | {"PYTHONMALLOC": "debug"}  # so that a stale pointer crashes at once
+    assert subprocess.call([sys.executable, "-c", HALF_BUILT_FRAMES], env=environment) == 0

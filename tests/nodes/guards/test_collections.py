@@ -53,15 +53,12 @@ def test_the_interrupted_frame_is_known_only_during_a_collection():
 
 HALF_BUILT_FRAMES = """
 import gc
-from roamcheck.nodes.guards.barrier import contained
+from roamcheck import check, pubsub
 
-def with_cells(a, b, c):
-    return (a + b + c for _ in "ab")
-
-with contained():
-    gc.set_threshold(1)
-    for generator in [with_cells(n, n, n) for n in range(2_000)]:
-        sum(generator)
+network = pubsub.model(pubsub.Broker, pubsub.Subscriber, moves=0, events=1)({"x": []})
+gc.set_threshold(3, 10**6, 10**6)
+gc.disable = gc.set_threshold = lambda *_: None  # a search would put collections off
+check(network)
 """
 
 

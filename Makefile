@@ -115,7 +115,7 @@ check-integration: $(VENV)/installed-for-work
 NEWEST_PYTHON := 3.15
 NEWEST := $(abspath $(VENV))/python$(NEWEST_PYTHON)
 NEWEST_TESTS := tests/native tests/nodes tests/programs tests/model/classes tests/model/compiler/test_property_functions.py tests/compat/test_other_pythons.py \
-	tests/checker/hunts/networks/test_live_nodes.py tests/checker/proofs/acyclic/test_proof_rules.py
+	tests/checker/hunts/networks/execution/test_live_nodes.py tests/checker/proofs/acyclic/test_proof_rules.py
 NEWEST_TOOLS := import re, tomllib; extras = tomllib.load(open("pyproject.toml", "rb"))["project"]["optional-dependencies"]; \
 	print(*filter(re.compile("pytest|hypothesis|h2|z3").match, extras["dev"] + extras["guides"]))
 NEWEST_SELECTION := -m 'not integration and not slow or newest_python'

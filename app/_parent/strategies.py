@@ -26,7 +26,7 @@ from roamcheck.checker.explorer.enumeration.space import (
     ScenarioSize,
     to_scenario,
 )
-from roamcheck.checker.hunts.networks.graphs import named, node_names
+from roamcheck.checker.graphs.drawing import named, node_names
 from roamcheck.checker.hunts.scenarios.hunt import make_hunt
 from roamcheck.checker.hunts.scenarios.system import as_kinds
 from roamcheck.model.scenario import Scenario

@@ -9,7 +9,7 @@ from typing import Any, Final
 from roamcheck.app import report
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.hunts.networks.totals import distinct
+from roamcheck.checker.hunts.networks.coverage.totals import distinct
 from roamcheck.checker.sweeps.hunts.results import Tally, finding_files, tally, trace_file
 from roamcheck.checker.sweeps.local_store import FINDINGS, LocalStore
 from roamcheck.checker.sweeps.report.hunt_overview import never_judged_text

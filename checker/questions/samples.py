@@ -161,7 +161,7 @@ class HuntedGraphs(Question):
 
     def graph_keywords(self) -> dict[str, Any]:
         """The file is read here, so that no executor needs it."""
-        from roamcheck.checker.hunts.networks.topology.reading import read_topology
+        from roamcheck.checker.graphs.readers.reading import read_topology
 
         topology = None if self.graph is None else read_topology(self.graph)
         return {"nodes": self.nodes, "topology": topology}

@@ -99,7 +99,7 @@ class NetworkChecker(JobChecker):
             return row | exception_columns(error)
 
     def cost(self, job: Job, rubric: Rubric) -> Row | None:
-        from roamcheck.checker.hunts.networks.costs import measure_costs  # slow to import
+        from roamcheck.checker.hunts.networks.coverage.costs import measure_costs
         from roamcheck.checker.hunts.networks.system import hunt_of
 
         point, world, index = job.payload

@@ -12,7 +12,7 @@ import pytest
 
 from roamcheck import ModelError, Network, Node, Program, acyclic, check, hunt, prove
 from roamcheck.app.pages.network_presenter import NetworkPagePresenter
-from roamcheck.checker.hunts.networks.network import code_key
+from roamcheck.checker.hunts.networks.execution.launcher import code_key
 from roamcheck.model.acyclic import acyclic_parts, find_cycle
 from roamcheck.nodes.analysis.field_reads import node_reads
 from roamcheck.nodes.clock import EPOCH

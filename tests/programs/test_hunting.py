@@ -9,7 +9,7 @@ import pytest
 import roamcheck as api
 from roamcheck import Inject, Network, Node, Program
 from roamcheck.checker.core.verdicts.unreached import Caveat
-from roamcheck.checker.hunts.networks import searches
+from roamcheck.checker.hunts.networks import slow_path
 from support.commands import roamcheck as command
 
 PORT = 7000
@@ -114,8 +114,8 @@ def kinds_of(result):
 
 
 def test_a_bug_that_needs_five_nodes_and_one_delay(monkeypatch):
-    monkeypatch.setattr(searches, "SHRINKING_TRIES", 4)
-    monkeypatch.setattr(searches, "GRAPHS_PER_SIZE", 1)
+    monkeypatch.setattr(slow_path, "SHRINKING_TRIES", 4)
+    monkeypatch.setattr(slow_path, "GRAPHS_PER_SIZE", 1)
     result = hunt(Greeter, {"always": [has_quorum]}, nodes="4-6", first=True)
     assert (len(result.findings[0].graph), kinds_of(result)) == (5, ["delay"])
 

@@ -13,8 +13,8 @@ from typing import NamedTuple
 
 from roamcheck.checker.hunts.interface import HuntRun
 
+from .coverage.totals import Exercise
 from .long_runs import USUAL_ROUNDS
-from .totals import Exercise
 
 Graph = dict[str, list[str]]  # the sorted neighbours of each node; a link is listed at both ends
 MAX_STEPS = 20_000

@@ -23,12 +23,12 @@ from roamcheck.model.compiler.predicates.properties import declared_properties
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import ReplayMismatch
 
-from .exercise import count_moves
-from .findings import GraphFinding, GraphHunter, GraphRun
+from .coverage.exercise import count_moves
+from .coverage.totals import Absences, Exercised, distinct, young_note
+from .graph_hunter import GraphFinding, GraphHunter, GraphRun
 from .runs import Ending, FastRun
-from .searches import SearchedRun
+from .slow_path import SearchedRun
 from .system import GraphSystem
-from .totals import Absences, Exercised, distinct, young_note
 
 UNFINISHED_RUN = "unfinished_run"  # names the trace of the warning
 NEEDS = {  # what a run must do to judge a property

@@ -12,15 +12,15 @@ from time import monotonic, process_time
 from typing import Any
 
 from roamcheck.checker.core.support.options import require_integer
-from roamcheck.checker.hunts.networks.graph_use import fitted, graph_warnings
-from roamcheck.checker.hunts.networks.hunt import NetworkHunt
+from roamcheck.checker.graphs.readers.reading import read_topology
+from roamcheck.checker.hunts.networks.coverage.graph_use import fitted, graph_warnings
+from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.checker.hunts.networks.system import (
     compile_once,
     hunt_of,
     load_network_hunt,
     system_for,
 )
-from roamcheck.checker.hunts.networks.topology.reading import read_topology
 from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.nodes.guards.barrier import as_callback

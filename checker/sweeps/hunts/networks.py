@@ -14,15 +14,16 @@ from roamcheck.checker.core.loading.factories import as_params
 from roamcheck.checker.core.loading.libraries import require_libraries
 from roamcheck.checker.core.networks.unrest import unrest_warning
 from roamcheck.checker.core.storage.resume import SOURCES
-from roamcheck.checker.hunts.networks.costs import measure_costs
-from roamcheck.checker.hunts.networks.exercise import count_moves
-from roamcheck.checker.hunts.networks.findings import (
+from roamcheck.checker.hunts.networks.coverage.costs import measure_costs
+from roamcheck.checker.hunts.networks.coverage.exercise import count_moves
+from roamcheck.checker.hunts.networks.coverage.graph_use import built_links
+from roamcheck.checker.hunts.networks.coverage.totals import young_note
+from roamcheck.checker.hunts.networks.graph_hunter import (
     SHRUNK_PER_KIND,
     GraphFinding,
     GraphHunter,
     GraphRun,
 )
-from roamcheck.checker.hunts.networks.graph_use import built_links
 from roamcheck.checker.hunts.networks.search import (
     brief_note,
     guarded_note,
@@ -32,13 +33,12 @@ from roamcheck.checker.hunts.networks.search import (
     unfinished_warning,
     unjudged_note,
 )
-from roamcheck.checker.hunts.networks.searches import SearchedRun
+from roamcheck.checker.hunts.networks.slow_path import SearchedRun
 from roamcheck.checker.hunts.networks.system import (
     GraphSystem,
     load_network_hunt,
     require_python_model,
 )
-from roamcheck.checker.hunts.networks.totals import young_note
 from roamcheck.checker.loader import Target
 from roamcheck.checker.spark.shipping import ShippedTarget, ship
 from roamcheck.checker.sweeps.grid import Point

@@ -14,8 +14,8 @@ from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.storage.files import write_text
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.hunts.interface import SHRUNK_PER_KIND
+from roamcheck.checker.hunts.networks.coverage.totals import Absences
 from roamcheck.checker.hunts.networks.search import Convergence
-from roamcheck.checker.hunts.networks.totals import Absences
 from roamcheck.checker.sweeps.local_store import FINDINGS, LocalStore
 from roamcheck.checker.sweeps.parquet import table_rows
 from roamcheck.checker.sweeps.schema import JOBS, JobRow

@@ -12,8 +12,8 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import cast
 
-from roamcheck.checker.hunts.networks.hunt import link_list
-from roamcheck.checker.hunts.networks.totals import Absences, distinct
+from roamcheck.checker.hunts.networks.coverage.totals import Absences, distinct
+from roamcheck.checker.hunts.networks.settings import link_list
 from roamcheck.checker.hunts.scenarios.blame import BLAMES
 from roamcheck.checker.hunts.scenarios.confirmation import BaseOutcome, base_outcome
 from roamcheck.checker.hunts.scenarios.costs import summarize_costs

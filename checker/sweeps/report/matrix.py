@@ -15,7 +15,7 @@ from typing import NamedTuple
 import pyarrow as pa
 
 from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.hunts.networks.totals import Absences, distinct
+from roamcheck.checker.hunts.networks.coverage.totals import Absences, distinct
 from roamcheck.checker.sweeps.parquet import table_rows
 from roamcheck.checker.sweeps.schema import JobRow, ViolationEntry
 from roamcheck.checker.sweeps.store import MODELS, Store

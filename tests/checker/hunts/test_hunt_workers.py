@@ -11,8 +11,8 @@ from roamcheck import ModelError, Network, Node, UsageError
 from roamcheck.checker.core.results.out_of_time import in_time
 from roamcheck.checker.core.support import time_limit
 from roamcheck.checker.core.support.forks import WorkerDied
-from roamcheck.checker.hunts.networks import shrinking
-from roamcheck.checker.hunts.networks.findings import GraphHunter
+from roamcheck.checker.hunts.networks.counterexamples import shrinking
+from roamcheck.checker.hunts.networks.graph_hunter import GraphHunter
 from roamcheck.checker.hunts.networks.search import GraphSearch
 from roamcheck.checker.hunts.networks.system import load_network_hunt
 from roamcheck.checker.hunts.scenarios.findings import ScenarioHunter

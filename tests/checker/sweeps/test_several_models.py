@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import pubsub
-from roamcheck.checker.hunts.networks.costs import measure_costs
+from roamcheck.checker.hunts.networks.coverage.costs import measure_costs
 from roamcheck.checker.hunts.networks.system import hunt_of
 from roamcheck.checker.sweeps import networks
 from roamcheck.checker.sweeps.report.matrix import Evidence

@@ -11,7 +11,8 @@ import pytest
 
 import roamcheck as api
 from roamcheck import LinkDown, Network, Node
-from roamcheck.checker.hunts.networks import confirmation, findings, shrinking
+from roamcheck.checker.hunts.networks import graph_hunter
+from roamcheck.checker.hunts.networks.counterexamples import confirmation, shrinking
 from roamcheck.checker.sweeps.hunts.networks import GraphWorker
 from roamcheck.checker.sweeps.parquet import table_rows
 from roamcheck.checker.sweeps.pipeline import sweep_session
@@ -194,7 +195,7 @@ def test_a_large_least_size_does_not_stop_the_shrinking():
 
 def test_messages_that_name_other_nodes_are_of_one_kind():
     result = hunt(network_of(Counter, always=[few_heard]), nodes="6-9")
-    assert result.cut_short_runs > result.shrunk_runs == findings.SHRUNK_PER_KIND
+    assert result.cut_short_runs > result.shrunk_runs == graph_hunter.SHRUNK_PER_KIND
 
 
 def test_an_exception_is_a_finding():
@@ -227,7 +228,7 @@ def test_a_run_that_never_rests_is_warned_of_with_its_seed_and_trace():
 
 @pytest.mark.parametrize("kind", [Restless, Patient, Resender, Idler])
 def test_a_searched_seed_is_judged_by_its_fast_run(kind, monkeypatch):
-    monkeypatch.setattr("roamcheck.checker.hunts.networks.findings.SEARCHED_SHARE", 1)
+    monkeypatch.setattr("roamcheck.checker.hunts.networks.graph_hunter.SEARCHED_SHARE", 1)
     result = hunt(network_of(kind, when_quiescent=[is_any]), nodes=2, examples=1, steps=400)
     assert result.searched_runs == 1
     assert ("may never stop" in " ".join(result.warnings)) == (kind is Restless)

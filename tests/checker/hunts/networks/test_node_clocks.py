@@ -13,12 +13,12 @@ import pytest
 import roamcheck
 from roamcheck import IN_RANGE, LATER, Crash, Inject, LinkDown, LinkUp, Network, Node, Restart
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.hunts.networks.confirmation import as_hunted
-from roamcheck.checker.hunts.networks.driver import Driver
-from roamcheck.checker.hunts.networks.hunter import driven_run
-from roamcheck.checker.hunts.networks.network import Launcher
-from roamcheck.checker.hunts.networks.rehearsal import EAGER
-from roamcheck.checker.hunts.networks.translation import Follower, Looks, Texts
+from roamcheck.checker.hunts.networks.counterexamples.confirmation import as_hunted
+from roamcheck.checker.hunts.networks.counterexamples.translation import Follower, Looks, Texts
+from roamcheck.checker.hunts.networks.coverage.rehearsal import EAGER
+from roamcheck.checker.hunts.networks.execution.launcher import Launcher
+from roamcheck.checker.hunts.networks.scheduler.driver import Driver
+from roamcheck.checker.hunts.networks.scheduler.fast_hunter import driven_run
 from roamcheck.nodes.errors import ModelError
 
 PAIR = {"n00": ["n01"], "n01": ["n00"]}

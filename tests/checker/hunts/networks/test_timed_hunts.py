@@ -2,7 +2,7 @@
 
 import roamcheck
 from roamcheck import IN_RANGE, LinkDown, Network, Node
-from roamcheck.checker.hunts.networks import shrinking
+from roamcheck.checker.hunts.networks.counterexamples import shrinking
 
 
 class Lighthouse(Node):

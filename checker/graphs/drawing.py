@@ -1,0 +1,153 @@
+"""Draw the graph of a run: a tree, a line, a ring, a grid, a few hubs, or radios on a plane.
+
+A seed must give the same graph in every process, and with every version of networkx. So all
+randomness is drawn here, and networkx gets only questions that have one answer.
+
+Every graph is connected, since many protocols assume that they start so. Moves may split it later.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from itertools import combinations
+from math import isqrt
+from random import Random
+from typing import TypeVar
+
+import networkx as nx
+
+from roamcheck.checker.hunts.networks.runs import Graph
+
+MAX_NODES = 1_000  # of a drawn graph; `unit_disk` compares all pairs
+MAX_GIVEN_NODES = 5_000  # community meshes have a few thousand
+LARGEST_SHARE = 0.25  # of the time, for the bugs that need the full size
+FIXED_COST = 4  # a run's time is about proportional to its nodes plus this
+RADIO_RANGE = 1000  # positions are integers, so that no distance depends on rounding
+T = TypeVar("T")
+Link = tuple[str, str]
+
+
+def draw_graph(sizes: range, rng: Random) -> Graph:
+    """Return a connected graph with one of these numbers of nodes."""
+    size = draw_size(sizes, rng)
+    if size == 1:
+        return literal(nx.empty_graph(node_names(1)))
+    graph = rng.choice(SHAPES)(size, rng)
+    shortcuts = rng.choice((0, 0, 1, 1, 2, 1 + size // 4))
+    for _ in range(shortcuts):
+        graph.add_edge(*rng.sample(range(size), 2))
+    # Models give roles by name, as in `min(graph)`, so the names must not follow the shape.
+    names = rng.sample(node_names(size), size)
+    return named(graph, dict(enumerate(names)))
+
+
+def draw_size(sizes: range, rng: Random) -> int:
+    """Each doubling of the size gets about the same time, and the largest a share of its own."""
+    times = [1 / size for size in sizes]
+    times[-1] += sum(times) * LARGEST_SHARE / (1 - LARGEST_SHARE)
+    weights = [time / (size + FIXED_COST) for size, time in zip(sizes, times, strict=True)]
+    return rng.choices(sizes, weights)[0]
+
+
+def node_names(size: int) -> list[str]:
+    """Return n00, n01 and so on, which sort by their numbers.
+
+    A name such as `a` would capture a property's parameter.
+    """
+    digits = max(2, len(str(size - 1)))
+    return [f"n{k:0{digits}}" for k in range(size)]
+
+
+def literal(graph: nx.Graph[str]) -> Graph:
+    return {name: sorted(graph[name]) for name in sorted(graph)}
+
+
+def named(graph: nx.Graph[T], names: Mapping[T, str]) -> Graph:
+    """As `literal`, with these names for the nodes."""
+    return dict(sorted((names[u], sorted(names[v] for v in graph[u])) for u in graph))
+
+
+def editable(graph: Graph) -> nx.Graph[str]:
+    neighbours: dict[str, Iterable[str]] = {**graph}
+    return nx.Graph(neighbours)
+
+
+def links_of(graph: Graph) -> list[Link]:
+    return [(u, v) for u in graph for v in graph[u] if u < v]
+
+
+def dead_ends(graph: Graph, names: Iterable[str]) -> list[str]:
+    """Return those of the nodes that the others do not need in order to stay connected."""
+    unneeded = set(names)
+    whole = editable(graph)
+    towards_root: dict[str, str] = {}
+    for name in sorted(graph.keys() - unneeded):
+        if name not in towards_root:  # the first of its component
+            edges = nx.bfs_edges(whole, name, sort_neighbors=sorted)
+            towards_root.update((child, parent) for parent, child in edges)
+            continue
+        while (name := towards_root[name]) in unneeded:
+            unneeded.remove(name)
+    return sorted(unneeded)
+
+
+# ---- shapes, whose nodes are 0, 1 and so on ------------------------------------------------------
+
+
+def tree(size: int, rng: Random) -> nx.Graph[int]:
+    return tree_with_inner(range(size), size, rng)
+
+
+def hubs(size: int, rng: Random) -> nx.Graph[int]:
+    return tree_with_inner(range(rng.randint(1, isqrt(size))), size, rng)
+
+
+def tree_with_inner(inner: range, size: int, rng: Random) -> nx.Graph[int]:
+    """Only the nodes in a tree's Prüfer sequence have several neighbours."""
+    graph: nx.Graph[int] = nx.from_prufer_sequence(rng.choices(inner, k=size - 2))
+    return graph
+
+
+def line(size: int, rng: Random) -> nx.Graph[int]:
+    graph: nx.Graph[int] = nx.path_graph(size)
+    return graph
+
+
+def ring(size: int, rng: Random) -> nx.Graph[int]:
+    graph: nx.Graph[int] = nx.cycle_graph(size)
+    return graph
+
+
+def grid(size: int, rng: Random) -> nx.Graph[int]:
+    """Its last row may be incomplete."""
+    width = rng.randint(2, max(2, isqrt(size)))
+    numbers = {divmod(k, width): k for k in range(size)}
+    cells = nx.grid_2d_graph(size // width + 1, width).subgraph(numbers)
+    return nx.relabel_nodes(cells, numbers)
+
+
+def unit_disk(size: int, rng: Random) -> nx.Graph[int]:
+    """Radios hear all others within range. Each stands near the edge of a recent one's range."""
+    places = [(0, 0)]
+    while len(places) < size:
+        x, y = rng.choice(places[-3:])
+        dx, dy = (rng.randint(-RADIO_RANGE, RADIO_RANGE) for _ in "xy")
+        if RADIO_RANGE**2 // 2 <= dx**2 + dy**2 <= RADIO_RANGE**2:
+            places.append((x + dx, y + dy))
+    return nx.Graph(
+        (u, v)
+        for (u, (ux, uy)), (v, (vx, vy)) in combinations(enumerate(places), 2)
+        if (ux - vx) ** 2 + (uy - vy) ** 2 <= RADIO_RANGE**2
+    )
+
+
+# Trees come twice, since they vary the most.
+SHAPES: tuple[Callable[[int, Random], nx.Graph[int]], ...] = (
+    tree,
+    tree,
+    line,
+    ring,
+    hubs,
+    grid,
+    unit_disk,
+)

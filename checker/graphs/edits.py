@@ -1,0 +1,136 @@
+"""Make a graph smaller.
+
+An edit yields candidates. It reads the `current` graph anew for each, since the last one may have
+been adopted. With a `topology`, the nodes keep their names, and no link is invented.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import pairwise
+from typing import NamedTuple, TypeVar
+
+import networkx as nx
+
+from roamcheck.checker.hunts.networks.runs import Graph
+from roamcheck.checker.hunts.sizes import blocks
+
+from .drawing import Link, dead_ends, editable, links_of, literal, named, node_names
+from .topology import Topology
+
+T = TypeVar("T")
+
+
+class Edited(NamedTuple):
+    graph: Graph
+    names: Mapping[str, str]  # the new name of each node that is not deleted
+
+
+def deletions(
+    current: Callable[[], Graph],
+    importance: Callable[[], Mapping[str, int]] = dict,
+    topology: Topology | None = None,
+) -> Iterator[Edited]:
+    """Delete nodes, the least important first."""
+
+    def ranked() -> list[str]:
+        ranks = importance()
+        return sorted(current(), key=lambda name: -ranks.get(name, -1))
+
+    for block in blocks(ranked):
+        graph = current()
+        if topology is not None:
+            for part in topology.without(graph, block, ranked()):
+                if current() is graph:
+                    yield unrenamed(part)
+        elif len(block) < len(graph):
+            bypassed = without_nodes(graph, block)
+            yield bypassed
+            pruned = without_nodes(graph, dead_ends(graph, block))
+            if current() is graph and len(bypassed.graph) < len(pruned.graph) < len(graph):
+                yield pruned
+
+
+def without_nodes(graph: Graph, gone: Sequence[str]) -> Edited:
+    """Delete nodes. If the graph falls apart, link their former neighbours."""
+    rest = editable(graph)
+    rest.remove_nodes_from(gone)
+    stranded = sorted({other for name in gone for other in graph[name]}.difference(gone))
+    parts = nx.connected_components(rest)
+    ends = sorted(min(part.intersection(stranded) or part) for part in parts)
+    rest.add_edges_from(pairwise(ends))
+    return renumbered(rest)
+
+
+def contractions(
+    current: Callable[[], Graph], later: Callable[[], list[Link]] = list
+) -> Iterator[Edited]:
+    """Merge the ends of a link, or of one that comes up `later`. Either end may keep its rank."""
+
+    def pairs() -> list[Link]:
+        links = [*links_of(current()), *later()]
+        return sorted({pair for u, v in links for pair in ((u, v), (v, u)) if u != v})
+
+    for kept, gone in each(pairs):
+        merged = nx.contracted_nodes(editable(current()), kept, gone, self_loops=False)
+        graph, names = renumbered(merged)
+        yield Edited(graph, {**names, gone: names[kept]})
+
+
+def merged_into(graph: Graph, kept: Sequence[str]) -> Edited:
+    """Merge each other node with the nearest kept one. Unlike a deletion, that keeps detours."""
+    nearest = {name: name for name in kept}
+    queue = [*kept]
+    for name in queue:  # the list grows during the loop
+        for other in graph[name]:
+            if other not in nearest:
+                nearest[other] = nearest[name]
+                queue.append(other)
+    merged = nx.relabel_nodes(editable(graph), nearest)
+    merged.remove_edges_from((name, name) for name in kept)
+    small, names = renumbered(merged)
+    return Edited(small, {name: names[to] for name, to in nearest.items()})
+
+
+def fewer_links(current: Callable[[], Graph]) -> Iterator[Edited]:
+    for block in blocks(lambda: links_of(current())):
+        graph = editable(current())
+        for link in block:
+            graph.remove_edge(*link)
+            if not nx.has_path(graph, *link):
+                graph.add_edge(*link)
+        if graph.number_of_edges() < len(links_of(current())):
+            yield unrenamed(literal(graph))
+
+
+def unrenamed(graph: Graph) -> Edited:
+    return Edited(graph, {name: name for name in graph})
+
+
+def renumbered(graph: nx.Graph[str]) -> Edited:
+    names = dict(zip(sorted(graph), node_names(len(graph)), strict=True))
+    return Edited(named(graph, names), names)
+
+
+def each(current: Callable[[], Sequence[T]]) -> Iterator[T]:
+    """Yield the items of a list that shrinks meanwhile, from its end."""
+    for k in reversed(range(len(current()))):
+        yield from current()[k : k + 1]
+
+
+def graph_size(graph: Graph) -> tuple[int, int]:
+    return len(graph), len(links_of(graph))
+
+
+def is_drawable(graph: Graph, fewest_nodes: int, topology: Topology | None = None) -> bool:
+    if len(graph) < fewest_nodes:
+        return False
+    return nx.is_connected(editable(graph)) if topology is None else topology.has_part(graph)
+
+
+def smaller_graphs(current: Callable[[], Graph], topology: Topology | None) -> Iterator[Edited]:
+    """Yield the candidates of all edits that apply."""
+    yield from deletions(current, topology=topology)
+    if topology is None:
+        yield from contractions(current)
+    yield from fewer_links(current)

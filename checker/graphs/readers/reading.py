@@ -1,0 +1,148 @@
+"""Turn a file, or a graph from Python, into a `Topology`. A file's content tells its format."""
+
+from __future__ import annotations
+
+import codecs
+import csv
+import os
+import re
+import unicodedata
+import warnings
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import networkx as nx
+
+from roamcheck.checker.graphs.drawing import MAX_GIVEN_NODES, named
+from roamcheck.checker.graphs.topology import Topology
+from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.quoting import printable, show
+
+from .edge_lists import parse_edge_list
+from .node_link import parse_node_link
+
+GML_START = re.compile(r"^\s*graph\s*\[", re.MULTILINE)
+JSON_START = re.compile(r"\s*[\[{]")
+FORMATS = "an edge list, CSV, JSON, GraphML or GML"
+MAX_JSON_BYTES = 20_000_000  # 4 kB for each node; parsing may take 30 times as much memory
+# For each, how a line of it begins, and the function of networkx that reads it.
+OTHER_FORMATS = {
+    "GEXF": (r"(<.*)?<gexf\b", "read_gexf"),
+    "DOT": (r"""(strict )?(di)?graph\b\s*("[^"]*"|\w+)?\s*\{(?!['}])""", "nx_pydot.read_dot"),
+    "Pajek": (r"\*vertices\s+\d", "read_pajek"),
+    "LEDA": (r"LEDA\.GRAPH", "read_leda"),
+}
+
+
+def read_topology(source: object) -> Topology:
+    """Raises UsageError."""
+    where = "graph"
+    try:
+        if isinstance(source, str | os.PathLike):
+            where = printable(os.fspath(source))
+            graph, guess = parse(decode(read_bytes(Path(source))))
+            return replace(topology_of(graph), guess=guess and f"{where}: {guess}")
+        return topology_of(as_networkx(source))
+    except OSError as error:
+        raise UsageError(f"{where}: cannot be read: {error.strerror}") from None
+    except (ValueError, csv.Error) as error:
+        raise UsageError(f"{where}: {error}") from None
+
+
+def as_networkx(source: object) -> nx.Graph[Any]:
+    if isinstance(source, nx.Graph):
+        return source
+    lists = (list, tuple, set, frozenset, Mapping)
+    if isinstance(source, Mapping) and all(isinstance(near, lists) for near in source.values()):
+        return nx.from_dict_of_lists(dict(source))
+    raise ValueError(
+        f"expected a file, a networkx.Graph or {{name: [neighbours]}}, got {show(source)}"
+    )
+
+
+def read_bytes(path: Path) -> bytes:
+    with path.open("rb") as file:
+        data = file.read(MAX_JSON_BYTES + 1)
+        # The class covers byte order marks, and the zeros of UTF-16.
+        if len(data) > MAX_JSON_BYTES and re.match(rb"[\s\0\xbb-\xff]*[\[{]", data):
+            raise ValueError(f"is JSON of over {MAX_JSON_BYTES // 10**6} MB; keep only the links")
+        return data + file.read()
+
+
+def decode(data: bytes) -> str:
+    is_wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    try:
+        text = data.decode("utf-16" if is_wide else "utf-8-sig")
+    except UnicodeDecodeError:
+        text = data.decode("cp1252", errors="replace")  # as Excel saves CSV
+    if "\0" in text or "\ufffd" in text:
+        raise ValueError(f"is not text in a known encoding; save it in UTF-8, as {FORMATS}")
+    return unicodedata.normalize("NFC", re.sub("[\ufeff\u200b\x1a]", "", text))
+
+
+def parse(text: str) -> tuple[nx.Graph[Any], str | None]:
+    """Return the graph, and a warning if it is a guess."""
+    if JSON_START.match(text):
+        return parse_node_link(text)
+    for name, (start, reader) in OTHER_FORMATS.items():
+        if re.search(rf"^[ \t]*{start}", text, re.MULTILINE | re.IGNORECASE):
+            # Only nodes and links are copied, since GraphML cannot hold every attribute.
+            raise ValueError(
+                f"looks like {name}; convert it with networkx: nx.write_graphml("
+                f"nx.Graph(nx.to_dict_of_lists(nx.{reader}(FILE))), 'site.graphml')"
+            )
+    is_xml = text.lstrip().startswith("<")
+    if not is_xml and not GML_START.search(text):
+        return parse_edge_list(text)
+    if is_xml and "graphml" not in text:
+        raise ValueError(f"is XML, but not GraphML; save it as {FORMATS}")
+    if is_xml and len(re.findall(r"<graph[\s>]", text)) > 1:
+        raise ValueError("has several graphs, or nested ones; save only one")
+    try:
+        with warnings.catch_warnings(action="ignore"):  # of ports and attributes, which are unused
+            graph = nx.parse_graphml(text.lstrip()) if is_xml else parse_gml(text)
+        return labelled(graph), None
+    except Exception as error:  # networkx passes on whatever a damaged file causes
+        reason = printable(str(error).partition("\n")[0])
+        raise ValueError(f"is not valid {'GraphML' if is_xml else 'GML'}: {reason}") from None
+
+
+def parse_gml(text: str) -> Any:
+    """networkx takes only ASCII, and parallel links only if they are declared."""
+    text = GML_START.sub(r"\g<0> multigraph 1 ", text, count=1)
+    return nx.parse_gml(text.encode("ascii", "xmlcharrefreplace").decode(), label="id")
+
+
+def labelled(graph: nx.Graph[Any]) -> nx.Graph[Any]:
+    """Editors number the nodes, and keep the names in labels. Equal labels get their numbers."""
+    if not all(re.fullmatch(r"n?\d+", str(node)) for node in graph):
+        return graph
+    labels = {
+        node: " ".join(str(data.get("label") or data.get("name") or "").split()) or str(node)
+        for node, data in graph.nodes(data=True)
+    }
+    counts = Counter(labels.values())
+    names = {
+        node: f"{text} ({node})" if counts[text] > 1 else text for node, text in labels.items()
+    }
+    return nx.relabel_nodes(graph, names) if len({*names.values()}) == len(graph) else graph
+
+
+def topology_of(graph: nx.Graph[Any]) -> Topology:
+    if len(graph) > MAX_GIVEN_NODES:
+        raise ValueError(f"has {len(graph):,} nodes, but a hunt takes at most {MAX_GIVEN_NODES:,}")
+    names = {node: str(node) for node in graph}
+    for name, count in Counter(names.values()).items():
+        if count > 1:
+            raise ValueError(f"has {count} nodes called {show(name)}; rename one")
+        if not name or not name.isprintable():
+            raise ValueError(f"has a node called {show(name)}; give it a printable name")
+    simple: nx.Graph[Any] = nx.empty_graph(names)
+    simple.add_edges_from((u, v) for u, v in graph.edges() if u != v)
+    if not simple:
+        raise ValueError("has no nodes")
+    has_one_way_links = any(not graph.has_edge(v, u) for u, v in graph.edges())
+    return Topology(named(simple, names), was_directed=has_one_way_links)

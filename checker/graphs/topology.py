@@ -1,0 +1,103 @@
+"""`Topology`, and the parts of it to which a failure may be shrunk.
+
+Its owner must recognize a finding, so a *part* has only real nodes and links, under their names. A
+part should not fail for reasons of its own either. So it keeps the nodes to which the model gives a
+role, and those of its nodes that were connected stay so.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from random import Random
+
+import networkx as nx
+
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.hunts.networks.runs import Graph
+
+from .drawing import dead_ends, editable, links_of
+
+
+@dataclass(frozen=True)
+class Topology:
+    graph: Graph
+    was_directed: bool = False
+    required: frozenset[str] = frozenset()  # the nodes that every part has
+    is_fixed: bool = False  # the function builds it whatever it gets, so it is its only part
+    guess: str | None = None  # a warning that its file may mean another graph
+
+    @cached_property
+    def components(self) -> dict[str, int]:
+        groups = nx.connected_components(editable(self.graph))
+        return {name: number for number, group in enumerate(groups) for name in group}
+
+    @cached_property
+    def largest_group(self) -> set[str]:
+        """Of equally large ones, that with the lowest name."""
+        groups = nx.connected_components(editable(self.graph))
+        return min(groups, key=lambda group: (-len(group), min(group)))
+
+    @cached_property
+    def backbone(self) -> set[str]:
+        """The required nodes, and paths between them."""
+        return self.graph.keys() - dead_ends(self.graph, self.graph.keys() - self.required)
+
+    def sizes(self) -> range:
+        return range(len(self.graph), len(self.graph) + 1)
+
+    def checksum(self) -> str:
+        return hashlib.sha256(json.dumps(self.graph).encode()).hexdigest()[:12]
+
+    def describe(self) -> str:
+        owner = "the model's own" if self.is_fixed else "the given"
+        size = f"{plural(len(self.graph), 'node')} and {plural(len(links_of(self.graph)), 'link')}"
+        count = len({*self.components.values()})
+        text = f"{owner} graph of {size}"
+        if count > 1:
+            largest = plural(len(self.largest_group), "node")
+            text += f", in {count:,} separate groups; the largest has {largest}"
+            if (lowest := min(self.graph)) not in self.largest_group:
+                text += f", and the lowest name, {lowest}, lies outside it"
+        return text
+
+    def has_part(self, graph: Graph) -> bool:
+        if self.is_fixed:
+            return graph == self.graph
+        if not self.required <= graph.keys() <= self.graph.keys():
+            return False
+        if not all({*near} <= {*self.graph[name]} for name, near in graph.items()):
+            return False
+        components = {self.components[name] for name in graph}
+        return nx.number_connected_components(editable(graph)) == len(components)
+
+    def draw(self, sizes: range, rng: Random) -> Graph:
+        """Grow a random part. The required nodes and the paths between them may make it larger."""
+        graph = self.graph
+        if self.is_fixed or sizes[0] >= len(graph):
+            return graph
+        size = min(rng.choice(sizes), len(graph))
+        kept = {*self.backbone}
+        while len(kept) < size:
+            near = {other for name in kept for other in graph[name]} - kept
+            kept.add(rng.choice(sorted(near or graph.keys() - kept)))
+        return restricted(graph, kept)
+
+    def without(self, graph: Graph, gone: Sequence[str], ranked: Sequence[str]) -> Iterator[Graph]:
+        """Yield smaller graphs. If a deletion splits one, drop the lesser side or spare a path."""
+        unneeded = {*gone} - self.required
+        rest = editable(restricted(graph, graph.keys() - unneeded))
+        leaders = {self.components[name]: name for name in reversed(ranked) if name in rest}
+        side = {v for u in leaders.values() for v in nx.node_connected_component(rest, u)}
+        if len(side) < len(graph):
+            yield restricted(graph, side)
+        linked = graph.keys() - dead_ends(graph, unneeded)
+        if len(side) < len(linked) < len(graph):
+            yield restricted(graph, linked)
+
+
+def restricted(graph: Graph, kept: set[str]) -> Graph:
+    return {u: [v for v in near if v in kept] for u, near in graph.items() if u in kept}

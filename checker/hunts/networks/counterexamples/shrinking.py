@@ -1,0 +1,306 @@
+"""Shrink a failure of a user's network: first its nodes, then its moves, links and steps.
+
+An edit deletes or contracts nodes, or drops links, moves or steps. Every candidate is executed, so
+an edit need not be valid: steps that are not enabled are skipped. Edits end in a local minimum, and
+small runs are cheap, so the shrinker also hunts anew on fewer nodes.
+
+A model may rely on what all drawn graphs have in common. So a candidate is connected, has at least
+the hunt's lowest number of nodes, and numbers them from n00 in their former order. On a user's
+topology, it is a part of that instead; see `topology/parts.py`.
+
+The budgets count steps, not seconds, so the result is the same on every machine.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import count
+from typing import NamedTuple, Protocol
+
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.graphs.drawing import Link, editable, links_of, literal
+from roamcheck.checker.graphs.edits import Edited, contractions, deletions, fewer_links, is_drawable
+from roamcheck.checker.hunts.networks.pauses import (
+    FEWEST_PERIODS,
+    most_periods,
+    periods_before_moves,
+)
+from roamcheck.checker.hunts.networks.runs import REST, FastRun, Graph, GraphStep
+from roamcheck.checker.hunts.networks.settings import NetworkHunt
+from roamcheck.checker.hunts.sizes import blocks
+
+EDIT_BUDGET = 100_000  # only a failure that needs a large network uses it up
+HUNT_BUDGET = 20_000  # for each hunt on fewer nodes
+SHORT_HUNT_BUDGET = 4_000
+RUNS_PER_PAIR = 25  # of nodes, in such a hunt; the runs of a tiny network soon repeat themselves
+FINAL_BUDGET = 10_000  # for dropping steps
+NODE_COST = 8  # steps, for building a node and for trying its moves that are not enabled
+SMALL = 8  # nodes. A hunt among these costs less than a few edits of a large run.
+MOST_DISCOUNT = 8  # on the steps of a failure that needs a long pause, or it would get few tries
+SCHEDULES = 12  # new ones for each small candidate, once nothing else helps
+
+
+class Runner(Protocol):
+    """Makes runs. That on a graph which the model's function refuses has no failure."""
+
+    hunt: NetworkHunt
+
+    def run(self, seed: int, sizes: range) -> FastRun: ...
+
+    def follow(
+        self, graph: Graph, steps: Sequence[GraphStep], max_steps: int | None
+    ) -> FastRun: ...
+
+    def improvise(
+        self, graph: Graph, steps: Sequence[GraphStep], seed: int, max_steps: int | None
+    ) -> FastRun: ...
+
+
+class Script(NamedTuple):
+    graph: Graph
+    steps: Sequence[GraphStep]
+
+
+def run_size(run: FastRun) -> tuple[int, ...]:
+    """Return what shrinking minimizes, the most important first."""
+    # On a clock, a trace also has the waits between its instants.
+    instants = len({step.time for step in run.steps}) if run.timing else 0
+    return len(run.graph), len(run.moves), len(links_of(run.graph)), run.length + instants
+
+
+def without_members(step: GraphStep, deleted: set[str]) -> GraphStep:
+    """A partition names whole groups, and still makes sense when they are smaller."""
+    if step.action not in ("split", "block"):
+        return step
+    return step._replace(nodes=tuple(name for name in step.nodes if name not in deleted))
+
+
+class Shrinker:
+    """Holds the smallest failing run so far, `best`."""
+
+    schedules = SCHEDULES
+
+    def __init__(self, runner: Runner, run: FastRun, fewest_nodes: int) -> None:
+        assert run.failure is not None
+        self.runner = runner
+        self.topology = runner.hunt.topology
+        self.fewest_nodes = fewest_nodes
+        self.failure = run.failure
+        self.original = self.best = run
+        self.is_hurried = False  # if so, it stops once the graph is small enough to be compiled
+        self.enough_nodes = 0  # edits stop at so few
+        self.budget = EDIT_BUDGET
+        self.seeds = count()
+        self.discount = 1
+
+    def result(self) -> FastRun:
+        """Return a small run whose leading failure is alike. After an interrupt, it goes on."""
+        if len(self.best.graph) > SMALL:
+            self.hunt(range(self.fewest_nodes, SMALL + 1), SHORT_HUNT_BUDGET)
+        self.shorten_pauses()
+        self.edit_network()
+        while self.hunt_below():
+            self.shorten_pauses()
+            self.edit_network()
+        self.shorten_pauses()
+        self.budget = FINAL_BUDGET
+        self.apply([fewer_steps])
+        return self.best
+
+    def shorten_pauses(self) -> None:
+        """This bisects, so it needs no budget."""
+        for script in shorter_pauses(self):
+            if self.is_small_enough():
+                break
+            self.adopt(next(self.runs_of(script, 0)))
+        self.discount = min(max(1, most_periods(self.steps) // FEWEST_PERIODS), MOST_DISCOUNT)
+
+    def is_small_enough(self) -> bool:
+        return len(self.best.graph) <= (SMALL if self.is_hurried else self.enough_nodes)
+
+    def cost(self, run: FastRun) -> int:
+        return run.length // self.discount + NODE_COST * len(run.graph)
+
+    def importance(self) -> dict[str, int]:
+        """The failure most likely depends on the nodes of the last steps."""
+        return {name: k for k, step in enumerate(self.best.steps) for name in step.nodes}
+
+    @property
+    def steps(self) -> Sequence[GraphStep]:
+        """Those of `best` without its cycle, which the end of a run adds again."""
+        return self.best.steps[: self.best.loop]
+
+    def edit_network(self) -> None:
+        """Keep the schedule while that helps. If an edit loses a race, another may win it."""
+        while True:
+            self.apply(NETWORK_EDITS)
+            before = self.best
+            schedules = self.schedules if len(before.graph) <= SMALL else 1
+            for edit in NETWORK_EDITS:
+                self.try_edit(edit, schedules)
+            if run_size(self.best)[:-1] == run_size(before)[:-1]:
+                return
+
+    def apply(self, edits: Sequence[Edit]) -> None:
+        """Repeat the edits until none helps."""
+        previous = None
+        while previous is not self.best:
+            previous = self.best
+            for edit in edits:
+                self.try_edit(edit)
+
+    def try_edit(self, edit: Edit, schedules: int = 0) -> None:
+        for script in edit(self):
+            if self.budget <= 0 or self.is_small_enough():
+                return
+            if is_drawable(script.graph, self.fewest_nodes, self.topology):
+                for run in self.runs_of(script, schedules):
+                    self.budget -= self.cost(run)
+                    if self.adopt(run) or self.budget <= 0:
+                        break
+
+    def runs_of(self, script: Script, schedules: int) -> Iterator[FastRun]:
+        """Yield the script's moves under new `schedules`, or without any, the script itself."""
+        # An edit can make a run endless.
+        max_steps = 2 * self.best.length + 100
+        if not schedules:
+            yield self.runner.follow(script.graph, script.steps, max_steps)
+        elif REST in script.steps:
+            # An edit may add messages, and waiting for rest would deliver them too soon.
+            hurried = [step for step in script.steps if step != REST]
+            yield self.runner.follow(script.graph, hurried, max_steps)
+        for _ in range(schedules):
+            yield self.runner.improvise(script.graph, script.steps, next(self.seeds), max_steps)
+
+    def hunt_below(self) -> bool:
+        """Hunt on one node fewer. Then try two, since a failure may need an odd or even number."""
+        smaller = range(self.fewest_nodes, len(self.best.graph))
+        return self.hunt(smaller[-1:], HUNT_BUDGET) or self.hunt(smaller[-2:-1], SHORT_HUNT_BUDGET)
+
+    def hunt(self, sizes: range, budget: int) -> bool:
+        """Return whether a new run with one of these numbers of nodes has been adopted."""
+        if self.is_small_enough():
+            return False
+        for _ in range(RUNS_PER_PAIR * max(sizes, default=0) ** 2):
+            run = self.runner.run(next(self.seeds), sizes)
+            if self.adopt(run):
+                return True
+            budget -= self.cost(run)
+            if budget <= 0:
+                break
+        return False
+
+    def adopt(self, run: FastRun) -> bool:
+        """Make the run the best if it fails alike, and is smaller."""
+        check_interrupt()
+        run = run.led_by(self.failure.property)
+        if not self.is_alike(run) or run_size(run) >= run_size(self.best):
+            return False
+        self.best = run
+        self.failure = run.failures[0]
+        return True
+
+    def is_alike(self, run: FastRun) -> bool:
+        """A suspicion may become a violation, but not the reverse."""
+        failure = run.failure
+        if failure is None or failure.kind() != self.failure.kind():
+            return False
+        return self.failure.is_suspected or not failure.is_suspected
+
+    def edited(self, edited: Edited) -> Script:
+        """Return the script for another graph, without the steps of its deleted nodes."""
+        deleted = self.best.graph.keys() - edited.names.keys()
+        steps = (without_members(step, deleted) for step in self.steps)
+        kept = (step for step in steps if deleted.isdisjoint(step.places(self.best.graph)))
+        return Script(edited.graph, [step.renamed(edited.names) for step in kept])
+
+    def without(self, positions: Iterable[int]) -> Script:
+        dropped = set(positions)
+        steps = [step for k, step in enumerate(self.steps) if k not in dropped]
+        return Script(self.best.graph, steps)
+
+    def move_positions(self) -> list[int]:
+        return [k for k, step in enumerate(self.steps) if step.is_move]
+
+
+# ---- edits of runs -------------------------------------------------------------------------------
+
+Edit = Callable[[Shrinker], Iterator[Script]]
+
+
+def delete_nodes(shrinker: Shrinker) -> Iterator[Script]:
+    edits = deletions(lambda: shrinker.best.graph, shrinker.importance, shrinker.topology)
+    return map(shrinker.edited, edits)
+
+
+def contract_links(shrinker: Shrinker) -> Iterator[Script]:
+    def later() -> list[Link]:
+        run = shrinker.best
+        return [link for move in run.moves if (link := opened_link(move, run.graph))]
+
+    if shrinker.topology is None:
+        yield from map(shrinker.edited, contractions(lambda: shrinker.best.graph, later))
+
+
+def drop_links(shrinker: Shrinker) -> Iterator[Script]:
+    return map(shrinker.edited, fewer_links(lambda: shrinker.best.graph))
+
+
+def drop_moves(shrinker: Shrinker) -> Iterator[Script]:
+    """Drop some moves, or start with the links that they would leave."""
+    for block in blocks(shrinker.move_positions):
+        run = shrinker.best
+        script = shrinker.without(block)
+        yield script
+        if shrinker.best is run:
+            graph = after_moves(run.graph, [run.steps[k] for k in block])
+            if graph != run.graph:
+                yield script._replace(graph=graph)
+
+
+def after_moves(start: Graph, moves: Iterable[GraphStep]) -> Graph:
+    graph = editable(start)
+    for move in moves:
+        if move.action in ("down", "walk", "cut"):
+            graph.remove_edges_from([(move.nodes[0], move.nodes[1])])
+        if link := opened_link(move, start):
+            graph.add_edge(*link)
+    return literal(graph)
+
+
+def opened_link(move: GraphStep, graph: Graph) -> Link | None:
+    """Return the link that a move adds to the graph. A model may have nodes outside it."""
+    if move.action not in ("up", "walk"):
+        return None
+    who = move.nodes[0]
+    joins = move.nodes[-1]
+    return (who, joins) if who != joins and who in graph and joins in graph else None
+
+
+def shorter_pauses(shrinker: Shrinker) -> Iterator[Script]:
+    """Cut whole periods from the end of each long pause, so that its move keeps its phase."""
+    for number in range(len(shrinker.best.moves)):
+        too_few = 0  # periods
+        while number < len(pauses := [*periods_before_moves(shrinker.steps)]):
+            firings = pauses[number]
+            if len(firings) <= (too_few + 1 if too_few else FEWEST_PERIODS):
+                break
+            kept = (too_few + len(firings)) // 2 if too_few else 1  # most failures need no age
+            run = shrinker.best
+            steps = shrinker.steps
+            first = firings[kept - 1]
+            cut = steps[firings[-1]].time - steps[first].time
+            later = [step._replace(time=step.time - cut) for step in steps[firings[-1] :]]
+            yield Script(run.graph, [*steps[:first], *later])
+            if shrinker.best is run:
+                too_few = kept
+
+
+def fewer_steps(shrinker: Shrinker) -> Iterator[Script]:
+    def positions() -> list[int]:
+        return [k for k, step in enumerate(shrinker.steps) if not step.is_move]
+
+    return map(shrinker.without, blocks(positions))
+
+
+NETWORK_EDITS: tuple[Edit, ...] = (delete_nodes, drop_moves, contract_links, drop_links)

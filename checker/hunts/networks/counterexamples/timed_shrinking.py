@@ -1,0 +1,186 @@
+"""Shrink a failure on the clock, where one run can cost as much as a hundred without timers.
+
+Three things keep that short. Few nodes are tried first. A candidate passes once it has held for
+longer than the failing run ever did. And it fails once it is still false after one span, although
+its deadline may be far later. That can mistake a slow run for a failing one, so the result is
+verified under the real limits, and shrunk again with more patience if need be.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import chain
+from random import Random
+
+from roamcheck.checker.graphs.drawing import dead_ends
+from roamcheck.checker.graphs.edits import merged_into, unrenamed
+from roamcheck.checker.graphs.topology import restricted
+from roamcheck.checker.hunts.networks.monitors.convergence import Patience
+from roamcheck.checker.hunts.networks.runs import FastRun
+from roamcheck.checker.hunts.networks.scheduler.fast_hunter import FastHunter
+from roamcheck.model.compiler.durations import MICROSECONDS
+
+from .shrinking import NETWORK_EDITS, Script, Shrinker, drop_moves
+
+FEW_NODES = 6
+QUICK_SPANS = (1, 4)
+MERGERS = 24  # the candidates of `around_moves`
+NEW_SCHEDULES = 3
+# In steps, as `cost` counts them.
+SMALL_BUDGET = 20_000
+LARGE_BUDGET = 100_000
+MOST_COST = 1_000  # of a run on many nodes, or a few of those would leave the failure large
+
+
+class TimedShrinker(Shrinker):
+    schedules = NEW_SCHEDULES
+
+    def __init__(self, hunter: FastHunter, run: FastRun, fewest_nodes: int) -> None:
+        super().__init__(hunter, run, fewest_nodes)
+        timing = run.timing
+        assert timing is not None
+        self.hunter = hunter
+        calm = timing.end - timing.calm_start
+        respite = timing.respites.get(self.failure.property)
+        self.hold = 2 * (calm if respite is None else respite) + min(2 * timing.round, calm)
+        self.hold += min(timing.periods, default=timing.round)
+        is_late = respite is not None and run.loop is None
+        self.quick_spans = [n for n in QUICK_SPANS if is_late and 2 * n * timing.span < calm]
+
+    def result(self) -> FastRun:
+        while self.quick_spans:
+            self.failure = replace(self.failure, is_suspected=True)
+            self.reduce(self.quick_spans[0])
+            self.failure = self.original.failures[0]
+            if verified := self.verified():
+                self.best = verified
+                self.quick_spans.clear()
+                self.close_sooner()
+                return self.best
+            self.best = self.original
+            del self.quick_spans[0]
+        self.reduce(None)
+        return self.best
+
+    def close_sooner(self) -> None:
+        """Let a lasso turn punctual soon after its last move: drawn delays repeat no state.
+
+        The failure may need the first few of them. Their number doubles, so this needs no budget.
+        """
+        run = self.best
+        if run.loop is None or self.is_small_enough():
+            return
+        calm_start = max(self.move_positions(), default=-1) + 1
+        drawn = 0
+        while calm_start + drawn < run.loop and self.best is run:
+            script = Script(run.graph, run.steps[: calm_start + drawn])
+            candidate = next(self.runs_of(script, 0))
+            if candidate.loop is not None:
+                self.adopt(candidate)
+            drawn = 2 * drawn or len(run.graph)
+
+    def use(self, spans: int | None) -> None:
+        self.runner = self.hunter.looking_for(self.failure.property, Patience(self.hold, spans))
+
+    def verified(self) -> FastRun | None:
+        best = self.best
+        if best is self.original or not best.failures[0].is_suspected:
+            return best
+        self.use(None)
+        runner = self.runner
+        followed = runner.follow(best.graph, best.steps, None)
+        # The failure may need delays that keep varying, and the script ends too soon for that.
+        drawn = (runner.improvise(best.graph, best.steps, n, None) for n in range(8))
+        return next(filter(self.is_alike, chain([followed], drawn)), None)
+
+    def reduce(self, spans: int | None) -> None:
+        self.use(spans)
+        if self.best.length > MOST_COST:  # each candidate would repeat its idle end
+            self.close_sooner()
+        self.budget = SMALL_BUDGET
+        self.try_edit(around_moves)
+        if len(self.best.graph) > FEW_NODES:
+            self.hunt(range(max(self.fewest_nodes, 3), FEW_NODES + 1), SMALL_BUDGET)
+        self.shorten_pauses()
+        self.budget = LARGE_BUDGET
+        self.enough_nodes = FEW_NODES
+        self.apply([*NETWORK_EDITS[:2], sooner, around_moves, *NETWORK_EDITS[2:]])
+        self.edit_network()
+        self.enough_nodes = 0
+        self.edit_small()
+        if self.hunt(range(self.fewest_nodes, len(self.best.graph))[-1:], SMALL_BUDGET // 4):
+            self.edit_small()
+
+    def edit_small(self) -> None:
+        self.budget = SMALL_BUDGET
+        self.apply([drop_moves, sooner])
+        self.edit_network()
+        was_cut_short = self.budget <= 0
+        length = self.best.length
+        self.close_sooner()
+        self.shorten_pauses()
+        self.budget = SMALL_BUDGET // 4
+        self.apply([sooner])
+        # A budget buys five edits of a run of 4,000 steps, but hundreds once it has only 70.
+        if was_cut_short and 2 * self.best.length < length:
+            self.edit_small()
+
+    def cost(self, run: FastRun) -> int:
+        cost = super().cost(run)
+        return min(cost, MOST_COST) if self.enough_nodes else cost
+
+    def importance(self) -> dict[str, int]:
+        """Every node takes steps to the end, so only the moves tell them apart."""
+        ranks = {name: k for k, move in enumerate(self.best.moves) for name in move.nodes}
+        return ranks | {min(self.best.graph): len(self.best.steps)}
+
+
+def around_moves(shrinker: Shrinker) -> Iterator[Script]:
+    """Keep the nodes of a move or two, some neighbours, and one whose name may give it a role."""
+    run = shrinker.best
+    graph = run.graph
+    moves = run.moves
+    rng = Random(0)
+    for number in range(MERGERS):
+        size = max(shrinker.fewest_nodes, 3 + number % (FEW_NODES - 2))
+        if size >= len(graph) or shrinker.best is not run:
+            continue
+        chosen = rng.sample(moves, min(len(moves), size // 2))
+        moving = [name for move in chosen for name in move.nodes if name in graph]
+        kept = [*dict.fromkeys([rng.choice((min, min, max))(graph), *moving])]
+        while len(kept) < size and (near := {v for u in kept for v in graph[u]}.difference(kept)):
+            kept.append(rng.choice(sorted(near)))
+        if shrinker.topology is not None:
+            unneeded = dead_ends(graph, graph.keys() - kept - shrinker.topology.required)
+            script = shrinker.edited(unrenamed(restricted(graph, graph.keys() - unneeded)))
+            yield script._replace(steps=[step for step in script.steps if step.is_move])
+            continue
+        edited = merged_into(graph, kept)
+        yield Script(edited.graph, [move.renamed(edited.names) for move in moves])
+
+
+def sooner(shrinker: Shrinker) -> Iterator[Script]:
+    """Let all events be punctual, or cut out the time before a move: all, or whole periods."""
+    yield Script(shrinker.best.graph, shrinker.best.moves)
+    number = 0
+    while number < len(positions := shrinker.move_positions()):
+        run = shrinker.best
+        assert run.timing is not None
+        steps = shrinker.steps
+        position = positions[number]
+        time = steps[position].time
+        gap = time - (steps[positions[number - 1]].time if number else 0)
+        periods = sorted(run.timing.periods)
+        cuts = {gap}
+        if run.clock_seed:  # an expiry need not be a multiple of any period
+            cuts.update(gap // parts // MICROSECONDS * MICROSECONDS for parts in (2, 4, 8))
+        for period in (*periods[:2], *periods[-1:]):
+            whole = gap // period
+            cuts.update(period * count for count in (whole, whole - 1, whole // 2))
+        for cut in sorted(cuts, reverse=True):
+            if cut > 0 and shrinker.best is run:
+                before = [step for step in steps[:position] if step.time <= time - cut]
+                after = [step._replace(time=step.time - cut) for step in steps[position:]]
+                yield Script(run.graph, before + after)
+        number += 1

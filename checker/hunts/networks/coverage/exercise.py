@@ -1,0 +1,227 @@
+"""What a run has exercised, and the warnings of `check` that follow from that.
+
+Graphs differ from run to run, so these warnings name classes and kinds of move instead of nodes.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import replace
+
+from roamcheck.checker.core.hooks import NetworkHooks
+from roamcheck.checker.core.networks.holding_warnings import (
+    deferred_timer_warning,
+    idle_history_warning,
+    idle_stub_warning,
+    unexplored_reconnects,
+)
+from roamcheck.checker.core.networks.idle_properties import ignored_text
+from roamcheck.checker.core.networks.warnings import (
+    NEVER_RENEWED,
+    dropped_dial_warning,
+    unrequested_failures,
+)
+from roamcheck.checker.core.verdicts.unreached import Caveat, DroppedDial
+from roamcheck.checker.graphs.topology import Topology
+from roamcheck.checker.hunts.networks.execution.actions import MOVE_MAKERS, Key, shape_of
+from roamcheck.checker.hunts.networks.execution.launcher import ModelCode
+from roamcheck.checker.hunts.networks.execution.running_network import RunningNetwork
+from roamcheck.checker.hunts.networks.monitors.lending import LentObjects
+from roamcheck.checker.hunts.networks.monitors.properties import WatchedProperty
+from roamcheck.checker.hunts.networks.runs import DYING, ON_REST, FastRun
+from roamcheck.checker.hunts.networks.settings import NetworkHunt
+from roamcheck.model.compiler.budget import RENEW
+from roamcheck.model.compiler.faults.registry import idle_options
+from roamcheck.model.compiler.layout import BUDGET
+from roamcheck.model.compiler.network_layout import NOTED_RETURN, is_history, unused_link_up
+from roamcheck.model.network import Network
+from roamcheck.nodes.learned import NOTHING_LEARNED
+from roamcheck.nodes.snapshot import node_class
+
+from .totals import Exercise, Shortfall
+
+# By action, the name that the model has for it.
+MOVE_NAMES = {action: make.__name__ for action, make in MOVE_MAKERS.items()} | {
+    "inject": "Inject",
+    "block": "Partition",
+    "heal": "Heal",
+    "act": "act",
+    ON_REST: "on_rest",
+}
+FAULT_NAMES = {
+    "fail": "crashes",
+    "cut": "disconnects",
+    "lose": "losses",
+    "repeat": "duplicates",
+    "early": "early_timeouts",
+    "split": "partitions",
+}
+UNDONE_BY = {"crash": "restart", "down": "up", "up": "down", "block": "heal"}
+Claim = tuple[str, bool]  # a warning that something never happens, and whether the run refutes it
+
+
+def exercise_of(
+    running: RunningNetwork, run: FastRun, code: ModelCode, hunt: NetworkHunt
+) -> Exercise:
+    layout = running.layout
+    classes = {name: node_class(node).__name__ for name, node in layout.nodes.items()}
+    hooks = NetworkHooks.of(layout.net)
+    actions = Counter(step.action for step in run.steps)
+    faults = Counter[str]()
+    for action, count in actions.items():
+        if name := FAULT_NAMES.get("fail" if action.startswith(DYING) else action):
+            faults[name] += count
+    # A crash may also cut a `start`, or two handlers in one step. Each has its restart.
+    faults |= Counter(crashes=actions["recover"] + actions[DYING + "recover"])
+    moving = {each for each in actions if each.removeprefix(DYING) in ("call", *MOVE_NAMES)}
+    taken = [
+        (step.action.removeprefix(DYING), step.nodes, step.detail)
+        for step in run.steps
+        if step.action in moving
+    ]
+    handlers = Counter[str]()
+    for (name, event), count in layout.handled.items():
+        is_shown = hooks.shown_handler(node_class(layout.nodes[name]), event, "") is not None
+        if is_shown and layout.has_handler(name, event):
+            handlers[f"{classes[name]}.{event}"] += count
+    layout.events_seen.update(layout.handled)
+    claims = [
+        *move_claims(running, taken),
+        *handler_claims(running, classes, code),
+        *history_claims(running),
+        *activity_claims(running, run, hunt.topology),
+        *running.waits.items(),
+    ]
+    is_spent = running.moves_left() < layout.net.concurrent_moves
+    if actions[RENEW] or (is_spent and running.state[BUDGET].at_most):
+        claims.append((NEVER_RENEWED, RENEW in actions))
+    refuted = frozenset(str(text) for text, is_refuted in claims if is_refuted)
+    supported = frozenset(str(text) for text, _ in claims) - refuted
+    warnings = [*observed_warnings(running, classes)]
+    if not hunt.selected:
+        warnings += unrequested_failures(layout.net, layout.guards.texts)
+    return Exercise(
+        moves=Counter(filter(None, (hooks.shown_move(move_name(key), key[1]) for key in taken))),
+        faults=faults,
+        budgets={FAULT_NAMES[action]: n for action, n in running.actions.fault_budgets().items()},
+        handlers=handlers,
+        warnings=tuple(dict.fromkeys(warnings)),
+        supported=frozenset() if run.failures else supported,  # a failure ends a run early
+        refuted=refuted,
+    )
+
+
+def activity_claims(
+    running: RunningNetwork, run: FastRun, topology: Topology | None
+) -> Iterator[Claim]:
+    """A real map has offline nodes. If the root is among them, nothing is tested."""
+    layout = running.layout
+    receivers = {name for name, event in layout.handled if event == "receive"}
+    # Synchronous messages need no step, and a constraint that allows none has its own warning.
+    yield Shortfall.NO_STEP, bool(run.length or receivers) or not run.is_complete
+    if topology is not None and 1 < len(group := topology.largest_group) < len(topology.graph):
+        is_left_out = group.isdisjoint(layout.nodes)  # by the model's function
+        yield Shortfall.SILENT_GROUP, is_left_out or not group.isdisjoint(receivers)
+
+
+def move_name(key: Key) -> str:
+    return key[2] if key[0] == "call" else MOVE_NAMES[key[0]]
+
+
+def count_moves(network: Network, run: FastRun) -> int:
+    """Count the moves and faults, without the steps that a library does not call moves."""
+    hooks = NetworkHooks.of(network)
+    keys = ((step.action, step.nodes, step.detail) for step in run.moves)
+    return sum(
+        key[0] not in ("call", ON_REST) or hooks.shown_move(move_name(key), key[1]) is not None
+        for key in keys
+    )
+
+
+def move_claims(running: RunningNetwork, taken: list[Key]) -> Iterator[Claim]:
+    """A run says nothing against a move that it has not tried."""
+    actions = running.actions
+    hooks = NetworkHooks.of(running.layout.net)
+
+    def is_excused(key: Key) -> bool:
+        action, _, name = key
+        return action == "call" and (hooks.vouches_for_move(name) or not hooks.expects_move(name))
+
+    def never_happens(key: Key) -> str:
+        action, nodes, _ = key
+        name = move_name(key)
+        # A node outside the graph, such as a phone, is the same in every run.
+        if nodes and nodes[0] not in running.graph and action not in ("call", "act", *actions.bare):
+            name += f" of {nodes[0]}"
+        return f"the move {name} never happens: it was not enabled in any run that tried it"
+
+    for key in actions:
+        if key[0] in ("call", *MOVE_NAMES):
+            yield never_happens(key), is_excused(key)
+    for key, moves in actions.optional.items() if actions.input_slots else ():
+        if key[0] == "call" and shape_of(moves[0]) in actions.input_slots:
+            yield never_happens(key), is_excused(key)
+    for key in taken:
+        yield never_happens(key), True
+        # Few runs draw both a crash and its restart, but the first has enabled the second.
+        if key[0] in UNDONE_BY and running.layout.net.at_most > 1:
+            undoing = UNDONE_BY[key[0]], key[1], ""
+            if undoing[0] in actions.bare or undoing in actions.optional:
+                yield never_happens(undoing), True
+    if not running.layout.net.at_most and running.layout.net.may:
+        yield "the moves of `may` never happen: at_most is 0", False
+
+
+def handler_claims(
+    running: RunningNetwork, classes: dict[str, str], code: ModelCode
+) -> Iterator[Claim]:
+    layout = running.layout
+    events = {(classes[name], event) for name, event in layout.handled}
+    for name in layout.openers_without_handler():
+        yield unused_link_up(classes[name]), False
+    yield from ((unused_link_up(kind), True) for kind, event in events if event == "link_up")
+    if layout.net.late_accepts:
+        for text in idle_options(replace(layout.net, atomic_handlers=True), NOTHING_LEARNED):
+            yield text, any(event == "opened" for _, event in events)
+    for kind, text in code.idle_timer_tables.items():
+        yield text, (kind.__name__, "timeout") in events
+    if code.classes is not None:
+        for path in {path for kind in code.classes.stubs for path in kind.stubs}:
+            yield idle_stub_warning(path), path in code.classes.called_stubs()
+    hooks = NetworkHooks.of(layout.net)
+    for call in running.cut_offs.made:
+        if not layout.has_handler(call.node, call.event):
+            continue
+        kind = node_class(layout.nodes[call.node])
+        if shown := hooks.shown_handler(kind, call.event, call.subject):
+            event, subject = shown
+            handler = f"{classes[call.node]}.{event}{subject and f' for {subject}'}"
+            text = f"{handler} was cut off by the constraint or capacity every time that it ran"
+            yield text, call in running.cut_offs.inside
+
+
+def history_claims(running: RunningNetwork) -> Iterator[Claim]:
+    layout = running.layout
+    for name in layout.note_receivers:
+        for prop in running.declared if is_history(layout.nodes[name]) else ():
+            if isinstance(prop, WatchedProperty) and name in (*prop.named, *prop.ranged):
+                has_call = (name, "noted") in layout.events_seen
+                yield idle_history_warning(prop.name, name, "Call"), has_call
+                if has_call:
+                    has_return = (name, NOTED_RETURN) in layout.events_seen
+                    yield idle_history_warning(prop.name, name, "Return"), has_return
+
+
+def observed_warnings(running: RunningNetwork, classes: dict[str, str]) -> Iterator[str]:
+    layout = running.layout
+    yield from unexplored_reconnects(layout)
+    for node in layout.deferred_timers:
+        yield deferred_timer_warning(classes[node], "a peer")
+    for node, peer in sorted(layout.dials_dropped_here):
+        yield DroppedDial(dropped_dial_warning([(classes[node], classes[peer])], layout.net))
+    for func in (layout.net.constraint, *(trigger for trigger, _ in layout.net.leads_to)):
+        if func is not None:
+            yield from ignored_text(layout, func)
+    if isinstance(layout.objects, LentObjects):
+        yield from map(Caveat, sorted(layout.objects.lost_writes))

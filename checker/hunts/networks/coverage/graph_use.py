@@ -1,0 +1,124 @@
+"""Observe what a model's function does with its `graph`.
+
+To compare two of its networks is not enough: with the same nodes and links, one may still hold the
+graph in a controller's table or in a property. So the function gets a stand-in that supports no
+operation. If it builds its usual network and does not keep the stand-in, it has ignored it.
+"""
+
+from __future__ import annotations
+
+import weakref
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from typing import NoReturn
+
+import networkx as nx
+
+from roamcheck.checker.core.hooks import NetworkHooks
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.verdicts.unreached import Caveat
+from roamcheck.checker.graphs.drawing import literal
+from roamcheck.checker.graphs.roles import captured_parameters, named_nodes
+from roamcheck.checker.graphs.topology import Topology
+from roamcheck.checker.hunts.networks.runs import Graph
+from roamcheck.checker.hunts.networks.settings import GRAPH, NetworkHunt, link_list
+from roamcheck.model.network import Network
+from roamcheck.nodes.errors import RoamcheckError, UsageError
+
+
+class Unusable:
+    def refuse(self, *_: object) -> NoReturn:
+        raise TypeError("the graph is used")
+
+    __repr__ = __reduce_ex__ = __eq__ = refuse
+
+
+def built_graph(network: Network) -> Graph:
+    """Malformed links are left to the compiler, which words the error."""
+    graph: nx.Graph[str] = nx.empty_graph(map(str, network.initial_nodes()[0]))
+    for link in network.initial_links():
+        if isinstance(link, tuple | list | set | frozenset) and len(ends := {*map(str, link)}) == 2:
+            graph.add_edge(*ends)
+    return literal(graph)
+
+
+def built_links(system: System, given: Graph) -> str:
+    """Describe the links that ran. A function may build others than those that it is `given`."""
+    assert isinstance(system, NetworkSystem)
+    is_hidden = system.presenter.is_hidden
+    built = {
+        name: [other for other in near if not is_hidden(other)]
+        for name, near in built_graph(system.network).items()
+        if not is_hidden(name)
+    }
+    if system.network.links is not None or built == given:
+        return link_list(built)
+    text = f"{', '.join(built)}, each with all others"
+    if given.keys() <= built.keys():  # the nodes may have been told their neighbours
+        text += f"; the function was given {link_list(given)}"
+    return text
+
+
+def ignores(hunt: NetworkHunt, sample: NetworkSystem, place: Callable[[object], object]) -> bool:
+    """`place` makes the function's argument from the stand-in."""
+    stand_in = Unusable()
+    kept = weakref.ref(stand_in)
+    try:
+        with sample.imports():
+            network = replace(hunt, params={**hunt.params, GRAPH: place(stand_in)}).network({})
+    except (RoamcheckError, TypeError):
+        return False
+    del stand_in
+    if kept() is not None or not network.initial_nodes():
+        return False
+    return built_graph(network) == built_graph(sample.network)
+
+
+def fitted(hunt: NetworkHunt, sample: NetworkSystem) -> NetworkHunt:
+    """Return a hunt that reports only graphs which the function builds. Raises UsageError."""
+    given = hunt.topology
+    if ignores(hunt, sample, lambda stand_in: stand_in):
+        own = Topology(built_graph(sample.network), is_fixed=True)
+        if given is not None and given.graph != own.graph:
+            raise UsageError(
+                f"{hunt.factory.name} ignores its `{GRAPH}`, so --graph would have no effect; build"
+                " the nodes and links from that parameter"
+            )
+        return replace(hunt, topology=own, nodes=own.sizes())
+    if given is None:
+        return hunt
+    params = hunt.params.values()
+    required = named_nodes(hunt.factory.function, params, sample.network, given.graph)
+    return replace(hunt, topology=replace(given, required=required))
+
+
+def graph_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> Iterator[str]:
+    """`hunt` is `fitted`, and `largest` is its system for a graph of its greatest size."""
+    topology = hunt.topology
+    built = len(largest.network.initial_nodes()[0])
+    if built < (size := len(hunt.sample(hunt.nodes[-1]))):
+        yield f"the network for a graph of {size} nodes has only {plural(built, 'node')}"
+    if topology is None:
+        return
+    yield from map(Caveat, NetworkHooks.of(largest.network).graph_caveats())
+    if topology.guess is not None:
+        yield Caveat(topology.guess)
+    if topology.is_fixed:
+        yield Caveat(
+            f"the function ignores its `{GRAPH}`, so every run has the same network; build it"
+            " from that parameter, and pass your topology to `hunt --graph FILE`"
+        )
+        return
+    graph = topology.graph
+    has_other_links = built_graph(largest.network) != graph
+    if has_other_links and ignores(hunt, largest, lambda near: dict.fromkeys(graph, near)):
+        yield "the function reads no neighbours, so the links of --graph have no effect"
+    if topology.was_directed:
+        yield "the graph is directed, but each of its links is used in both directions"
+    for parameter in captured_parameters(largest.network, graph):
+        yield Caveat(
+            f"a property's parameter `{parameter}` stands only for the graph's node of that name;"
+            " rename it to check all nodes, or else remove its annotation"
+        )

@@ -1,0 +1,142 @@
+"""Find the warnings of `check` that the source or a few guarded calls give away.
+
+A hunt runs handlers and properties as plain Python, so it would not notice a node that changes a
+shared argument, or a property that reads the nodes which were passed to `Network`. So one small
+network first takes a few steps under all the guards of a check, whose review then looks at it. The
+seeds are fixed, so every process finds the same.
+
+So few steps cannot show that something never happens. `exercise.py` asks all runs about that.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+from random import Random
+
+from roamcheck.checker.core.networks.holding_warnings import property_mistakes
+from roamcheck.checker.core.networks.idle_properties import idle_properties
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.networks.warnings import (
+    as_caveat,
+    may_be_idle,
+    stale_reads,
+    stamp_warnings,
+)
+from roamcheck.checker.graphs.drawing import MAX_NODES
+from roamcheck.checker.hunts.networks.execution.launcher import Launcher, ModelCode
+from roamcheck.checker.hunts.networks.runs import Graph
+from roamcheck.checker.hunts.networks.scheduler.driver import UNIFORM, Driver
+from roamcheck.checker.hunts.networks.scheduler.fast_hunter import driven_run
+from roamcheck.checker.hunts.networks.settings import NetworkHunt
+from roamcheck.model.classes.lowering import ClassNodes
+from roamcheck.model.compiler.faults.registry import idle_options
+from roamcheck.model.compiler.predicates.properties import default_properties
+from roamcheck.model.network import kind_of
+from roamcheck.nodes.errors import ModelError, RebuildModel, UsageError
+from roamcheck.nodes.guards.holes import LIBRARY_SET, Scope, describe
+from roamcheck.nodes.guards.set_slots import diverted_iterations
+from roamcheck.nodes.guards.sets.flow import SetUse
+from roamcheck.nodes.learned import READS_CLOCK
+from roamcheck.nodes.overriding import override
+from roamcheck.nodes.values.set_order import AgreeingOrders
+
+NODES = 3  # if the hunt allows it; with two, a property of two named nodes would cover all
+PART_NODES = 16  # of a large topology; under the guards, each node takes milliseconds to start
+RUNS = 2
+STEPS = 60  # of each; a guarded step costs as much as dozens of others
+EAGER = replace(UNIFORM, eagerness=1, pace=1)
+
+
+def rehearsal_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> list[str]:
+    """`largest` is the system for a graph of the hunt's greatest size."""
+    if has_flawless_part(hunt, largest):
+        return []
+    graph = hunt.sample(min(max(NODES, hunt.nodes[0]), hunt.nodes[-1]))
+    found: list[str] = []
+    # Errors are left to the hunt's own runs, which can name a seed that repeats them.
+    with suppress(ModelError, UsageError, RebuildModel):
+        for warning in rehearse(hunt, largest, graph):
+            found.append(as_caveat(warning))
+    return found
+
+
+def has_flawless_part(hunt: NetworkHunt, largest: NetworkSystem) -> bool:
+    """The model need not work on a part of its topology, so only the whole may cause a warning."""
+    if hunt.topology is None or hunt.topology.is_fixed or hunt.nodes[0] <= MAX_NODES:
+        return False
+    part = hunt.sample(PART_NODES)
+    with suppress(ModelError, UsageError, RebuildModel):
+        has_all_kinds = node_kinds(hunt.system(part)) == node_kinds(largest)
+        return has_all_kinds and not any(rehearse(hunt, largest, part))
+    return False
+
+
+def node_kinds(system: NetworkSystem) -> set[type]:
+    return {kind_of(node) for nodes in system.network.initial_nodes() for node in nodes.values()}
+
+
+def rehearse(hunt: NetworkHunt, largest: NetworkSystem, graph: Graph) -> Iterator[str]:
+    system = hunt.system(graph)
+    network = system.network
+    launcher = Launcher(system, ClassNodes).with_guards("this is a rehearsal")
+    if launcher.obstacle is not None:  # each run is then a search, with warnings of its own
+        return
+    names = {*(hunt.selected or default_properties(network))}
+    with launcher.guarding():
+        code = launcher.code_of(network)
+        found = [*code.compiler.code_warnings, *property_mistakes(code.compiler, names)]
+        learned = system.learned | READS_CLOCK if code.has_clock else system.learned
+        found += idle_options(replace(network, late_accepts=False), learned)
+        if idle := stateless_properties(code, names):
+            # A property may be about nodes that only a larger network has.
+            still_idle = stateless_properties(ModelCode(largest, largest.network), names)
+            found += filter(still_idle.__contains__, idle)
+    yield from found
+    is_read = False
+    for rng in map(Random, range(RUNS)):
+        running = launcher.start(network, graph, rng)
+        driven_run(running, Driver.play, EAGER, rng, STEPS)
+        with launcher.guarding():
+            found = [*stale_reads(running.layout), *code.builder.guards.warnings()]
+            if code.builder.lowering is not None:
+                found += code.builder.lowering.own_warnings()
+        # A sample of orders is enough for a hunt; see `property_orders.py`.
+        yield from (text for text in found if not isinstance(text, AgreeingOrders))
+        is_read |= running.layout.reads_clock()
+    with launcher.guarding():
+        found = undrawn_library_sets(code)
+    yield from found
+    if code.classes is not None and code.has_clock:
+        with launcher.guarding():
+            found = [*stamp_warnings(network, code.classes, is_read=is_read)]
+        yield from found
+
+
+class UndrawnScope(Scope):
+    """Keeps the iterations that the watch of a live node does not see, such as `pop`."""
+
+    @override
+    def warning_for(self, use: SetUse) -> str | None:
+        if use.form and diverted_iterations().isdisjoint(use.form):
+            return super().warning_for(use)
+        return None
+
+
+def undrawn_library_sets(code: ModelCode) -> list[str]:
+    """Warn of what `why_guarded` could not know: a library is read only once it has run."""
+    if code.classes is None or code.is_cleared or code.guarded_because:
+        return []
+    return code.set_warnings(
+        executed=code.classes.guards.executed,
+        keeps_sets=True,
+        scope=UndrawnScope(),
+        wording=lambda places, _: describe({LIBRARY_SET: places[LIBRARY_SET]}, {}),
+    )
+
+
+def stateless_properties(code: ModelCode, names: set[str]) -> list[str]:
+    if not may_be_idle(code.compiler):
+        return []
+    return [*idle_properties(names, {}, code.compiler, code.builder.lowering)]

@@ -1,0 +1,397 @@
+"""Start runs of a user's network on the fast path, or say why it cannot take that.
+
+Code that the guards can read through runs on *live* objects, as plain Python. So does a class node
+that iterates over a set or calls a library, but under a watch (`watching.py`). Any other handler is
+called as in a check: on a copy, under the guards, and in every order of its sets.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import contextmanager, nullcontext
+from copy import copy
+from dataclasses import replace
+from functools import lru_cache, partial
+from random import Random
+from typing import Any
+
+from roamcheck.checker.core.live.executor import Unrepeatable
+from roamcheck.checker.core.live.sparse import GuardedLayout, SparseLayout
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.verdicts.failures import UserCodeError, format_error
+from roamcheck.checker.explorer.sampling.live_runs import has_predictable_code
+from roamcheck.checker.hunts.networks.monitors.lending import LentObjects
+from roamcheck.checker.hunts.networks.monitors.properties import RunProperty, WatchedProperty
+from roamcheck.checker.hunts.networks.monitors.temporal import Obligations, StepProperty
+from roamcheck.checker.hunts.networks.runs import FastRun, Graph
+from roamcheck.checker.hunts.networks.scheduler.event_loop import TimedNetwork
+from roamcheck.checker.hunts.networks.scheduler.rounds import UntimedNetwork
+from roamcheck.model.acyclic import acyclic, acyclic_parts
+from roamcheck.model.classes.lowering import ClassNodes
+from roamcheck.model.classes.merging import Merger
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.compiler.network_layout import adjacency
+from roamcheck.model.compiler.predicates.projections import PropertyReads
+from roamcheck.model.compiler.predicates.properties import (
+    declared_properties,
+    default_properties,
+    function_label,
+    may_change_frozen_nodes,
+    required_parameters,
+)
+from roamcheck.model.compiler.predicates.step_properties import StepFunction
+from roamcheck.model.compiler.set_warnings import set_warnings
+from roamcheck.model.compiler.user_code import function_moves, property_functions
+from roamcheck.model.compiler.validation import flatten_moves, validate_keywords, validate_nodes
+from roamcheck.model.interface import PropertyKind
+from roamcheck.model.network import (
+    Crash,
+    Inject,
+    LinkUp,
+    Network,
+    Restart,
+    Walk,
+    is_bare,
+    kind_of,
+    network_runtime,
+)
+from roamcheck.model.runtime.live import RandomScripts
+from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.clock import draw_seed, redirections
+from roamcheck.nodes.errors import RoamcheckError, pass_interruption
+from roamcheck.nodes.guards.holes import Places, Unreadable
+from roamcheck.nodes.guards.purity import Guards
+from roamcheck.nodes.learned import CLOCK_SEED, Learned
+from roamcheck.nodes.values.set_order import SOME_ORDERS, sample_warning
+
+from .actions import shape_of
+from .obstacles import class_change, why_guarded
+from .running_network import RunningNetwork as RunningNetwork
+from .watching import CallWatch, NeedsGuards
+
+OWN_COPIES = Learned(properties_change_arguments=True)  # so that no run asks for a rebuild
+MAX_NAMESAKES = 64  # so many runs share the cost of a new `ModelCode`
+MAX_KINDS_OF_CODE = 16  # that a launcher remembers; a function may define new classes in each call
+
+
+def why_not_fast(network: Network) -> str | None:
+    """Return why the nodes need an executor of their own. Raises ModelError."""
+    validate_keywords(with_few_moves(network))
+    return network_runtime(network).why_not_handlers_alone()
+
+
+def with_few_moves(network: Network) -> Network:
+    """Return a network with the same code, whose `may` has one move of each kind."""
+    if not isinstance(network.may, list | tuple):  # validation refuses it
+        return network
+    node = next((name for nodes in network.initial_nodes() for name in nodes), "")
+    moves: dict[Any, Any] = {}
+    for move in network.may:
+        if type(move) is Walk:
+            moves[Walk] = move
+        elif type(move) is Inject:
+            moves[Inject, type(move.message)] = move
+        elif type(move) is partial and has_plain_arguments(move):
+            moves[shape_of(move)] = move
+        elif not is_bare(move):
+            moves[id(move)] = move
+        elif move in (Crash, Restart):
+            moves[move] = move(node)
+        else:
+            moves[Walk] = Walk(node, None, None)
+    return replace(network, may=[*moves.values()])
+
+
+def has_plain_arguments(move: partial[Any]) -> bool:
+    """Any other argument may hold code or mutable data, which the guards must see."""
+    return {str, int}.issuperset(map(type, (*move.args, *move.keywords.values())))
+
+
+class UnwatchedClasses(ClassNodes):
+    def argument_guard(self, blueprint: Blueprint) -> None:
+        """It only warns, and does so for the arguments of one network: see `rehearsal.py`."""
+
+
+class UnlinkedCompiler(NetworkCompiler):
+    def linkable_pairs(self, nodes: Iterable[str]) -> list[tuple[str, str]]:
+        """Each run lays out its own links. 3,000 nodes would have nine million pairs."""
+        return []
+
+
+class ModelCode:
+    """What the guards know of the classes and functions that networks of any size share."""
+
+    def __init__(
+        self,
+        system: NetworkSystem,
+        network: Network,
+        class_nodes: type[ClassNodes] = UnwatchedClasses,
+    ) -> None:
+        self.network = network
+        # Its builder knows the nodes and the code, but compiles no links.
+        sample = replace(with_few_moves(network), links=(), losses=0, duplicates=0, disconnects=0)
+        sample = replace(sample, latency=None, converges_within=None, partitions=0)
+        system = replace(system, network=sample, learned=OWN_COPIES, merges_dicts=False)
+        self.builder = builder = system.builder()
+        builder.compiler_class = UnlinkedCompiler
+        classes = class_nodes(sample, merges_dicts=False) if sample.blueprints() else None
+        self.classes = builder.class_nodes = classes
+        self.has_clock = classes is not None and classes.may_read_clock(network)
+        if classes is not None:
+            classes.has_clock = self.has_clock  # the sample has no latency
+        self.compiler = compiler = builder.new_compiler()
+        guards = compiler.guards = builder.guards
+        self.trusts_moves = guards.steps.shared.traits.is_predictable
+        # From now on, these guards watch the tables of properties.
+        traits = guards.properties.shared.traits
+        is_repeatable = (traits.with_served_clocks() if self.has_clock else traits).is_repeatable
+        self.trusts_properties = is_repeatable and not may_change_frozen_nodes(compiler)
+        self.changes_class = classes is not None and class_change(classes) is not None
+        self.is_cleared = classes is not None and has_predictable_code(classes, self.has_clock)
+        self.guarded_because = why_guarded(sample, guards, classes, self.is_cleared)
+        self.idle_timer_tables = dict(
+            builder.lowering.idle_timer_tables() if builder.lowering else ()
+        )
+        self.unsettled: set[str] = set()  # the places that `warn_of_samples` has looked at
+        self.watch = None
+        if classes is not None:
+            traits = classes.guards.shared.traits
+            is_hooked = not (
+                traits.with_served_clocks() if self.has_clock else traits
+            ).is_predictable
+            self.watch = CallWatch(classes.guards, is_hooked)
+        one_of_each = {
+            kind_of(v): name for each in compiler.initial_nodes for name, v in each.items()
+        }
+        self.may_dial = any(map(compiler.may_dial, one_of_each.values()))
+        self.analysis = lru_cache(64)(self.analyse)
+        self.step_function = lru_cache(64)(partial(StepFunction, compiler))
+
+    def begin_run(self) -> None:
+        """Drop what earlier runs have left, so that a seed's cost does not depend on them."""
+        for guards in self.guards():
+            guards.begin_run()
+        if self.classes is not None:
+            self.classes.packer.by_digest.clear()
+            for stubs in self.classes.stubs.values():
+                stubs.called.clear()
+        self.builder.guards.texts.clear()
+
+    def is_worn(self) -> bool:
+        """Class nodes never forget a class, and a model may define its messages for each graph."""
+        if self.classes is None or any(each.trial.causes for each in self.guards()):
+            return False  # new guards would lose the trial
+        return self.classes.references.most_namesakes() > MAX_NAMESAKES
+
+    def guards(self) -> Iterator[Guards]:
+        yield from self.builder.guards.in_use()
+        if self.classes is not None:
+            yield self.classes.guards
+
+    def set_warnings(self, **options: Any) -> list[str]:
+        """Return those that the source gives. `options` are those of the function of this name."""
+        if (classes := self.classes) is None:
+            return [*set_warnings(self.builder.system.network, **options)]
+        initial = dict.fromkeys(s for states in classes.initial_states for s in states.values())
+        is_view = not options.get("keeps_sets")
+        nodes = [state.restore(chooses_set_order=is_view) for state in initial]
+        return [*set_warnings(classes.network, nodes, classes.guards.shared.scan, **options)]
+
+    def warn_of_samples(self) -> None:
+        """Leave a warning for each built set that a run has met, if no seed draws some orders."""
+        steps = self.builder.guards.steps
+        places = steps.sampled_sets | steps.unsettled_sets
+        executed: Collection[int] = ()
+        if self.classes is not None and self.watch is not None:
+            table = self.classes.table
+            places |= table.sampled | table.unsettled | self.watch.unsettled
+            executed = self.classes.guards.executed
+        if new := places - self.unsettled:
+            self.unsettled |= new
+            for text in self.set_warnings(executed=executed, unsettled=new, wording=only_samples):
+                steps.warn(text)
+
+    def layout(
+        self, network: Network, scripts: RandomScripts, is_live: bool, clock_seed: int
+    ) -> SparseLayout:
+        """Build the nodes of a network, and return its layout."""
+        states = network.initial_nodes()
+        chosen = states[scripts.choose(states) if len(states) > 1 else 0]
+        validate_nodes(chosen)
+        # The others matter only for their classes, which decide the slots.
+        by_classes = {tuple(map(kind_of, nodes.values())): nodes for nodes in states}
+        del by_classes[tuple(map(kind_of, chosen.values()))]
+        states = [chosen, *by_classes.values()]
+        classes = self.classes
+        objects = self.compiler.objects
+        merger = None
+        if classes is not None:
+            classes.clock_seed = clock_seed
+            classes.guards.has_read_clock = False
+        if classes is not None and is_live:
+            objects = live = LentObjects(classes, scripts.choose, compares_copies=False)
+            classes.guards.live_call = None if self.is_cleared else self.watch
+            states = [{name: live.launch(name, v) for name, v in each.items()} for each in states]
+            # The source does not show which messages hold a set, so the first one starts the watch.
+            live.wire.on_set = partial(setattr, classes.guards, "live_call", self.watch)
+        elif classes is not None:
+            # A state remembers its node's arguments for a restart, so graphs cannot share one.
+            classes.table = classes.new_table(merges_dicts=False)
+            merger = Merger(classes.table, OWN_COPIES, ())
+            states = [
+                {
+                    name: merger.snapshot(classes.initial_state(name, node))
+                    if isinstance(node, Blueprint)
+                    else node
+                    for name, node in nodes.items()
+                }
+                for nodes in states
+            ]
+        kind = SparseLayout if is_live else GuardedLayout
+        layout = kind(network, states, self.peers(network), objects, self.builder.guards, scripts)
+        layout.trusts_moves &= self.trusts_moves
+        layout.trusts_properties &= self.trusts_properties
+        if classes is not None and self.has_clock:
+            layout.clock_guards = classes.guards
+            layout.learned |= Learned(runtime_settings={CLOCK_SEED: clock_seed})
+        layout.merger = merger if self.changes_class else None
+        return layout
+
+    def analyse(self, func: Any) -> PropertyReads:
+        parameters = required_parameters(func)
+        return PropertyReads(self.compiler, func, parameters, function_label(func))
+
+    def peers(self, network: Network) -> Mapping[str, Collection[str]]:
+        """Return the nodes to which each can ever be linked. To send elsewhere is a mistake."""
+        names = network.initial_nodes()[0].keys()
+        opens_any = any(move is LinkUp or move is Walk for move in network.may)
+        if self.may_dial or opens_any or any(function_moves(self.builder.system.network)):
+            return dict.fromkeys(names, names)
+        listed = *flatten_moves(network.moves)[0], *network.may
+        walks = (move for move in listed if isinstance(move, Walk))
+        opened = [(walk.who, walk.joins) for walk in walks if walk.joins]
+        return adjacency(names, [*network.initial_links(), *opened])
+
+
+class Launcher:
+    """Starts the runs of one hunt. `system` is the model on any graph. Raises ModelError."""
+
+    latest_code: ModelCode  # that of the run which was started last
+
+    def __init__(
+        self, system: NetworkSystem, class_nodes: type[ClassNodes] = UnwatchedClasses
+    ) -> None:
+        self.class_nodes = class_nodes
+        self.system = system
+        self.selected = system.selected
+        self.known: dict[frozenset[object], ModelCode] = {}
+        self.obstacle = why_not_fast(system.network)
+        self.guarded_because: str | None = None
+        self.clock_seed = 0  # for all runs; with 0, each draws its own
+
+    def like(self, run: FastRun) -> Launcher:
+        """Return a launcher whose runs have the clocks of this one, and read its choices alike."""
+        launcher = self.with_guards(run.guarded_because)
+        launcher.clock_seed = run.clock_seed
+        return launcher
+
+    def with_guards(self, reason: str | None) -> Launcher:
+        """Return a launcher whose runs use no live nodes, if there is a reason."""
+        launcher = copy(self)
+        launcher.guarded_because = reason
+        return launcher
+
+    @contextmanager
+    def guarding(self, code: ModelCode | None = None) -> Iterator[None]:
+        """Isolate the model's code, and then verify that it has changed nothing outside itself."""
+        # The guards do not recognize a redirected clock, so no move or frozen node may name one.
+        keeps_clocks = code is not None and code.has_clock and code.trusts_moves
+        with self.system.imports(), redirections().held() if keeps_clocks else nullcontext():
+            try:
+                try:
+                    yield
+                finally:
+                    for each in self.known.values():
+                        if each.watch is not None:
+                            each.watch.require_no_doubt()
+                if code is not None:
+                    code.builder.verify()
+                    code.warn_of_samples()
+            except Unrepeatable:
+                raise NeedsGuards("a node acts differently when it gets its inputs again") from None
+            except (RoamcheckError, MemoryError):
+                raise
+            except BaseException as error:  # in a property or a move
+                pass_interruption(error)
+                raise UserCodeError(format_error(error)) from error
+
+    def set_warnings(self) -> list[str]:
+        if self.obstacle is not None:  # each run is then a search, with warnings of its own
+            return []
+        with self.guarding():
+            code = self.code_of(self.system.network)
+            return [] if code.is_cleared else code.set_warnings(unsettled=())
+
+    def code_of(self, network: Network) -> ModelCode:
+        sample = with_few_moves(network)
+        functions = [*property_functions(sample), *function_moves(sample)]
+        kinds = (kind_of(node) for nodes in network.initial_nodes() for node in nodes.values())
+        messages = (type(move.message) for move in sample.all_moves() if isinstance(move, Inject))
+        key = frozenset[object]([*kinds, *messages, *map(code_key, functions)])
+        if key not in self.known:
+            if len(self.known) >= MAX_KINDS_OF_CODE:
+                self.known.clear()
+            self.known[key] = ModelCode(self.system, network, self.class_nodes)
+        elif self.known[key].is_worn():
+            self.known[key] = ModelCode(self.system, self.known[key].network, self.class_nodes)
+        return self.known[key]
+
+    def start(
+        self, network: Network, graph: Graph, rng: Random, choices: tuple[int, ...] = ()
+    ) -> RunningNetwork:
+        """Build the nodes of a network that has no obstacle, and call `start` with `choices`."""
+        with self.guarding():
+            code = self.code_of(network)
+            self.latest_code = code
+            code.begin_run()
+            scripts = RandomScripts(rng)
+            next(scripts.runs(choices))
+            guarded_because = code.guarded_because or self.guarded_because
+            seed = self.clock_seed
+            if code.has_clock and not seed:  # a copy draws it, in case the run reads no clock
+                seed = draw_seed(copy(rng))
+            layout = code.layout(network, scripts, is_live=guarded_because is None, clock_seed=seed)
+            properties = [*self.properties(layout, code)]
+            kind = UntimedNetwork if layout.clock is None else TimedNetwork
+            running = kind(layout, graph, properties, partial(self.guarding, code))
+            running.guarded_because = guarded_because
+            running.start()
+        return running
+
+    def properties(self, layout: SparseLayout, code: ModelCode) -> Iterator[RunProperty]:
+        names = self.selected or default_properties(layout.net)
+        for name, (kind, funcs) in declared_properties(layout.net):
+            if name not in names:
+                continue
+            watched = (WatchedProperty(layout, name, kind, code.analysis(func)) for func in funcs)
+            if kind is PropertyKind.EVERY_STEP:
+                yield StepProperty(layout, name, code.step_function(*funcs))
+            elif kind is PropertyKind.LEADS_TO:
+                yield Obligations(name, *watched)
+            else:
+                yield next(watched, RunProperty(name, kind))
+        if layout.net.constraint is not None:
+            yield WatchedProperty(layout, "constraint", None, code.analysis(layout.net.constraint))
+
+
+def only_samples(places: Places, unreadable: Unreadable) -> Iterator[str]:
+    """Give each place its own warning, so that the texts do not depend on the order of seeds."""
+    return (sample_warning([place]) for place in places.get(SOME_ORDERS, ()))
+
+
+def code_key(function: Any) -> object:
+    """Return what the closures of one definition share."""
+    function = getattr(function, "func", function)  # a `functools.partial`
+    if parts := acyclic_parts(function):
+        return acyclic, code_key(parts[0])
+    return getattr(function, "__code__", type(function))

@@ -1,0 +1,297 @@
+"""`GraphHunter`: chooses the path for each seed, and turns a failing run into a `GraphFinding`."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping
+from contextlib import AbstractContextManager, suppress
+from dataclasses import dataclass, replace
+from random import Random
+from typing import Any, TypeAlias
+
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.storage.filenames import safe_stem
+from roamcheck.checker.core.support.collector import gc_disabled
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.traces.elapsed import is_tick
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.unreached import Caveat
+from roamcheck.checker.graphs.drawing import MAX_NODES
+from roamcheck.checker.hunts.cause_wording import WITHOUT_MOVES
+from roamcheck.checker.hunts.interface import Cause, Failure, Finding, FindingFiles, SeedHunter
+from roamcheck.model.compiler.budget import AT_REST, RENEW
+from roamcheck.model.compiler.user_code import function_moves
+from roamcheck.model.interface import StepKind
+from roamcheck.model.network import BARE_MOVES, Network, is_bare
+from roamcheck.nodes.class_caches import forget_classes
+from roamcheck.nodes.errors import ModelError, RoamcheckError
+from roamcheck.nodes.guards.purity import Guards
+
+from .counterexamples.confirmation import confirm_run, trace_of_beginning
+from .counterexamples.shrinking import SMALL, Shrinker
+from .counterexamples.timed_shrinking import TimedShrinker
+from .coverage.exercise import exercise_of
+from .coverage.totals import distinct
+from .execution.launcher import Launcher, why_not_fast
+from .execution.watching import NeedsGuards, audit
+from .long_runs import FEW_NODES_SIZES, LONGEST_RUN_SIZES, MOST_ROUNDS, has_few_nodes, rounds_of
+from .pauses import long_exchange
+from .runs import FastRun, Graph
+from .scheduler.fast_hunter import FastHunter
+from .settings import GRAPH, NetworkHunt
+from .slow_path import (
+    SearchedRun,
+    result_of_failures,
+    search_graph,
+    shrink_by_searches,
+    with_search,
+)
+from .system import GraphSystem
+
+GraphRun: TypeAlias = FastRun | SearchedRun
+
+SHRUNK_PER_KIND = 2  # fewer than for a scenario, since each takes seconds
+SMALLEST_NODES = range(3, 7)  # the smallest graphs: up to the hunt's least size, within these
+SEARCHED_SHARE = 1 / 16  # of those; a search costs as much as a hundred runs
+# Caches keep the closures and classes of each graph alive. To refill them costs about one run.
+RUNS_PER_RELEASE = 64
+AUDIT_INTERVAL = 8  # seeds; an audit repeats every call of a handler
+MOVE_LIMIT = "at_most"
+
+
+@dataclass(frozen=True, eq=False, kw_only=True, repr=False)
+class GraphFinding(Finding):
+    """A finding in a user's network. `result` is that of the network for `graph`."""
+
+    graph: Graph
+    moves: int  # with the faults
+    check_options: tuple[str, ...]  # with which `check` looks for a shortest trace
+
+    def priority(self) -> tuple[bool, int, int]:
+        length = 0 if self.trace is None else self.trace.length
+        return not self.outcome.failed, len(self.graph), length
+
+    def origin(self) -> str:
+        assert self.discovery is not None
+        found = f"{plural(self.found_size, 'node')}, {plural(self.discovery.length, 'step')}"
+        size = f"{plural(len(self.graph), 'node')} and {plural(self.moves, 'move')}"
+        return f"seed {self.seed} ({found}), shrunk to {size}"
+
+    @property
+    def is_worth_checking(self) -> bool:
+        """Whether to suggest `check_command`, which is not so for a timed model's hunt.
+
+        `check` counts ticks, so it seldom gets as far as a hunt. It also has other clocks.
+        """
+        system = self.result.system
+        assert isinstance(system, NetworkSystem)
+        return self.seed is None or system.network.latency is None
+
+    def check_command(self) -> list[str]:
+        target = self.result.system.trace_files.required_target
+        return ["roamcheck", "check", str(target), *self.check_options]
+
+    def to_json(self, files: FindingFiles) -> dict[str, Any]:
+        return super().to_json(files) | {
+            "found_nodes": self.found_size,
+            "nodes": len(self.graph),
+            "moves": self.moves,
+            "graph": self.graph,
+            "check": self.check_command(),
+        }
+
+
+class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
+    shrunk_per_kind = SHRUNK_PER_KIND
+    may_lose_cycle = False
+
+    def __init__(self, system: GraphSystem) -> None:
+        self.system = system
+        self.hunt = system.hunt
+        self.fast = FastHunter(self.hunt, self.hunt.system(self.hunt.sample(self.hunt.nodes[0])))
+        self.property_names = system.property_names()
+        # Programs always run on the common clock.
+        has_programs = self.fast.launcher.obstacle is not None
+        self.is_timed = system.learned.has_common_clock or has_programs
+        least = min(max(self.hunt.nodes[0], SMALLEST_NODES[0]), SMALLEST_NODES[-1])
+        # A clock starves no timer.
+        self.smallest = range(least + 1 if system.network.latency is None else 0)
+        self.shrinker: Shrinker | None = None  # the latest, which an interrupt may have stopped
+        self.runs = 0
+        self.set_warnings: dict[frozenset[int], list[str]] = {}  # by how much code was scanned
+
+    def guarded(self) -> AbstractContextManager[None]:
+        """Each run and each search verifies the guards by itself."""
+        return self.system.imports()
+
+    def guards(self) -> Iterator[Guards]:
+        for code in self.fast.launcher.known.values():
+            yield from code.guards()
+
+    def size(self, run: GraphRun) -> int:
+        return len(run.graph)
+
+    def warnings(self) -> list[str]:
+        doubts = (text for each in self.guards() for text in (*each.trial.warnings(), *each.notes))
+        scanned = frozenset(len(each.shared.scan.code) for each in self.guards())
+        if scanned not in self.set_warnings:  # a sweep asks after each seed
+            self.set_warnings = {scanned: self.fast.launcher.set_warnings()}
+        return distinct([*self.system.warnings, *self.set_warnings[scanned], *map(Caveat, doubts)])
+
+    def run(self, seed: int) -> GraphRun:
+        self.runs += 1
+        if not self.runs % RUNS_PER_RELEASE:
+            forget_classes()
+        sizes = self.hunt.nodes
+        if self.is_timed and has_few_nodes(seed):
+            sizes = sizes[:FEW_NODES_SIZES]
+        with gc_disabled():  # a run keeps nearly all that it allocates, until it ends
+            try:
+                return self.run_among(sizes, seed, self.fast.launcher)
+            except NeedsGuards as doubt:
+                launcher = self.fast.launcher.with_guards(str(doubt))
+            return self.run_among(sizes, seed, launcher)
+
+    def run_among(self, sizes: range, seed: int, launcher: Launcher) -> GraphRun:
+        rng = Random(seed)
+        rounds = rounds_of(seed)
+        graph, network, refusals = self.hunt.draw_network(sizes, rng)
+        is_searched = len(graph) in self.smallest and rng.random() < SEARCHED_SHARE
+        if self.fast.launcher.obstacle is not None or why_not_fast(network) is not None:
+            return replace(search_graph(self.hunt, graph, seed), refusals=refusals)
+        running = launcher.start(network, graph, rng)
+        lowest = sizes[:LONGEST_RUN_SIZES]
+        if rounds == MOST_ROUNDS and running.timed and len(graph) not in lowest and sizes != lowest:
+            return self.run_among(lowest, seed, launcher)
+        running.rounds = rounds
+        run = self.fast.random_run(running, seed, rng)
+        is_uneventful = run.is_complete and not (run.failures or run.is_restless)
+        if is_uneventful and (exchange := long_exchange(run.steps, len(graph))):
+            reached = run.reached
+            running = launcher.start(self.hunt.network(graph), graph, rng)
+            running.rounds = rounds
+            run = self.fast.random_run(running, seed, rng, exchange)
+            run = replace(run, reached=reached | run.reached)
+        exercise = exercise_of(running, run, launcher.latest_code, self.hunt)
+        run = replace(run, exercise=exercise, refusals=refusals)
+        if run.failures or not seed % AUDIT_INTERVAL:
+            with running.guarding():
+                audit(running.state[name].node for name in running.layout.nodes)
+        return with_search(self.hunt, run, seed) if is_searched and not run.failures else run
+
+    def why_always_guarded(self) -> str | None:
+        """Return why no run can use live nodes, if the source alone shows that."""
+        launcher = self.fast.launcher
+        if launcher.obstacle is not None:
+            return None
+        with launcher.guarding():
+            return launcher.code_of(launcher.system.network).guarded_because
+
+    def unjudged(self, run: GraphRun) -> list[str]:
+        judged = {NO_EXCEPTION, *run.judged, *(failure.property for failure in run.failures)}
+        return [name for name in self.property_names if name not in judged]
+
+    def shrink(self, run: GraphRun) -> GraphRun:
+        sizes = self.hunt.shrunk_sizes()
+        if isinstance(run, SearchedRun):
+            is_small_enough = self.is_hurried and len(run.graph) <= SMALL
+            return run if is_small_enough else shrink_by_searches(self.hunt, run)
+        if not self.is_hurried or self.shrinker is None or self.shrinker.original != run:
+            kind = Shrinker if run.timing is None else TimedShrinker
+            self.shrinker = kind(self.fast.like(run), run, sizes[0])
+        self.shrinker.is_hurried = self.is_hurried
+        return self.shrinker.result()
+
+    def trace_unfinished(self, run: FastRun) -> Trace | None:
+        """Return how a run that does not end begins, unless its graph is too large to compile.
+
+        Moves that come when the network is already restless would only lengthen the trace.
+        """
+        if len(run.graph) > SMALL:
+            return None
+        ends = [0, *(end for end, step in enumerate(run.steps, 1) if step.is_move)]
+        fast = self.fast.like(run)
+        shorter = (fast.follow(run.graph, run.steps[:end], None) for end in ends[:-1])
+        if run.timing is None:  # on a clock, each would take seconds
+            run = next((each for each in shorter if each.is_out_of_steps), run)
+        return trace_of_beginning(self.hunt.system(run.graph), run, self.hunt.strategy)
+
+    def confirm(self, run: GraphRun) -> GraphFinding:
+        hunt = self.hunt
+        if isinstance(run, SearchedRun):
+            result = result_of_failures(hunt, run)
+        else:
+            system = hunt.system(run.graph)
+            require_compilable(system.network, run)
+            result = confirm_run(system, run, hunt.strategy)
+        leading = run.failures[0]
+        moves = moves_of(result[leading.property].trace)
+        assert isinstance(result.system, NetworkSystem)
+        return GraphFinding(
+            name=leading.property,
+            failures=run.failures,
+            cause=cause_of(leading, moves),
+            result=result,
+            graph=run.graph,
+            moves=len(moves),
+            check_options=check_options(hunt, run.graph, leading.property, len(moves)),
+        )
+
+
+def require_compilable(network: Network, run: FastRun) -> None:
+    """A trace needs the compiled model, which has steps for each link that a move may change."""
+    if len(run.graph) <= MAX_NODES:
+        return
+    moves: list[Any] = [*network.may]
+    changes_any_link = any(is_bare(move) and BARE_MOVES[move] > 1 for move in moves)
+    if changes_any_link or any(function_moves(network)):
+        raise ModelError(
+            f"{run.failures[0].property} fails in a run of {len(run.graph):,} nodes, which are too"
+            " many to confirm it while any link may change; list the moves, as in LinkDown(a, b)"
+        )
+
+
+def moves_of(trace: Trace | None) -> list[str]:
+    """Return the action of each step that the environment takes."""
+    steps = () if trace is None else (each for each in trace.steps if not is_tick(each.step))
+    moves = (each for each in steps if each.step.kind is not StepKind.PROTOCOL)
+    names = (move_name(s) for s in moves if s.action != RENEW and AT_REST not in s.step.arguments)
+    return [*filter(None, names)]
+
+
+def move_name(step: TraceStep) -> str | None:
+    """The model's action for LinkUp and LinkDown is a walk that lacks one of its two links."""
+    ends = step.arguments.keys() & {"leaves", "joins"}
+    if step.action != "walk" or len(ends) != 1:
+        return step.presenter.move_kind(step)
+    return "link-up" if "joins" in ends else "link-down"
+
+
+def cause_of(failure: Failure, moves: list[str]) -> Cause:
+    """Failures are alike if they need the same kinds of move."""
+    _, subject = failure.kind()
+    kinds = sorted(set(moves))
+    key = safe_stem("+".join([subject, *kinds]))
+    if not kinds:
+        return Cause(key, subject + WITHOUT_MOVES)
+    return Cause(key, f"{subject} after {' and '.join(kinds)}")
+
+
+def check_options(hunt: NetworkHunt, graph: Graph, name: str, moves: int) -> tuple[str, ...]:
+    """Return the options of a `check` for this failure. Fewer moves make it end much sooner."""
+    system = hunt.system(graph)
+    with suppress(RoamcheckError):  # the function may have no such parameter
+        fewer = replace(hunt, params={**hunt.params, MOVE_LIMIT: moves}).system(graph)
+        if fewer.network.at_most == moves < system.network.at_most:
+            system = fewer
+    # Double quotes spare the shell's escapes.
+    params = {**system.params, GRAPH: json.dumps(graph, separators=(",", ":"))}
+    return setting_options(hunt, params, name)
+
+
+def setting_options(hunt: NetworkHunt, params: Mapping[str, str], name: str) -> tuple[str, ...]:
+    options = [word for key, text in params.items() for word in ("--set", f"{key}={text}")]
+    for key, value in hunt.overrides.items():
+        options += [f"--{key}", str(value)]
+    return *options, "--property", name, "--first"

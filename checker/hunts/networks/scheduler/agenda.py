@@ -1,0 +1,165 @@
+"""The events that lie ahead: each timer, each queued item, and the work that has no time limit.
+
+A step does not say what it has cancelled. So an event stays on the heap, and is dropped when it
+comes up and its tag is no longer in the state.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from heapq import heappop, heappush
+from itertools import count
+from typing import Any
+
+from roamcheck.checker.core.live.sparse import SparseLayout
+from roamcheck.checker.core.live.sparse_slots import SparseState
+from roamcheck.checker.core.live.tagged_clock import TaggedClock, TimeWindow
+from roamcheck.checker.hunts.networks.execution.actions import Key, key_serving
+from roamcheck.model.compiler.faults.time import is_timed_queue
+
+from .schedules import Punctual
+
+# The time, the rank, a serial number, the step with its choices, and what it serves. It is a plain
+# tuple, since a run makes two for each step.
+Event = tuple[int, float, int, Key, tuple[int, ...], TimeWindow]
+PUNCTUAL = Punctual()
+INSTANT_EVENTS = 100  # for each node; after so many at one time, delays of 0 would stop the clock
+
+
+def queue_of(key: Key, slot: Any, state: SparseState) -> Any:
+    if key[0] != "read":
+        return state[slot]
+    connections = state["ended", *key[1]]
+    return next((each.messages for each in connections if each.number == int(key[2])), ())
+
+
+def is_in_line(key: Key, window: TimeWindow) -> bool:
+    """Return whether an item has to wait for those ahead of it."""
+    is_unordered = key[0] == "learn" or (key[0] == "deliver" and key[2])
+    return bool(window.ordinal) and not is_unordered
+
+
+class Agenda:
+    def __init__(self, clock: TaggedClock) -> None:
+        self.clock = clock
+        self.layout: SparseLayout = clock.layout
+        self.schedule = PUNCTUAL
+        self.heap: list[Event] = []
+        self.serials = count()
+        self.next_tag = 1  # the first that has no event yet
+        self.held: dict[str, list[Event]] = {}  # those that were due but disabled, by their node
+        self.unbounded: dict[Key, TimeWindow] = {}  # the work for which the model sets no time
+        self.dormant: list[Event] = []  # such work, if it was disabled in this state
+        self.moved: set[tuple[Key, int]] = set()  # the tags that were found in another TCP queue
+        self.last: dict[Any, tuple[int, float]] = {}  # the latest moment on each FIFO queue
+        self.instant_end = INSTANT_EVENTS * len(self.layout.nodes)  # a tag
+
+    def first(self, state: SparseState) -> Event | None:
+        windows = self.clock.windows
+        if self.next_tag < len(windows):
+            for window in windows[self.next_tag :]:
+                self.add(self.key_of(window), window)
+            self.next_tag = len(windows)
+        heap = self.heap
+        while heap and not self.is_pending(heap[0], state):
+            heappop(heap)
+        return heap[0] if heap else None
+
+    def pop(self) -> None:
+        heappop(self.heap)
+
+    def move_to(self, time: int) -> None:
+        self.layout.now = time
+        self.instant_end = self.next_tag + INSTANT_EVENTS * len(self.layout.nodes)
+
+    def key_of(self, window: TimeWindow) -> Key:
+        if window.timer is not None:
+            return "timeout", (window.slot,), window.timer
+        if len(window.slot) == 2 and not self.layout.policy.is_fifo:
+            return "deliver", window.slot, str(window.ordinal)
+        return key_serving(window.slot)
+
+    def add(self, key: Key, window: TimeWindow) -> None:
+        schedule = self.schedule if window.tag < self.instant_end else PUNCTUAL
+        time, rank, choices = schedule.moment(key, window, max(window.earliest, self.layout.now))
+        if is_in_line(key, window):
+            ahead = self.last.get(window.slot)
+            if ahead is not None and ahead > (time, rank) and ahead[0] <= window.latest:
+                time, rank = ahead
+            self.last[window.slot] = time, rank
+        heappush(self.heap, (time, rank, next(self.serials), key, choices, window))
+
+    def is_pending(self, event: Event, state: SparseState) -> bool:
+        window = event[-1]
+        if window.timer is not None:
+            return (window.timer, 0, window.tag) in state[window.slot].clocks
+        if not window.tag:
+            return self.unbounded.get(event[3]) is window
+        queue = queue_of(event[3], window.slot, state)
+        if queue and queue[0].latest == window.tag:  # nearly always
+            return True
+        return any(item.latest == window.tag for item in queue)
+
+    def is_next_in_queue(self, event: Event, state: SparseState) -> bool:
+        window = event[-1]
+        if not is_in_line(event[3], window):
+            return True
+        return bool(queue_of(event[3], window.slot, state)[0].latest == window.tag)
+
+    def hold(self, event: Event) -> None:
+        if event[-1].tag:
+            self.held.setdefault(event[3][1][-1], []).append(event)
+        else:
+            del self.unbounded[event[3]]
+            self.dormant.append(event)
+
+    def wake(self) -> None:
+        """Any step may enable the dormant work, since a receiver may have deferred it."""
+        for event in self.dormant:
+            self.unbounded[event[3]] = event[-1]
+            heappush(self.heap, (self.layout.now, *event[1:]))
+        self.dormant.clear()
+
+    def redraw(self, keys: Iterable[Key], delay: int = 0) -> None:
+        """Give some of the `unbounded` work new moments, which are at least `delay` ahead."""
+        time = self.layout.now + delay
+        for key in keys:
+            self.unbounded[key] = replace(self.unbounded[key], earliest=time, latest=time)
+            self.add(key, self.unbounded[key])
+
+    def release(self, nodes: Iterable[Any]) -> None:
+        """Try the held events of these nodes again, before any time passes."""
+        for node in nodes:
+            for event in self.held.pop(node, ()):
+                heappush(self.heap, (self.layout.now, *event[1:]))
+
+    def review(self, state: SparseState, work: Iterable[Any]) -> None:
+        """Take note of a step that may have changed any slot."""
+        layout = self.layout
+        self.release([*self.held])
+        known = self.unbounded
+        self.unbounded = {}
+        self.dormant.clear()
+        for slot in work:
+            if is_timed_queue(layout, slot) or slot[0] == "read":
+                if layout.lanes > 1:
+                    self.find_moved(state, slot)
+            else:
+                key = key_serving(slot)
+                self.unbounded[key] = known.get(key) or TimeWindow(0, slot, layout.now, layout.now)
+                if key not in known:
+                    self.add(key, self.unbounded[key])
+
+    def find_moved(self, state: SparseState, slot: Any) -> None:
+        """A message keeps its tag when its connection ends, and a dial passes its tag on."""
+        key = key_serving(slot)
+        for item in queue_of(key, slot, state):
+            window = self.clock.windows[item.latest]
+            if window.slot != slot and (key, window.tag) not in self.moved:
+                self.moved.add((key, window.tag))
+                self.add(key, replace(window, slot=slot))
+
+    def end_of_held(self) -> int:
+        """Return the time until which a held item still counts down."""
+        return max((event[-1].latest for each in self.held.values() for event in each), default=0)

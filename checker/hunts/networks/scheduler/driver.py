@@ -1,0 +1,378 @@
+"""Play the environment and the scheduler of a run: its moves, its faults and the order of steps.
+
+**Whatever `check` can do within the declared budgets has a chance in a run.** A heuristic may weigh
+the steps, but may not exclude one. An execution alternates pauses and moves, so two things suffice:
+
+* Any pause may be a *walk*: any number of the network's own steps, each drawn from all that are
+  enabled, after any delay. There is a pause before each move, each recovery, and the end.
+* Any enabled move may follow, since each budget has turns of its own and a recovery needs none.
+
+Most exceptions are those of size. A run has a limit of steps, and one pause gets a part of it. A
+delay has two digits (`schedules.py`). In a network of over 45 nodes, one side of a partition is
+small (`proposals.py`). Besides, no crash cuts a handler that `on_rest` calls, or that a loss calls
+on a clock. The rule is about finite executions: the endless part of a run follows one fair
+schedule. `test_reach.py` compares the drawn histories with those of `fire`.
+
+Walks alone would seldom build a routing table before they break it. So most pauses follow the run's
+plan (`hunts/plans.py`), which makes some kinds of move rare and exaggerates the rest.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from itertools import islice
+from random import Random
+from typing import Any, Generic, TypeVar
+
+from roamcheck.checker.hunts.networks.execution.actions import Key
+from roamcheck.checker.hunts.networks.execution.running_network import Doom, RunningNetwork
+from roamcheck.checker.hunts.networks.pauses import (
+    RECOVERY_FACTOR,
+    STUBBORN_SHARE,
+    draw_periods,
+    heavy_tailed,
+    is_long,
+    step_allowance,
+)
+from roamcheck.checker.hunts.networks.runs import DYING, MESSAGE_FAULTS, MOVES, ON_REST, GraphStep
+from roamcheck.checker.hunts.plans import plan_digits
+from roamcheck.model.network import ALL
+
+from .interference import Interference
+from .proposals import Proposer
+
+N = TypeVar("N", bound=RunningNetwork)
+Turns = dict[tuple[str, ...], int]  # what is left of each budget, by the actions that share it
+# A plan has few digits, so a rare action has the weight of a similar one.
+WEIGHED_AS = {"early": "lose", "split": "cut", "block": "down", "heal": "up", DYING: "fail"}
+ACTIONS = sorted(MOVES - {"recover", "mend", ON_REST, *WEIGHED_AS})  # those three are not drawn
+WEIGHTS = (1, 1, 1, 1, 0.1, 0.1, 4, 4)
+TABLES = {
+    "pace": (0.1, 0.3, 1, 3, 0, 0.03, 0.3, 1),
+    "slow": (0, 0, 0.1, 0.2, 0.4, 0, 0.2, 0.4),
+    "aim": (0.6, 0.6, 0.3, 0.9, 0.3, 0.9, 0.6, 0.9),
+    "timers": (0.3, 0.3, 0.05, 1, 0.05, 1, 0.3, 1),
+    "eagerness": (0.33, 0.33, 0, 0, 0.33, 0.7, 0.7, 1),
+}
+# A race of several faults needs several short walks in a row, so *free* runs have little else.
+FREE_SHARE = 0.4  # of the runs that are not patient
+FREE_WALKS = 0.9  # of their pauses; the rest let the protocol get somewhere first
+FREE_EAGERNESS = 0.8  # as in `GraphPlan`; most histories spend all budgets
+USUAL_WALKS = 0.1  # of the pauses of other runs
+UNSETTLED_SHARE = 0.4  # of the other pauses, if the model has `settles`
+DUE_SHARE = 0.4  # of the moves at least, while one is due; a node that stays down tests little
+UNLIMITED_MOVES = 20  # the turns of a budget without a limit; a free run may have any more
+RETRIED_TURNS = 2  # in which nothing was enabled; a link cannot return before its loss is noticed
+PROPOSALS = 12  # for each move; most kinds are disabled in most places
+PATIENCE = 8  # one wait takes at most this fraction of a run's steps
+# A model with `on_rest` promises little before its first rest. So most of its runs *warm up*: they
+# rest after their first move, begin with the usual arguments of functions, and spend their budgets.
+REST_SHARES = (0, 0.2, 0.5)  # of a run's later moves, which wait for rest too
+SKIPPED_RESTS = 0.1  # of those that come by chance, since `on_rest` is optional
+EARLIEST_RESTS = 0.3  # of the awaited ones, which leave the background timers no extra turn
+REST_STEPS = 100  # for each node, in one wait for rest
+RESTLESS_STEPS = 10  # likewise, if the last wait was in vain
+
+
+@dataclass(frozen=True, slots=True)
+class GraphPlan:
+    """How one run is drawn. `slow`, `aim`, `timers` and `eagerness` are probabilities."""
+
+    weights: Mapping[str, float]  # of each of ACTIONS
+    pace: float = 0.3  # the weight of making a move, against 1 for each pending slot
+    slow: float = 0  # that a slot, such as one channel, is held back throughout
+    aim: float = 0  # that a move goes where work is pending or a move has been
+    timers: float = 0.3  # that a timer fires although one slot is pending
+    eagerness: float = 0.33  # that the run spends all its budgets
+    exchange: int = 0  # the steps of a long exchange, if the network is known to have one
+    is_patient: bool = False  # see `long_runs.py`
+
+
+UNIFORM = GraphPlan(dict.fromkeys(ACTIONS, 1))
+
+
+def plan_of(strategy: str, seed: int, rng: Random) -> GraphPlan:
+    digits = plan_digits(strategy, seed, len(TABLES) + len(ACTIONS), rng)
+    if digits is None:
+        return UNIFORM
+    remaining = iter(digits)
+    settings: dict[str, Any] = {name: table[next(remaining)] for name, table in TABLES.items()}
+    return GraphPlan({action: WEIGHTS[next(remaining)] for action in ACTIONS}, **settings)
+
+
+class Driver(ABC, Generic[N]):
+    def __init__(self, running: N, plan: GraphPlan, rng: Random, max_steps: int) -> None:
+        self.running = running
+        self.plan = plan
+        self.rng = rng
+        self.max_steps = max_steps
+        self.names = [*running.layout.nodes]
+        self.patience = max(max_steps // PATIENCE, 4 * len(self.names))  # steps, for one wait
+        self.proposer = Proposer(running, plan.aim, rng)
+        self.interference = Interference(rng)
+        self.walk_share = 0.0  # of the pauses
+        self.has_rest_move = running.layout.net.on_rest is not None
+        self.is_warming_up = False
+        self.pause_steps = step_allowance(len(self.names))  # that are left for long pauses
+        if running.has_step_limit:  # the moves and the end need most of it
+            self.pause_steps = max_steps // (2 + RECOVERY_FACTOR)
+
+    def position_after(self, steps: int) -> int:
+        return min(self.max_steps, len(self.running.steps) + steps)
+
+    @abstractmethod
+    def await_rest(self, end: int) -> None:
+        """Take the network's own steps until `on_rest` may happen, or the run has `end` steps."""
+
+    def rest(self, choices: tuple[int, ...] = (), is_patient: bool = False) -> None:
+        """Wait for `on_rest`, and make that move. A timer may retry until the next move, though."""
+        running = self.running
+        steps = (RESTLESS_STEPS if running.is_restless else REST_STEPS) * len(self.names)
+        if is_patient:
+            steps = max(steps, self.max_steps // PATIENCE)
+        self.await_rest(self.position_after(steps))
+        running.is_restless = not running.has_ended and not running.has_finished_work()
+        if not running.is_restless and not self.is_over():
+            running.attempt((ON_REST, (), ""), choices)
+
+    @abstractmethod
+    def advance(self, pace: float) -> None:
+        """Take the network's own steps until a move is due."""
+
+    @abstractmethod
+    def advance_unsettled(self) -> None:
+        """Do the pending work, except for the steps of `settles`.
+
+        A takeover needs a broker that has done all but hear of the old connection's end. Chance
+        seldom leaves out just that.
+        """
+
+    @abstractmethod
+    def walk(self, steps: int) -> None:
+        """Take up to so many of the network's own steps, such that any sequence has a chance."""
+
+    @abstractmethod
+    def periods(self, end: int) -> Iterator[bool]:
+        """Let one period after another pass, while timers run and the run has under `end` steps.
+
+        Yields whether every timer has had its turn since it last yielded true.
+        """
+
+    def maybe_age(self, moves: int) -> None:
+        """Perhaps make a long pause, in a run of so many moves; see `pauses.py`."""
+        running = self.running
+        rng = self.rng
+        if not running.timed or self.is_over() or not is_long(rng, len(self.names), moves):
+            return
+        start = len(running.steps)
+        end = min(start + self.pause_steps, self.max_steps)
+        is_stubborn = rng.random() < STUBBORN_SHARE / len(self.names)
+        forms = None
+        compared = 0  # a comparison costs more than a period, so they get rarer
+        for number, is_round in enumerate(islice(self.periods(end), draw_periods(rng)), 1):
+            if is_round and number > 2 * compared and not is_stubborn:
+                former = forms
+                forms = running.node_forms()
+                if forms == former and not self.ages_unseen():
+                    break
+                compared = number
+        self.count_pause(start, end)
+
+    def ages_unseen(self) -> bool:
+        """Return whether time can change what happens although no node changes."""
+        return False
+
+    def count_pause(self, start: int, end: int) -> None:
+        """Account for a long pause, which was allowed the steps between these positions."""
+        running = self.running
+        taken = len(running.steps) - start
+        self.pause_steps -= taken
+        running.has_aged |= taken > 0
+        if running.has_step_limit:
+            running.is_kept_young |= len(running.steps) >= end
+        else:
+            self.max_steps += (1 + RECOVERY_FACTOR) * taken
+
+    @abstractmethod
+    def follow(self, steps: Sequence[GraphStep]) -> None:
+        """Take those of the steps that are enabled."""
+
+    @abstractmethod
+    def improvise(self, steps: Sequence[GraphStep]) -> None:
+        """As `follow`, for the moves among the steps. The rest is scheduled anew."""
+
+    def calm_down(self) -> None:
+        """Stop what would go on disturbing the network after its last move."""
+        self.interference.calm_down()
+
+    def await_renewal(self) -> None:
+        if not self.running.moves_left():
+            self.advance(0)
+
+    def repeat(self, move: GraphStep) -> None:
+        """Make a move of another run. A crash within a handler waits for a step of its node."""
+        if move.action.startswith(DYING):
+            self.running.doom = Doom(move.nodes, move.choices)
+            move = move._replace(action=move.action.removeprefix(DYING))
+        if move.action == ON_REST:
+            self.rest(move.choices)
+        elif move.is_move and not self.is_over():
+            self.running.attempt(move[:3], move.choices)
+
+    def is_over(self) -> bool:
+        return self.running.has_ended or len(self.running.steps) >= self.max_steps
+
+    def play(self) -> None:
+        """Alternate pauses and moves, until the turns are spent and all has recovered."""
+        running = self.running
+        turns = self.draw_turns()
+        left = self.draw_length(sum(turns.values()))
+        count = left + len(running.actions.once)
+        rest_share = self.rng.choice(REST_SHARES) if self.has_rest_move else 0
+        retries = RETRIED_TURNS * (1 + len(running.actions.once))
+        while left or running.due_moves() or self.crashes_in_last_pause():
+            self.pause(count, rest_share)
+            if self.is_over():
+                running.is_restless |= self.has_rest_move and not running.has_ended
+                return
+            if self.make_due_move(left):
+                continue
+            if not left and not retries:  # a listed move is disabled; the run's end tries it again
+                break
+            if not left:
+                retries -= 1
+                continue
+            left -= 1
+            if self.make_optional_move(turns) or self.make_due_move(0):
+                continue
+            is_stuck = self.has_rest_move and not self.move_after_rest()
+            if is_stuck and [*turns] == [("call",)]:
+                left = 0
+            elif retries and not self.has_rest_move:
+                retries -= 1
+                left += 1
+        if self.has_rest_move:
+            self.calm_down()
+            self.rest(is_patient=not running.needs_rest)  # otherwise the run's end waits for it
+
+    def draw_turns(self) -> Turns:
+        """Draw how freely the run walks, and return the turns of each budget."""
+        is_free = not self.plan.is_patient and self.rng.random() < FREE_SHARE
+        self.walk_share = FREE_WALKS if is_free else USUAL_WALKS
+        unlimited = UNLIMITED_MOVES
+        if is_free:
+            unlimited += heavy_tailed(self.rng, UNLIMITED_MOVES // 4)
+            self.plan = replace(self.plan, weights=UNIFORM.weights, eagerness=FREE_EAGERNESS)
+        budgets = self.proposer.budgets()
+        if faults := [fault for fault in MESSAGE_FAULTS if (fault,) in budgets]:
+            self.interference.draw_style(faults, self.walk_share)
+        return {group: int(unlimited if n == ALL else n) for group, n in budgets.items()}
+
+    def draw_length(self, turns: int) -> int:
+        """Return how many of its turns the run takes."""
+        rng = self.rng
+        most = min(turns, self.max_steps)
+        if self.has_rest_move and rng.random() >= self.walk_share / 2:
+            self.is_warming_up = True
+            functions = self.proposer.functions
+            functions.plain.update(functions.by_name)
+            return most
+        if self.plan.exchange or rng.random() < self.plan.eagerness:
+            return most
+        fewest = min(most, self.plan.is_patient)  # its waits come before a move
+        return rng.randint(fewest, rng.choice((min(3, most), most)))
+
+    def make_due_move(self, turns_left: int) -> bool:
+        """Perhaps make a listed move, a restart or a heal. No budget pays for those."""
+        due = self.running.due_moves()
+        if not due or self.rng.random() >= max(DUE_SHARE, len(due) / (len(due) + turns_left)):
+            return False
+        return any(map(self.move, self.rng.sample(due, len(due))))
+
+    def make_optional_move(self, turns: Turns) -> bool:
+        """Draw a move of `may` or a fault, and charge it to its own budget."""
+        groups = {action: group for group, left in turns.items() if left for action in group}
+        weights = [self.plan.weights[WEIGHED_AS.get(action, action)] for action in groups]
+        for action in self.rng.choices([*groups], weights, k=PROPOSALS):
+            is_trap = action in MESSAGE_FAULTS and self.interference.maybe_trap(action)
+            if is_trap or ((key := self.propose(action)) and self.move(key)):
+                turns[groups[action]] -= 1
+                return True
+        return False
+
+    def crashes_in_last_pause(self) -> bool:
+        """Let the network work after its last move, and return whether a restart is then due."""
+        if self.rng.random() < self.walk_share:
+            self.walk(self.draw_walk() + self.draw_walk())
+        if not self.running.due_moves():
+            self.advance(0)
+        return bool(self.running.due_moves())
+
+    def draw_walk(self) -> int:
+        """Return the length of a walk. Most races are a few steps wide."""
+        rng = self.rng
+        kind = rng.random()
+        if kind < 0.7:
+            return rng.choice((0, 0, 0, 1, 1, 2, 3))
+        if kind < 0.9:
+            return rng.randint(1, 8 + 2 * len(self.names))
+        return int(self.patience ** rng.random())
+
+    def pause(self, moves: int, rest_share: float) -> None:
+        """Let the network work until the next move, in a run of so many."""
+        rng = self.rng
+        running = self.running
+        if self.plan.exchange and rng.random() < 2 / (moves + 1):
+            self.walk(rng.randint(0, self.plan.exchange))
+        elif not self.is_warming_up and rng.random() < self.walk_share:
+            self.walk(self.draw_walk())
+            while self.has_rest_move and running.has_finished_work() and rng.random() < 0.5:
+                self.rest()
+                self.walk(self.draw_walk())
+        elif running.actions.settles and not self.is_warming_up and rng.random() < UNSETTLED_SHARE:
+            self.advance_unsettled()
+            self.await_renewal()
+        else:
+            self.maybe_age(moves)
+            self.planned_pause(rest_share)
+            self.await_renewal()
+
+    def planned_pause(self, rest_share: float) -> None:
+        rng = self.rng
+        pace = self.plan.pace if rng.random() < 0.7 else rng.choice((0, 30))
+        if not self.has_rest_move:
+            self.advance(pace)
+        elif self.is_warming_up or rng.random() < rest_share:
+            if rng.random() >= EARLIEST_RESTS:
+                self.advance(0)
+            has_moved = bool(self.proposer.latest[0])
+            self.rest(is_patient=self.is_warming_up and has_moved)
+            self.is_warming_up &= not has_moved
+        else:
+            self.advance(pace)
+            if self.running.has_finished_work() and rng.random() >= SKIPPED_RESTS:
+                self.rest()
+
+    def move_after_rest(self) -> bool:
+        """The functions may all be waiting for `on_rest`. Return whether any is willing then."""
+        self.advance(0)
+        self.rest()
+        if self.is_over() or (key := self.proposer.functions.last_resort()) is None:
+            return False
+        self.move(key)
+        return True
+
+    def move(self, key: Key) -> bool:
+        if key[0] == DYING:
+            self.running.doom = Doom(key[1])
+            return True
+        self.running.catch_up()  # the move may end a violation that has lasted since a rest
+        is_taken = not self.is_over() and self.running.attempt(key)
+        if is_taken:
+            self.proposer.note(key)
+        return is_taken
+
+    def propose(self, action: str) -> Key | None:
+        return self.proposer.propose(action)

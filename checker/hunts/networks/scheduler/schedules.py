@@ -1,0 +1,152 @@
+"""Pick the moment of each event, always within the range that the model declares for it."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Sequence
+from math import inf
+from random import Random
+from typing import Any
+
+from roamcheck.checker.core.live.tagged_clock import TaggedClock, TimeWindow
+from roamcheck.checker.hunts.networks.execution.actions import Key
+from roamcheck.checker.hunts.networks.runs import DYING, MESSAGE_FAULTS, GraphStep
+from roamcheck.model.compiler.faults.common_clock import MARGIN
+
+# A time, the rank among the events of that time, and the choices of the step.
+Moment = tuple[int, float, tuple[int, ...]]
+Range = tuple[int, int]  # the least and the greatest duration of a timer
+RESTLESS_SHARE = 0.25  # of the runs, whose delays vary to the end
+
+
+class Punctual:
+    """Everything takes its longest time, in the order of its start. So a state can repeat.
+
+    Work for which the model sets no time has the tag 0, and is done at once.
+    """
+
+    regular_from: float = 0  # from this time on, every event is punctual
+
+    def moment(self, key: Key, window: TimeWindow, earliest: int) -> Moment:
+        return max(earliest, window.latest), inf, ()
+
+    def calm_down(self) -> None:
+        """Note that the moves are over."""
+
+    def stop_drawing(self) -> None:
+        """Make even the timers with jitter punctual, so that an endless run can repeat a state."""
+
+
+class Drawn(Punctual):
+    """Random times. Soon after the last move, most runs keep only the jitter of their timers."""
+
+    def __init__(self, clock: TaggedClock, rng: Random) -> None:
+        self.clock = clock
+        self.rng = rng
+        self.style = rng.choice(("extremes", "by link", "uniform", "mixed", "prompt"))
+        self.shares: dict[Any, float] = {}  # of the range of delays, by channel
+        self.steady_from = inf
+        self.is_drawing = True
+        self.lateness = 0.0  # in periods: how long work without a time limit may wait
+        # Independent draws cancel out, so with drift each node stays at one end of its ranges.
+        self.has_drift = False
+        self.is_slow = defaultdict[str, bool](lambda: rng.random() < 0.5)  # by node
+        self.drifting: set[Range] = set()  # the ranges of the timers that have done so
+        self.is_calm = False
+
+    def stop_drawing(self) -> None:
+        self.is_drawing = False
+
+    def calm_down(self) -> None:
+        self.is_calm = True
+        if self.rng.random() >= RESTLESS_SHARE:
+            self.steady_from = self.clock.layout.now + self.period() + self.crossing_time()
+
+    def moment(self, key: Key, window: TimeWindow, earliest: int) -> Moment:
+        width = window.latest - earliest
+        is_timer = window.timer is not None
+        is_steady = earliest >= self.steady_from and not (is_timer and width > 0)
+        if is_steady or not self.is_drawing:
+            return super().moment(key, window, earliest)
+        if not window.tag:
+            earliest += self.unbounded_delay()
+        elif width > 0 and is_timer and self.has_drift and self.drifts(window):
+            earliest += width * self.is_slow[window.slot]
+        elif width > 0:
+            share = self.rng.random()
+            if self.style == "extremes" or (self.style == "mixed" and self.rng.random() < 0.5):
+                share = round(share)
+            elif self.style == "prompt" and not is_timer:  # whole exchanges overtake one message
+                share = 0 if self.rng.random() < 0.7 else share
+            elif self.style == "by link" and not is_timer:
+                share = self.shares.setdefault(window.slot, share)
+            earliest += width if share == 1 else rounded(share * width, width)
+        self.regular_from = max(self.regular_from, earliest + 1)
+        return earliest, self.rng.random(), ()
+
+    def drifts(self, timer: TimeWindow) -> bool:
+        """A wide range may have to break a tie, as in an election, so it is random in the end."""
+        bounds = timer.duration - (timer.latest - timer.earliest), timer.duration
+        if not bounds[0] or (self.is_calm and not is_narrow(bounds)):  # at 0, time would stop
+            return False
+        self.drifting.add(bounds)
+        return True
+
+    def unbounded_delay(self) -> int:
+        """Draw a delay for which the model sets no limit, as for noticing a failed link."""
+        rng = self.rng
+        if self.lateness and rng.random() < 0.5:
+            period = self.period()
+            return rounded(rng.random() * self.lateness * period, period)
+        return self.gap() if rng.random() < 1 / 3 else 0
+
+    def crossing_time(self) -> int:
+        return self.clock.latency[1] * len(self.clock.layout.nodes)
+
+    def period(self) -> int:
+        """Draw a timer's duration, mostly by how often it starts. A lease may last for an hour."""
+        durations = self.clock.durations or [self.crossing_time()]
+        return self.rng.choice(durations if self.rng.random() < 0.8 else sorted({*durations}))
+
+    def gap(self) -> int:
+        """Draw a pause of the order of the latency, or of a timer."""
+        scale = self.clock.latency[1] if self.rng.random() < 1 / 3 else self.period()
+        return rounded(self.rng.random() * self.rng.choice((1, 2, 4)) * scale, scale)
+
+
+def is_narrow(bounds: Range) -> bool:
+    """Return whether a timer's range is that of an oscillator, which errs by a few percent."""
+    low, high = bounds
+    return 10 * (high - low) < high
+
+
+def rounded(time: float, scale: int) -> int:
+    """Keep two digits of the scale, since a trace waits once for each unit of each digit."""
+    unit: int = 10 ** max(0, len(str(scale)) - 2)
+    if scale > MARGIN:
+        unit = max(unit, MARGIN)
+    return int(time) // unit * unit
+
+
+class Scripted(Punctual):
+    """Each event takes the first moment of an earlier run that fits it, or else is punctual."""
+
+    def __init__(self, steps: Sequence[GraphStep]) -> None:
+        self.moments: dict[Key, list[Moment]] = {}
+        for rank, step in enumerate(steps):
+            if step.is_queued_loss:  # it was no event
+                continue
+            action = "deliver" if step.action in MESSAGE_FAULTS else step.action.removeprefix(DYING)
+            moments = self.moments.setdefault((action, step.nodes, step.detail), [])
+            moments.append((step.time, rank, step.choices))
+        self.regular_from = steps[-1].time if steps else 0
+
+    def moment(self, key: Key, window: TimeWindow, earliest: int) -> Moment:
+        moments = self.moments.get(key, [])
+        index = bisect_left(moments, (earliest,))
+        if index == len(moments) or (window.tag and moments[index][0] > window.latest):
+            return super().moment(key, window, earliest)
+        # A timer that is restarted before its moment needs that moment again.
+        is_kept = window.timer is not None and moments[index][0] > earliest
+        return moments[index] if is_kept else moments.pop(index)

@@ -1,0 +1,278 @@
+"""Make the moves of a run at times of the order of the protocol's own durations."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from math import inf
+from random import Random
+
+from roamcheck.checker.hunts.networks.coverage.totals import Shortfall
+from roamcheck.checker.hunts.networks.execution.actions import Key
+from roamcheck.checker.hunts.networks.pauses import (
+    FEWEST_PERIODS,
+    LONGEST_PAUSE,
+    MOST_PERIODS,
+    aged_share,
+    any_scale,
+    draw_periods,
+    is_long,
+)
+from roamcheck.checker.hunts.networks.runs import MESSAGE_FAULTS, GraphStep
+from roamcheck.model.compiler.durations import MICROSECONDS
+from roamcheck.model.compiler.faults.common_clock import MARGIN
+
+from .driver import Driver, GraphPlan, Turns
+from .event_loop import TimedNetwork
+from .schedules import Drawn, Scripted, is_narrow, rounded
+
+PAUSE_STEPS = 150  # for each node, between two moves
+LEAST_EAGERNESS = 0.7  # the end of a run costs more than its moves, so most spend their budgets
+CLOCK_PAUSES = 0.75  # of the planned pauses of a short run that reads clocks; they await an expiry
+IDLE_SHARE = 0.5  # of those, if the network is then idle; the others test the shorter expiries
+DRIFT_SHARE = 0.25  # of the runs; most ranges are jitter, which needs independent draws
+DRIFTED_PERIODS = 8  # once a fast timer is so far ahead of a slow one, all phases have met
+BURSTS = (1, 1, 1, 2, 4, 16)  # a route expires only if several updates in a row are lost
+
+
+class TimedDriver(Driver[TimedNetwork]):
+    def __init__(self, running: TimedNetwork, plan: GraphPlan, rng: Random, max_steps: int) -> None:
+        plan = replace(plan, eagerness=max(plan.eagerness, LEAST_EAGERNESS))
+        super().__init__(running, plan, rng, max_steps)
+        self.patience = min(self.patience, PAUSE_STEPS * len(self.names))
+        self.schedule = running.agenda.schedule = Drawn(running.clock, rng)
+        running.interference = self.interference
+        self.pauses = 0  # of a patient run, so far
+        self.spare_steps = max_steps // 2  # for its floods; the end needs the rest
+
+    def draw_turns(self) -> Turns:
+        """Also draw how late a failed link may be noticed, and whether clocks drift."""
+        turns = super().draw_turns()
+        rng = self.rng
+        if rng.random() < aged_share(len(self.names)) / 2:
+            self.schedule.lateness = min(FEWEST_PERIODS * rng.paretovariate(1), MOST_PERIODS)
+        self.schedule.has_drift = rng.random() < DRIFT_SHARE
+        return turns
+
+    def walk(self, steps: int) -> None:
+        """The agenda has drawn the order. The move may come at any time before the next event."""
+        running = self.running
+        running.run_until(inf, inf, self.position_after(steps))
+        if self.rng.random() < 0.5:
+            now = running.layout.now
+            event = running.agenda.first(running.state)
+            gap = self.schedule.gap() if event is None else event[0] - now
+            wait = self.rng.choice((gap, rounded(self.rng.random() * gap, gap)))
+            running.run_until(now + wait, -inf, self.max_steps)
+
+    def advance_unsettled(self) -> None:
+        running = self.running
+        wait = self.schedule.crossing_time()
+        end = running.layout.now + wait
+        for _ in range(self.patience):
+            agenda = running.agenda
+            agenda.redraw([key for key in agenda.unbounded if key[0] == "settle"], 2 * wait)
+            before = len(running.steps)
+            running.run_until(end, 0, self.position_after(1))
+            if len(running.steps) == before:
+                return
+
+    def advance(self, pace: float) -> None:
+        running = self.running
+        rng = self.rng
+        limit = min(self.max_steps, len(running.steps) + self.patience)
+        time = running.layout.now
+        if not time and rng.random() < 0.8:
+            time = self.start_up_time()
+        if rng.random() < 0.7:
+            time += self.schedule.gap()
+        self.await_time(time)
+        if rng.random() < 0.5:  # the move falls amid whatever happens next
+            steps = len(running.steps) + rng.randrange(2 * len(self.names))
+            running.run_until(inf, inf, min(limit, steps))
+
+    def start_up_time(self) -> int:
+        """Draw a time by which the protocol has built its first tables."""
+        return self.rng.randint(1, 3) * self.schedule.period() + self.running.clock.latency[1]
+
+    def await_time(self, time: int) -> bool:
+        """Wait for as many steps as a pause has. Return false if that may be amid a flood.
+
+        With a message for each row of a table, one flood can take more steps than all pauses. So a
+        patient run then goes on for as long as a question and its answer need to cross the network.
+        """
+        running = self.running
+        end = self.position_after(self.patience)
+        running.run_until(time, self.rng.random(), end)
+        if len(running.steps) < end or not self.plan.is_patient:
+            return len(running.steps) < end
+        flood = min([2 * self.schedule.crossing_time(), *running.running_durations()])
+        last = self.position_after(self.spare_steps)
+        running.run_until(running.layout.now + flood, 0, last)
+        taken = len(running.steps) - end
+        self.spare_steps -= taken
+        if not running.has_step_limit:
+            self.max_steps += taken
+        return len(running.steps) < last
+
+    def maybe_age(self, moves: int) -> None:
+        """A duration that is compared with a clock shows in no timer, so try any length."""
+        super().maybe_age(moves)
+        running = self.running
+        rng = self.rng
+        if not running.clock.longest and is_long(rng, len(self.names), moves):
+            # Without timers, only the number of steps can measure a long exchange.
+            self.wait(inf, any_scale(rng, self.pause_steps))
+        limit = running.unseen_wait()
+        if not limit or self.is_over() or rng.random() >= min(CLOCK_PAUSES, 3 / (moves + 1)):
+            return
+        pause = rng.choice((limit, rng.randint(0, limit), any_scale(rng, limit)))
+        self.wait(pause - pause % MARGIN, self.pause_steps)
+        if running.may_idle() and rng.random() < IDLE_SHARE:
+            pause = int(limit * (LONGEST_PAUSE / limit) ** rng.choice((1, rng.random())))
+            running.run_until(running.layout.now + pause - pause % MICROSECONDS, 0, self.max_steps)
+
+    def ages_unseen(self) -> bool:
+        return self.running.layout.reads_clock() or any(map(is_narrow, self.schedule.drifting))
+
+    def wait(self, duration: float, steps: int) -> bool:
+        """Make a long pause of at most so many steps, and return whether they have sufficed."""
+        running = self.running
+        start = len(running.steps)
+        end = self.position_after(steps)
+        running.run_until(running.layout.now + duration, 0, end)
+        self.count_pause(start, end)
+        return len(running.steps) < end
+
+    def pause(self, moves: int, rest_share: float) -> None:
+        """A patient run begins with full tables, and waits for `time_limit` before one move."""
+        running = self.running
+        if self.plan.is_patient:
+            self.pauses += 1
+            if self.pauses == 1 and not self.has_rest_move:  # which warms up by itself
+                running.waits[Shortfall.FLOOD] = self.await_time(self.start_up_time())
+            is_last = self.pauses >= moves
+            is_chosen = is_last or not self.rng.randrange(1 + moves - self.pauses)
+            if is_chosen and running.unseen_wait() and Shortfall.EXPIRY not in running.waits:
+                self.await_expiry()
+        super().pause(moves, rest_share)
+
+    def await_expiry(self) -> None:
+        """If that takes too many steps, the default `time_limit` is not reached."""
+        running = self.running
+        if running.has_stated_limit():
+            steps = self.max_steps // 2 if running.has_step_limit else self.max_steps
+            running.waits[Shortfall.EXPIRY] = self.wait(running.time_limit, steps)
+        else:
+            self.wait(running.time_limit, self.pause_steps)
+            running.waits[Shortfall.EXPIRY] = True
+
+    def await_drift(self) -> None:
+        """Let fast and slow timers part. Even a run without moves needs that."""
+        rng = self.rng
+        if self.schedule.drifting and rng.random() < aged_share(len(self.names)):
+            low, high = rng.choice(sorted(self.schedule.drifting))
+            periods = min(draw_periods(rng), DRIFTED_PERIODS * high // (high - low))
+            self.wait(min(periods * high, LONGEST_PAUSE), self.pause_steps)
+
+    def periods(self, end: int) -> Iterator[bool]:
+        """Mostly the shortest timer sets the pace, but a lease of an hour has to expire too."""
+        running = self.running
+        pace = self.rng.choice((min, min, max))
+        layout = running.layout
+        latest = layout.now + LONGEST_PAUSE
+        round_end = layout.now
+        while not running.has_ended and len(running.steps) < end and layout.now < latest:
+            if running.agenda.first(running.state) is None:
+                return
+            durations = running.running_durations() or [self.schedule.crossing_time() or 1]
+            running.run_until(min(layout.now + pace(durations), latest), 0, end)
+            is_round = layout.now > round_end
+            if is_round:
+                round_end = layout.now + max(running.running_durations(), default=0)
+            yield is_round
+
+    def propose(self, action: str) -> Key | None:
+        """Channels are empty most of the time, so a fault may wait for the next message."""
+        if action not in MESSAGE_FAULTS:
+            return super().propose(action)
+        busy = super().propose(action) if self.rng.random() < 0.5 else None
+        return busy or (action, self.proposer.nodes_for("down", self.proposer.node()), "")
+
+    def move(self, key: Key) -> bool:
+        if key[0] not in MESSAGE_FAULTS:
+            return super().move(key)
+        running = self.running
+        fault, channel, _ = key
+        if not running.actions[key]:
+            return False
+        if fault == "lose" and running.layout.policy.is_fifo:
+            position = self.rng.randrange(len(running.state[channel]) or 1)
+            if position and running.lose_queued(channel, position):
+                return True
+        self.interference.arm(channel, fault, self.rng.choice(BURSTS))
+        return True
+
+    def calm_down(self) -> None:
+        super().calm_down()
+        self.await_detection()
+        self.await_drift()
+
+    def await_detection(self) -> None:
+        """Wait for the work that was put off, as a long pause, and put off no more."""
+        if not self.schedule.lateness:
+            return
+        self.schedule.lateness = 0
+        running = self.running
+        agenda = running.agenda
+        start = len(running.steps)
+        end = self.position_after(self.pause_steps)
+        late = {*agenda.unbounded.values()}
+        while not running.has_ended and not late.isdisjoint(agenda.unbounded.values()):
+            if len(running.steps) >= end:
+                agenda.redraw([*agenda.unbounded])
+            else:
+                running.run_until(inf, inf, len(running.steps) + 1)
+        self.count_pause(start, end)
+
+    def follow(self, steps: Sequence[GraphStep]) -> None:
+        self.running.agenda.schedule = Scripted(steps)
+        for rank, step in enumerate(steps):
+            if step.is_move:
+                self.make(step, step.time, rank)
+
+    def improvise(self, steps: Sequence[GraphStep]) -> None:
+        for step in steps:
+            if step.action in MESSAGE_FAULTS:  # its message may now arrive sooner
+                self.make(step, step.time - self.running.clock.latency[1], 0)
+            elif step.is_move:
+                self.make(step, step.time, self.rng.random())
+
+    def make(self, move: GraphStep, time: int, rank: float) -> None:
+        running = self.running
+        running.run_until(time, rank, self.max_steps)
+        if move.is_queued_loss and running.lose_queued(move.nodes, move.choices[0]):
+            return
+        if move.action in MESSAGE_FAULTS:
+            self.interference.arm(move.nodes, move.action)
+        else:
+            self.repeat(move)
+
+    def await_renewal(self) -> None:
+        running = self.running
+        if not running.moves_left():
+            self.await_detection()
+        for _ in range(self.patience):
+            if running.moves_left() or not running.wants_renewal() or self.is_over():
+                return
+            running.run_until(inf, inf, len(running.steps) + 1)
+
+    def await_rest(self, end: int) -> None:
+        running = self.running
+        steps = end - len(running.steps)
+        if running.agenda.unbounded:  # that delay is the run's own, and not the protocol's
+            self.await_detection()
+        for _ in range(steps):
+            if self.is_over() or running.has_finished_work():
+                return
+            running.run_until(inf, inf, len(running.steps) + 1)

@@ -1,0 +1,148 @@
+"""Schedule a run without a clock, in which any message or timer may come next."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+from functools import cached_property
+from typing import Any
+
+from roamcheck.checker.core.live.sparse_slots import is_channel
+from roamcheck.checker.hunts.networks.execution.actions import Key, key_serving
+from roamcheck.checker.hunts.networks.pauses import heavy_tailed
+from roamcheck.checker.hunts.networks.runs import MESSAGE_FAULTS, ON_REST, REST, GraphStep
+from roamcheck.model.compiler.budget import RENEW
+
+from .driver import Driver
+from .rounds import UntimedNetwork
+
+SLOW_SPEED = 0.02  # of a slow slot, against 1
+# Of a timeout in a walk, as `GraphPlan.timers`. With the last, a message outlasts many retries.
+WALK_TIMERS = (0.1, 0.5, 0.5, 0.9, 100)
+RETRIES = 8  # the scale of a walk's timeouts. Each may start a flood, so they need a limit.
+
+
+class UntimedDriver(Driver[UntimedNetwork]):
+    def follow(self, steps: Sequence[GraphStep]) -> None:
+        for step in steps:
+            if step.action == REST.action:
+                self.running.drain(self.max_steps)
+            elif step.action == ON_REST:
+                self.rest(step.choices)
+            elif step.action != RENEW and not self.is_over():  # each rest renews
+                self.running.take(step)
+
+    def improvise(self, steps: Sequence[GraphStep]) -> None:
+        self.plan = replace(self.plan, slow=self.rng.choice((0, 0.2, 0.4)))
+        for step in steps:
+            if step.is_move:
+                self.advance(self.rng.choice((0, 0.3, 3, 30)))
+                self.await_renewal()
+                self.repeat(step)
+        self.advance(0)
+
+    @cached_property
+    def speeds(self) -> dict[Any, float]:
+        """By slot; each is drawn when the slot first holds something."""
+        return {}
+
+    def advance(self, pace: float, held: Collection[Any] = ()) -> None:
+        """With no `pace`, go on until the network rests."""
+        running = self.running
+        timeouts = self.rng.randrange(1 + int(2 * self.plan.timers * len(running.timed)))
+        end = self.position_after(self.patience)
+        self.serve(end, pace, self.plan.timers, timeouts, held)
+        if len(running.steps) >= end:  # it may never rest, and the moves need steps too
+            self.patience = 4 * len(self.names)
+            if self.plan.is_patient:  # or else a large table may never be complete before a move
+                running.drain(self.max_steps // 2)
+
+    def advance_unsettled(self) -> None:
+        self.advance(0, held=self.running.actions.settles)
+
+    def walk(self, steps: int) -> None:
+        timed = len(self.running.timed)
+        timeouts = heavy_tailed(self.rng, RETRIES + timed) if timed else 0
+        self.serve(self.position_after(steps), 0, self.rng.choice(WALK_TIMERS), timeouts)
+
+    def serve(
+        self, end: int, pace: float, timer_share: float, timeouts: int, held: Collection[Any] = ()
+    ) -> None:
+        """Serve the pending slots that are not `held`, and try up to so many `timeouts`."""
+        running = self.running
+        random = self.rng.random
+        stuck: set[Any] = set()  # the pending slots that cannot be served in this state
+        while not running.has_ended and len(running.steps) < end:
+            pending = running.pending()
+            if not pending:
+                running.catch_up()
+                running.renew()
+            elif held:
+                pending = [slot for slot in pending if slot not in held]
+            if timeouts and (not pending or random() < timer_share / len(pending)):
+                timeouts -= 1
+                key = self.proposer.offer("timeout", self.rng.choice(running.timed))
+                if key and running.attempt(key):
+                    stuck.clear()
+            elif len(stuck) == len(pending):
+                if not held:
+                    running.rest()
+                return
+            elif (slot := self.pick(pending, stuck, pace)) is None:
+                return
+            elif self.strike(slot) or running.attempt(key_serving(slot)):
+                stuck.clear()
+            else:
+                stuck.add(slot)
+
+    def strike(self, slot: Any) -> bool:
+        """Perhaps lose or duplicate the first message of a slot that is about to be served."""
+        if not self.interference.is_active() or not is_channel(slot):
+            return False
+        running = self.running
+        return self.interference.strike(
+            slot,
+            kind=lambda: running.kind_of(running.state[slot][0]),
+            attempt=lambda fault: running.attempt((fault, slot, ""), (0,)),
+        )
+
+    def propose(self, action: str) -> Key | None:
+        """A fault needs a message in flight, so a timer may first have to send one."""
+        if action in (*MESSAGE_FAULTS, "early") and not self.running.pending():
+            self.walk(1)
+        return super().propose(action)
+
+    def await_rest(self, end: int) -> None:
+        running = self.running
+        while not running.has_ended and len(running.steps) < end:
+            if running.drain(end):
+                fired = [key for key in [*running.awaited_timers()] if running.attempt(key)]
+                if not fired:
+                    return
+
+    def periods(self, end: int) -> Iterator[bool]:
+        """Some timers may stay silent throughout, as an expiry does that is restarted in time."""
+        running = self.running
+        share = self.rng.choice((1, 1, 0.5))
+        fires = defaultdict[str, bool](lambda: self.rng.random() < share)
+        while running.drain(end):
+            before = running.version
+            for name in running.timed:
+                for timer in filter(fires.__getitem__, running.offered("timeout", name)):
+                    if len(running.steps) < end and running.attempt(("timeout", (name,), timer)):
+                        running.drain(end)
+            if running.version == before:
+                return
+            yield True
+
+    def pick(self, pending: list[Any], stuck: set[Any], pace: float) -> Any:
+        """Return the slot to serve next, or None if a move comes first."""
+        random = self.rng.random
+        while (index := int(random() * (len(pending) + pace))) < len(pending):
+            slot = pending[index]
+            if (speed := self.speeds.get(slot)) is None:
+                speed = self.speeds[slot] = SLOW_SPEED if random() < self.plan.slow else 1
+            if slot not in stuck and (speed == 1 or random() < speed):
+                return slot
+        return None

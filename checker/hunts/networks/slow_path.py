@@ -1,0 +1,240 @@
+"""The runs for which a seed's graph is compiled.
+
+Programs cannot take the fast path, so their runtime makes *forward runs* of them. Plain nodes get a
+short `search` on some of the smallest graphs: a run of the fast path ends in rounds that fire every
+timer, and so misses a cycle that is fair although it starves one.
+
+Neither has steps that carry over to another graph. So a failure is shrunk by looking for it anew.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from itertools import count
+from random import Random
+from typing import NamedTuple, TypeVar
+
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.networks.warnings import SampleCaveat
+from roamcheck.checker.core.results.result import PropertyResult, Result
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.support.options import DEFAULT_RUN_LENGTH, SamplingOptions
+from roamcheck.checker.core.verdicts.verdict import Reachable, Violated
+from roamcheck.checker.explorer.hooks import ExplorerHooks
+from roamcheck.checker.explorer.sampling.monitor import INVARIANTS
+from roamcheck.checker.explorer.sampling.search import search_system
+from roamcheck.checker.graphs.edits import graph_size, is_drawable, smaller_graphs
+from roamcheck.checker.hunts.interface import Failure, HuntRun
+from roamcheck.nodes.errors import ModelError, ReplayMismatch, UsageError
+from roamcheck.nodes.violation import Violation
+
+from .counterexamples.shrinking import SMALL
+from .coverage.totals import Exercise
+from .runs import FastRun, Graph
+from .scheduler.fast_hunter import generalized
+from .settings import NetworkHunt
+from .system import system_for
+
+NODES_PER_SEARCH = 24  # a search has as many runs as make up this, so all sizes take alike
+STEPS_PER_NODE = 40
+SHRINKING_TRIES = 32  # forward runs on each smaller graph
+SEARCH_BUDGET = 25_000  # steps, for shrinking
+COMPILE_COST = 8  # likewise, for each pair of nodes
+GRAPHS_PER_SIZE = 4  # that are drawn for `search`
+T = TypeVar("T")
+
+
+class SearchOrigin(NamedTuple):
+    """What it takes to repeat the search of a graph."""
+
+    seed: int
+    tries: int  # the forward runs with deviations
+    selected: tuple[str, ...]
+
+
+@dataclass(frozen=True, kw_only=True)
+class SearchedRun(HuntRun):
+    """The runs on one compiled graph, which count as one of the hunt."""
+
+    graph: Graph
+    origin: SearchOrigin
+    # Returns the verdicts, given the leading property. None once the run has been pickled.
+    confirm: Callable[[str], Result] | None
+    warnings: tuple[str, ...]
+    transitions: int
+    # These are as in `FastRun`.
+    judged: frozenset[str]
+    reached: frozenset[str]
+    unchecked: tuple[str, ...] = ()
+    is_out_of_steps: bool = False
+    convergence: None = None
+    exercise: Exercise | None = None
+    longest_pause: int = 0
+    is_kept_young: bool = False
+    refusals: tuple[str, ...] = ()
+    # These are as in `ForwardReport`.
+    is_natural: bool = False
+    unfired_timer: int = 0
+    caveats: Mapping[str, str] = field(default_factory=dict)
+
+    def __getstate__(self) -> dict[str, object]:
+        return vars(self) | {"confirm": None}  # which holds the user's code
+
+    @property
+    def length(self) -> int:
+        return self.transitions
+
+
+def search_graph(hunt: NetworkHunt, graph: Graph, seed: int, tries: int = 1) -> SearchedRun:
+    system = system_for(hunt, graph)
+    origin = SearchOrigin(seed, tries, hunt.selected)
+    runs = ExplorerHooks.of(system.runtime).forward_runs(system, hunt.strategy, hunt.max_steps)
+    if runs is None or (report := runs.run(seed, tries)) is None:
+        return sampled_run(hunt, system, graph, origin)
+    failures = [Failure(name, Violation(text)) for name, text in report.failures.items()]
+    failures += [Failure(name, Violation(name), is_suspected=True) for name in report.suspected]
+    return SearchedRun(
+        graph=graph,
+        origin=origin,
+        confirm=runs.confirm,
+        warnings=report.warnings,
+        failures=tuple(map(generalized, failures)),
+        transitions=report.steps,
+        judged=report.judged,
+        reached=report.reached,
+        unchecked=report.unchecked,
+        is_out_of_steps=report.is_out_of_steps,
+        is_natural=report.is_natural,
+        unfired_timer=report.unfired_timer,
+        caveats=report.caveats,
+    )
+
+
+def sampled_run(
+    hunt: NetworkHunt, system: NetworkSystem, graph: Graph, origin: SearchOrigin
+) -> SearchedRun:
+    """Its runs are short, and may starve a link. So they judge no property that needs an end."""
+    options = SamplingOptions(
+        # Hypothesis begins each test with its simplest examples, and these searches are short.
+        strategy="random" if hunt.strategy == "random" else "swarm",
+        examples=max(1, NODES_PER_SEARCH // len(graph)),
+        max_steps=hunt.max_steps or max(DEFAULT_RUN_LENGTH, STEPS_PER_NODE * len(graph)),
+        seed=origin.seed,
+        compare=0,
+        first=True,
+        deviates=False,
+    )
+    result = search_system(system, options)
+    if result.stats.interrupted:  # a partial answer would depend on timing
+        raise KeyboardInterrupt
+    if result.disagreements:
+        raise ReplayMismatch(f"seed {options.seed}: {result.disagreements[0]}")
+    failures = (failure_of(name, result[name]) for name in result)
+    ordered = sorted(filter(None, failures), key=lambda failure: failure.is_suspected)
+    called = result.model.properties if result.model and result.stats.transitions else ()
+    return SearchedRun(
+        graph=graph,
+        origin=origin,
+        confirm=lambda _: result,
+        warnings=tuple(text for text in result.warnings if not isinstance(text, SampleCaveat)),
+        failures=tuple(ordered),
+        transitions=result.stats.transitions,
+        reached=frozenset(name for name in result if isinstance(result[name].verdict, Reachable)),
+        judged=frozenset(p.name for p in called if p.kind in INVARIANTS and not p.vacuity_note),
+    )
+
+
+def with_search(hunt: NetworkHunt, run: FastRun, seed: int) -> SearchedRun:
+    """Search the graph of a run that has passed. That run still says what has been judged."""
+    searched = search_graph(hunt, run.graph, seed)
+    return replace(
+        searched,
+        transitions=run.length + searched.length,
+        judged=run.judged,
+        exercise=run.exercise,
+        refusals=run.refusals,
+        longest_pause=run.longest_pause,
+        is_kept_young=run.is_kept_young,
+        reached=run.reached | searched.reached,
+        unchecked=run.unchecked,
+        is_out_of_steps=run.is_out_of_steps,
+    )
+
+
+def result_of_failures(hunt: NetworkHunt, run: SearchedRun) -> Result:
+    """Return the verdicts and traces of a run's failures. A worker's search is repeated."""
+    confirm = run.confirm
+    if confirm is None:
+        seed, tries, selected = run.origin
+        again = search_graph(replace(hunt, selected=selected), run.graph, seed, tries)
+        if again.confirm is None or {*again.failures} != {*run.failures}:
+            raise ReplayMismatch("a run failed in a worker, but not when it was repeated")
+        confirm = again.confirm
+    result = confirm(run.failures[0].property)
+    failed = {each.property: result[each.property] for each in run.failures}
+    return replace(result, properties=failed)
+
+
+def failure_of(name: str, found: PropertyResult) -> Failure | None:
+    if isinstance(found.verdict, Violated):
+        return generalized(Failure(name, found.verdict.counterexample.violation))
+    return Failure(name, Violation(name), is_suspected=True) if found.suspected else None
+
+
+def shrink_by_searches(hunt: NetworkHunt, run: SearchedRun) -> SearchedRun:
+    """Search smaller graphs for the leading failure."""
+    wanted = run.failures[0]
+    hunt = replace(hunt, selected=(wanted.property,))
+    seeds = count(1)
+    tries = 0 if run.is_natural else SHRINKING_TRIES
+
+    def search(graph: Graph) -> tuple[SearchedRun | None, int]:
+        try:
+            found = search_graph(hunt, graph, next(seeds), tries).led_by(wanted.property)
+        except (ModelError, UsageError):  # the model need not work on a graph that no seed draws
+            return None, 0
+        is_alike = any(
+            each.kind() == wanted.kind() and each.is_suspected <= wanted.is_suspected
+            for each in found.failures
+        )
+        return found if is_alike else None, found.length
+
+    return shrink_searched(search, run.graph, run, hunt)[1]
+
+
+def shrink_searched(
+    search: Callable[[Graph], tuple[T | None, int]], graph: Graph, found: T, hunt: NetworkHunt
+) -> tuple[Graph, T]:
+    """Shrink a graph on which `search` has `found` a failure, and return the last such pair.
+
+    `search` returns an alike failure or None, and the number of steps that it has taken.
+    """
+    sizes = hunt.shrunk_sizes()
+    best = graph
+    budget = SEARCH_BUDGET
+    tried: list[Graph] = []
+
+    def candidates() -> Iterator[Graph]:
+        for size in range(sizes[0], min(len(best), SMALL + 1)):
+            for seed in range(GRAPHS_PER_SIZE):
+                if budget > SEARCH_BUDGET // 2:
+                    yield hunt.draw(range(size, size + 1), Random(seed))
+        previous = None
+        while previous is not best:
+            previous = best
+            yield from (edited.graph for edited in smaller_graphs(lambda: best, hunt.topology))
+
+    for candidate in candidates():
+        if budget <= 0:
+            break
+        is_news = graph_size(candidate) < graph_size(best) and candidate not in tried
+        if is_news and is_drawable(candidate, sizes[0], hunt.topology):
+            check_interrupt()
+            tried.append(candidate)
+            failure, steps = search(candidate)
+            budget -= steps + COMPILE_COST * len(candidate) ** 2
+            if failure is not None:
+                best = candidate
+                found = failure
+    return best, found

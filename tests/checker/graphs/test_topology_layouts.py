@@ -1,0 +1,166 @@
+"""A file gives its graph, a warning or a refusal, and never another graph in silence."""
+
+import json
+from contextlib import suppress
+from random import Random
+
+import networkx as nx
+import pytest
+
+import roamcheck as api
+from roamcheck.checker.core.verdicts.unreached import Caveat
+from roamcheck.checker.graphs.drawing import draw_graph, links_of, literal, named
+from roamcheck.checker.graphs.readers import reading
+from roamcheck.checker.graphs.readers.reading import parse, read_topology
+from roamcheck.checker.hunts.networks import graph_hunter
+from roamcheck.checker.hunts.networks.coverage import rehearsal
+from roamcheck.model.compiler.network_layout import NetworkLayout
+from roamcheck.nodes.errors import ModelError, UsageError
+from support.contract import FOLDER
+
+SEEDS = range(24)
+NAMINGS = [str, "n{}".format, "10.0.0.{}".format, lambda k: "bcdfghjklm"[k] + "olde"]
+# The first two titles of each are the ends.
+CLEAR = [
+    "source target id km",
+    "node1 node2 start end",
+    "src_node dst_node src_port dst_port",
+    "from to start end rate",
+    "sender receiver time",
+    "SourceIP DestinationIP time",
+]
+UNCLEAR = [
+    "a b id",
+    "tx rx time rssi",
+    "a b start end",
+    "bus stop from to",
+    "left right src_port dst_port",
+    "von nach",
+]
+
+
+def graphs():
+    for seed in SEEDS:
+        rng = Random(seed)
+        graph = nx.Graph(draw_graph(range(3, 10), rng))
+        yield named(graph, {u: NAMINGS[seed % 4](k) for k, u in enumerate(graph)}), rng
+
+
+def written(rows, rng):
+    separator = rng.choice(",;\t ")
+    return "\n".join(separator.join(map(str, row)) for row in rows)
+
+
+def table(header, graph, rng):
+    titles = header.split()
+    rows = [
+        [*link, *(k if title == "id" else rng.randrange(20) for title in titles[2:])]
+        for k, link in enumerate(links_of(graph))
+    ]
+    order = rng.sample(range(len(titles)), len(titles))
+    return written([[row[k] for k in order] for row in [titles, *rows]], rng)
+
+
+def other_layouts(graph, rng):
+    for own, linked in (0, 1), (1, 0.9), (1, 5):
+        matrix = [[own if u == v else linked * (v in graph[u]) for v in graph] for u in graph]
+        yield matrix
+        yield [["x", *graph], *([u, *row] for u, row in zip(graph, matrix, strict=True))]
+    for header in [], [["node", "neighbour"]], [["source", "target"]]:
+        yield header + [[u, *near] for u, near in graph.items()]
+        yield header + [[u, f'"{", ".join(near)}"'] for u, near in graph.items()]
+    yield [["a", "contact", "+0", "+60", *link, 96] for link in links_of(graph)]
+    yield [[0, 60, *link] for link in links_of(graph)]
+    yield [[u, rng.random(), rng.random()] for u in graph]
+    for header in ["Id", "Label"], ["node", "degree"], ["router", "site"]:
+        yield [header, *([u, len(near)] for u, near in graph.items())]
+
+
+def assert_read(text, graph):
+    found, guess = parse(text)
+    assert (literal(found), guess) == (graph, None), text
+
+
+def assert_not_misread(text, graph):
+    with suppress(ValueError):
+        found, guess = parse(text)
+        assert guess or literal(found) == graph, text
+
+
+@pytest.mark.in_ci
+def test_shuffled_columns_are_read_rightly_or_doubted():
+    for graph, rng in graphs():
+        for header in CLEAR:
+            assert_read(table(header, graph, rng), graph)
+        for header in UNCLEAR:
+            assert_not_misread(table(header, graph, rng), graph)
+
+
+@pytest.mark.in_ci
+def test_no_other_layout_is_taken_for_links_in_silence():
+    for graph, rng in graphs():
+        for rows in other_layouts(graph, rng):
+            assert_not_misread(written(rows, rng), graph)
+
+
+def test_plain_pairs_get_no_warning():
+    for graph, rng in graphs():
+        links = links_of(graph)
+        assert_read(written(links, rng), graph)
+        assert_read(written([(*link, rng.randint(1, 9)) for link in links], rng), graph)
+    for text in "a b\nc d", "1 2 5\n3 4 5\n5 6 5", "York,New York\nYork,Hull", "a,b,km\n1,2,3":
+        assert parse(text)[1] is None, text
+
+
+def test_a_guess_fails_strict_and_no_hunt_lists_all_pairs(tmp_path, monkeypatch):
+    def few_pairs(layout, nodes, pairs=NetworkLayout.linkable_pairs):
+        assert len(nodes) < 10
+        return pairs(layout, nodes)
+
+    monkeypatch.setattr(NetworkLayout, "linkable_pairs", few_pairs)
+    (tmp_path / "site").write_text("id,a,b\n" + "".join(f"{k},{k + 1},0\n" for k in range(12)))
+    result = api.hunt(FOLDER / "graphs.py", graph=tmp_path / "site", examples=1, strategy="swarm")
+    (warning,) = (each for each in result.warnings if '"0"–"1" as the first link' in each)
+    assert isinstance(warning, Caveat)
+
+
+def test_a_failure_that_stays_too_large_is_not_compiled(monkeypatch):
+    monkeypatch.setattr(graph_hunter, "MAX_NODES", 2)
+    monkeypatch.setattr(rehearsal, "MAX_NODES", 2)
+    options = {"params": {"forgets": True}, "strategy": "swarm"}
+    with pytest.raises(ModelError, match="in_step fails in a run of 4 nodes"):
+        api.hunt(FOLDER / "graphs.py", graph=nx.complete_graph(4), **options)
+
+
+def test_json_names_its_ends_or_gives_their_positions():
+    link = {"source": "a", "target": "b"}
+    for document in [
+        {"nodes": [{"id": name} for name in "abc"], "edges": [link]},
+        {"nodes": [{"node_id": name, "hostname": "x"} for name in "abc"], "links": [link]},
+        {"nodes": [{"name": name} for name in "cab"], "links": [{"source": 1, "target": 2}]},
+        {"graph": {"nodes": {name: {} for name in "abc"}, "edges": [link]}},
+    ]:
+        assert_read(json.dumps(document), {"a": ["b"], "b": ["a"], "c": []})
+    assert "not among the nodes" in parse(json.dumps({"nodes": ["a"], "links": [link]}))[1]
+
+
+REFUSED = {
+    "nested too deeply": "[" * 100_000,
+    "JSON of over": "{" + " " * 200_000,
+    "not valid JSON": '{"links": [',
+    "link 1 lacks": '{"links": [["a", "b"]]}',
+    "for a node": '{"links": [{"source": null, "target": 1}]}',
+    "same name": '{"nodes": [1, "1"], "links": []}',
+    "several lists": '{"links": [1], "edges": [2]}',
+    "read_gexf": '<?xml version="1.0"?><gexf><graph/></gexf>',
+    "read_dot": "// site\ngraph G\n{\na -- b\n}",
+    "read_pajek": "*Vertices 2\n*Edges\n1 2",
+}
+
+
+@pytest.mark.parametrize("cause", REFUSED)
+def test_a_refusal_names_its_cause(cause, tmp_path, monkeypatch):
+    monkeypatch.setattr(reading, "MAX_JSON_BYTES", 200_000)
+    (tmp_path / "site").write_text(REFUSED[cause])
+    with pytest.raises(UsageError, match=f"site: .*{cause}"):
+        read_topology(tmp_path / "site")

@@ -26,7 +26,7 @@ from roamcheck.checker.explorer.enumeration.space import (
     ScenarioSize,
     to_scenario,
 )
-from roamcheck.checker.graphs.drawing import named, node_names
+from roamcheck.checker.graphs.adjacency import named, node_names
 from roamcheck.checker.hunts.scenarios.hunt import make_hunt
 from roamcheck.checker.hunts.scenarios.system import as_kinds
 from roamcheck.model.scenario import Scenario
@@ -35,7 +35,7 @@ from roamcheck.nodes.errors import UsageError
 
 if TYPE_CHECKING:
     from roamcheck.app.api import Sizes
-    from roamcheck.checker.hunts.networks.runs import Graph
+    from roamcheck.checker.graphs.adjacency import Graph
     from roamcheck.checker.pubsub.variants.variant import ProtocolChoice
 
 __all__ = ["graphs", "scenarios"]

@@ -9,7 +9,7 @@ from roamcheck.app.results import replay_options, trace_stem, wrap_command
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.hunts.interface import FindingFiles
 from roamcheck.checker.hunts.networks.coverage.graph_use import built_links
-from roamcheck.checker.hunts.networks.graph_hunter import GraphFinding
+from roamcheck.checker.hunts.networks.findings import GraphFinding
 from roamcheck.checker.hunts.networks.system import GraphSystem
 from roamcheck.checker.questions.samples import GraphHunt
 

@@ -8,23 +8,19 @@ Every graph is connected, since many protocols assume that they start so. Moves 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable
 from itertools import combinations
 from math import isqrt
 from random import Random
-from typing import TypeVar
 
 import networkx as nx
 
-from roamcheck.checker.hunts.networks.runs import Graph
+from .adjacency import Graph, literal, named, node_names
 
 MAX_NODES = 1_000  # of a drawn graph; `unit_disk` compares all pairs
-MAX_GIVEN_NODES = 5_000  # community meshes have a few thousand
 LARGEST_SHARE = 0.25  # of the time, for the bugs that need the full size
 FIXED_COST = 4  # a run's time is about proportional to its nodes plus this
 RADIO_RANGE = 1000  # positions are integers, so that no distance depends on rounding
-T = TypeVar("T")
-Link = tuple[str, str]
 
 
 def draw_graph(sizes: range, rng: Random) -> Graph:
@@ -47,48 +43,6 @@ def draw_size(sizes: range, rng: Random) -> int:
     times[-1] += sum(times) * LARGEST_SHARE / (1 - LARGEST_SHARE)
     weights = [time / (size + FIXED_COST) for size, time in zip(sizes, times, strict=True)]
     return rng.choices(sizes, weights)[0]
-
-
-def node_names(size: int) -> list[str]:
-    """Return n00, n01 and so on, which sort by their numbers.
-
-    A name such as `a` would capture a property's parameter.
-    """
-    digits = max(2, len(str(size - 1)))
-    return [f"n{k:0{digits}}" for k in range(size)]
-
-
-def literal(graph: nx.Graph[str]) -> Graph:
-    return {name: sorted(graph[name]) for name in sorted(graph)}
-
-
-def named(graph: nx.Graph[T], names: Mapping[T, str]) -> Graph:
-    """As `literal`, with these names for the nodes."""
-    return dict(sorted((names[u], sorted(names[v] for v in graph[u])) for u in graph))
-
-
-def editable(graph: Graph) -> nx.Graph[str]:
-    neighbours: dict[str, Iterable[str]] = {**graph}
-    return nx.Graph(neighbours)
-
-
-def links_of(graph: Graph) -> list[Link]:
-    return [(u, v) for u in graph for v in graph[u] if u < v]
-
-
-def dead_ends(graph: Graph, names: Iterable[str]) -> list[str]:
-    """Return those of the nodes that the others do not need in order to stay connected."""
-    unneeded = set(names)
-    whole = editable(graph)
-    towards_root: dict[str, str] = {}
-    for name in sorted(graph.keys() - unneeded):
-        if name not in towards_root:  # the first of its component
-            edges = nx.bfs_edges(whole, name, sort_neighbors=sorted)
-            towards_root.update((child, parent) for parent, child in edges)
-            continue
-        while (name := towards_root[name]) in unneeded:
-            unneeded.remove(name)
-    return sorted(unneeded)
 
 
 # ---- shapes, whose nodes are 0, 1 and so on ------------------------------------------------------

@@ -12,10 +12,9 @@ from typing import NamedTuple, TypeVar
 
 import networkx as nx
 
-from roamcheck.checker.hunts.networks.runs import Graph
-from roamcheck.checker.hunts.sizes import blocks
+from roamcheck.checker.core.support.halving import blocks
 
-from .drawing import Link, dead_ends, editable, links_of, literal, named, node_names
+from .adjacency import Graph, Link, dead_ends, editable, links_of, literal, named, node_names
 from .topology import Topology
 
 T = TypeVar("T")

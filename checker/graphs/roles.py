@@ -13,10 +13,11 @@ from functools import partial
 from types import CodeType, FunctionType
 from typing import Any
 
-from roamcheck.checker.hunts.networks.runs import Graph
 from roamcheck.model.compiler.predicates.properties import required_parameters
 from roamcheck.model.compiler.user_code import property_functions
 from roamcheck.model.network import Network, kind_of
+
+from .adjacency import Graph
 
 
 def named_nodes(

@@ -17,9 +17,8 @@ from random import Random
 import networkx as nx
 
 from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.hunts.networks.runs import Graph
 
-from .drawing import dead_ends, editable, links_of
+from .adjacency import Graph, dead_ends, editable, links_of
 
 
 @dataclass(frozen=True)

@@ -1,11 +1,6 @@
-"""The sizes that a hunt draws, such as 2–32 nodes, and those of the cuts that shrink a run."""
-
-from collections.abc import Callable, Iterator, Sequence
-from typing import TypeVar
+"""The sizes that a hunt draws, such as 2–32 nodes."""
 
 from roamcheck.nodes.errors import UsageError
-
-T = TypeVar("T")
 
 
 def require_sizes(name: str, sizes: range, limit: int) -> None:
@@ -21,15 +16,3 @@ def counted(sizes: range, noun: str) -> str:
     """Return a text such as "2–32 brokers" or "1 move"."""
     numbers = "–".join(map(str, dict.fromkeys(ends(sizes))))
     return f"{numbers} {noun}" if numbers == "1" else f"{numbers} {noun}s"
-
-
-def blocks(current: Callable[[], Sequence[T]]) -> Iterator[Sequence[T]]:
-    """Yield the halves of a list that shrinks meanwhile, then its quarters, down to its items."""
-    size = len(current())
-    while size:
-        size = (min(size, len(current())) + 1) // 2
-        for end in range(len(current()), 0, -max(size, 1)):
-            if block := current()[max(end - size, 0) : end]:
-                yield block
-        if size == 1:
-            return

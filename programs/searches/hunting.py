@@ -19,6 +19,7 @@ from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.support.halving import blocks
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.unreached import unjudged_deadline_warnings
@@ -28,7 +29,6 @@ from roamcheck.checker.explorer.sampling.live_runs import fails_to_start
 from roamcheck.checker.explorer.sampling.monitor import INVARIANTS
 from roamcheck.checker.explorer.sampling.sampler import NeedsGraph, RunLedger
 from roamcheck.checker.explorer.sampling.search import with_discoveries
-from roamcheck.checker.hunts.sizes import blocks
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.compiler.faults.common_clock import LONGEST_SECONDS
 from roamcheck.model.compiler.network_compiler import NetworkCompiler

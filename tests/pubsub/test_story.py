@@ -8,7 +8,7 @@ from roamcheck import check, pubsub
 from roamcheck.app.pages.export import view_of
 from roamcheck.app.pages.sweep_topology import topology_strip
 from roamcheck.checker.core.presenter.export import format_step, mermaid
-from roamcheck.checker.hunts.networks.graph_hunter import moves_of
+from roamcheck.checker.hunts.networks.findings import moves_of
 from support.commands import roamcheck as run
 
 INNER = re.compile(r"[Jj]udge|\bground|\d-line|Direct|_links|nodes\.py|optional move")

@@ -200,12 +200,11 @@ class Recorder:
         return known[0]
 
     def runs(self, seed):
-        """Yield the events of a seed's runs. As in `findings.py`, a long exchange gets a second."""
+        """Yield the events of a seed's runs. As in `one_run`, a long exchange gets a second."""
         rng = Random(seed)
         run, events = self.run(seed, rng, exchange=0)
         yield events
-        is_uneventful = run.is_complete and not run.is_restless
-        if is_uneventful and (exchange := long_exchange(run.steps, len(run.graph))):
+        if exchange := long_exchange(run):
             yield self.run(seed, rng, exchange)[1]
 
     def run(self, seed, rng, exchange):

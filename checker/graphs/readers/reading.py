@@ -16,7 +16,7 @@ from typing import Any
 
 import networkx as nx
 
-from roamcheck.checker.graphs.drawing import MAX_GIVEN_NODES, named
+from roamcheck.checker.graphs.adjacency import MAX_GIVEN_NODES, named
 from roamcheck.checker.graphs.topology import Topology
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.quoting import printable, show

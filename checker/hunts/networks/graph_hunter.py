@@ -2,30 +2,23 @@
 
 from __future__ import annotations
 
-import json
-from collections.abc import Iterator, Mapping
-from contextlib import AbstractContextManager, suppress
-from dataclasses import dataclass, replace
+from collections.abc import Iterator
+from contextlib import AbstractContextManager
+from dataclasses import replace
 from random import Random
 from typing import Any, TypeAlias
 
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.support.collector import gc_disabled
-from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.traces.elapsed import is_tick
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.checker.graphs.drawing import MAX_NODES
-from roamcheck.checker.hunts.cause_wording import WITHOUT_MOVES
-from roamcheck.checker.hunts.interface import Cause, Failure, Finding, FindingFiles, SeedHunter
-from roamcheck.model.compiler.budget import AT_REST, RENEW
+from roamcheck.checker.hunts.interface import SeedHunter
 from roamcheck.model.compiler.user_code import function_moves
-from roamcheck.model.interface import StepKind
 from roamcheck.model.network import BARE_MOVES, Network, is_bare
 from roamcheck.nodes.class_caches import forget_classes
-from roamcheck.nodes.errors import ModelError, RoamcheckError
+from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.purity import Guards
 
 from .counterexamples.confirmation import confirm_run, trace_of_beginning
@@ -35,11 +28,12 @@ from .coverage.exercise import exercise_of
 from .coverage.totals import distinct
 from .execution.launcher import Launcher, why_not_fast
 from .execution.watching import NeedsGuards, audit
+from .findings import GraphFinding, cause_of, check_options, moves_of
 from .long_runs import FEW_NODES_SIZES, LONGEST_RUN_SIZES, MOST_ROUNDS, has_few_nodes, rounds_of
 from .pauses import long_exchange
-from .runs import FastRun, Graph
-from .scheduler.fast_hunter import FastHunter
-from .settings import GRAPH, NetworkHunt
+from .runs import FastRun
+from .scheduler.fast_hunter import FastHunter, driver_for
+from .scheduler.plans import plan_of
 from .slow_path import (
     SearchedRun,
     result_of_failures,
@@ -57,49 +51,6 @@ SEARCHED_SHARE = 1 / 16  # of those; a search costs as much as a hundred runs
 # Caches keep the closures and classes of each graph alive. To refill them costs about one run.
 RUNS_PER_RELEASE = 64
 AUDIT_INTERVAL = 8  # seeds; an audit repeats every call of a handler
-MOVE_LIMIT = "at_most"
-
-
-@dataclass(frozen=True, eq=False, kw_only=True, repr=False)
-class GraphFinding(Finding):
-    """A finding in a user's network. `result` is that of the network for `graph`."""
-
-    graph: Graph
-    moves: int  # with the faults
-    check_options: tuple[str, ...]  # with which `check` looks for a shortest trace
-
-    def priority(self) -> tuple[bool, int, int]:
-        length = 0 if self.trace is None else self.trace.length
-        return not self.outcome.failed, len(self.graph), length
-
-    def origin(self) -> str:
-        assert self.discovery is not None
-        found = f"{plural(self.found_size, 'node')}, {plural(self.discovery.length, 'step')}"
-        size = f"{plural(len(self.graph), 'node')} and {plural(self.moves, 'move')}"
-        return f"seed {self.seed} ({found}), shrunk to {size}"
-
-    @property
-    def is_worth_checking(self) -> bool:
-        """Whether to suggest `check_command`, which is not so for a timed model's hunt.
-
-        `check` counts ticks, so it seldom gets as far as a hunt. It also has other clocks.
-        """
-        system = self.result.system
-        assert isinstance(system, NetworkSystem)
-        return self.seed is None or system.network.latency is None
-
-    def check_command(self) -> list[str]:
-        target = self.result.system.trace_files.required_target
-        return ["roamcheck", "check", str(target), *self.check_options]
-
-    def to_json(self, files: FindingFiles) -> dict[str, Any]:
-        return super().to_json(files) | {
-            "found_nodes": self.found_size,
-            "nodes": len(self.graph),
-            "moves": self.moves,
-            "graph": self.graph,
-            "check": self.check_command(),
-        }
 
 
 class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
@@ -148,31 +99,37 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
             sizes = sizes[:FEW_NODES_SIZES]
         with gc_disabled():  # a run keeps nearly all that it allocates, until it ends
             try:
-                return self.run_among(sizes, seed, self.fast.launcher)
+                return self.one_run(sizes, seed, self.fast.launcher)
             except NeedsGuards as doubt:
                 launcher = self.fast.launcher.with_guards(str(doubt))
-            return self.run_among(sizes, seed, launcher)
+            return self.one_run(sizes, seed, launcher)
 
-    def run_among(self, sizes: range, seed: int, launcher: Launcher) -> GraphRun:
+    def one_run(self, sizes: range, seed: int, launcher: Launcher) -> GraphRun:
+        """Draw a graph, start its nodes, disturb them, let them settle, and judge the run."""
         rng = Random(seed)
-        rounds = rounds_of(seed)
+        fast = self.fast.for_rounds(rounds_of(seed))
         graph, network, refusals = self.hunt.draw_network(sizes, rng)
         is_searched = len(graph) in self.smallest and rng.random() < SEARCHED_SHARE
-        if self.fast.launcher.obstacle is not None or why_not_fast(network) is not None:
+        if launcher.obstacle is not None or why_not_fast(network) is not None:  # it has programs
             return replace(search_graph(self.hunt, graph, seed), refusals=refusals)
+
         running = launcher.start(network, graph, rng)
         lowest = sizes[:LONGEST_RUN_SIZES]
-        if rounds == MOST_ROUNDS and running.timed and len(graph) not in lowest and sizes != lowest:
-            return self.run_among(lowest, seed, launcher)
-        running.rounds = rounds
-        run = self.fast.random_run(running, seed, rng)
-        is_uneventful = run.is_complete and not (run.failures or run.is_restless)
-        if is_uneventful and (exchange := long_exchange(run.steps, len(graph))):
-            reached = run.reached
+        is_too_costly = fast.rounds == MOST_ROUNDS and running.timed and len(graph) not in lowest
+        if is_too_costly and sizes != lowest:
+            return self.one_run(lowest, seed, launcher)
+
+        plan = plan_of(self.hunt.strategy, seed, rng)
+        with running.guarding():  # the monitors judge each step, and end the run if one fails
+            driver = driver_for(running, plan, rng, fast.limits(running))
+            driver.disturb()
+            driver.settle()
+        run = driver.record()
+
+        if exchange := long_exchange(run):  # now that its length is known, try again
             running = launcher.start(self.hunt.network(graph), graph, rng)
-            running.rounds = rounds
-            run = self.fast.random_run(running, seed, rng, exchange)
-            run = replace(run, reached=reached | run.reached)
+            second = fast.random_run(running, seed, rng, exchange)
+            run = replace(second, reached=run.reached | second.reached)
         exercise = exercise_of(running, run, launcher.latest_code, self.hunt)
         run = replace(run, exercise=exercise, refusals=refusals)
         if run.failures or not seed % AUDIT_INTERVAL:
@@ -250,48 +207,3 @@ def require_compilable(network: Network, run: FastRun) -> None:
             f"{run.failures[0].property} fails in a run of {len(run.graph):,} nodes, which are too"
             " many to confirm it while any link may change; list the moves, as in LinkDown(a, b)"
         )
-
-
-def moves_of(trace: Trace | None) -> list[str]:
-    """Return the action of each step that the environment takes."""
-    steps = () if trace is None else (each for each in trace.steps if not is_tick(each.step))
-    moves = (each for each in steps if each.step.kind is not StepKind.PROTOCOL)
-    names = (move_name(s) for s in moves if s.action != RENEW and AT_REST not in s.step.arguments)
-    return [*filter(None, names)]
-
-
-def move_name(step: TraceStep) -> str | None:
-    """The model's action for LinkUp and LinkDown is a walk that lacks one of its two links."""
-    ends = step.arguments.keys() & {"leaves", "joins"}
-    if step.action != "walk" or len(ends) != 1:
-        return step.presenter.move_kind(step)
-    return "link-up" if "joins" in ends else "link-down"
-
-
-def cause_of(failure: Failure, moves: list[str]) -> Cause:
-    """Failures are alike if they need the same kinds of move."""
-    _, subject = failure.kind()
-    kinds = sorted(set(moves))
-    key = safe_stem("+".join([subject, *kinds]))
-    if not kinds:
-        return Cause(key, subject + WITHOUT_MOVES)
-    return Cause(key, f"{subject} after {' and '.join(kinds)}")
-
-
-def check_options(hunt: NetworkHunt, graph: Graph, name: str, moves: int) -> tuple[str, ...]:
-    """Return the options of a `check` for this failure. Fewer moves make it end much sooner."""
-    system = hunt.system(graph)
-    with suppress(RoamcheckError):  # the function may have no such parameter
-        fewer = replace(hunt, params={**hunt.params, MOVE_LIMIT: moves}).system(graph)
-        if fewer.network.at_most == moves < system.network.at_most:
-            system = fewer
-    # Double quotes spare the shell's escapes.
-    params = {**system.params, GRAPH: json.dumps(graph, separators=(",", ":"))}
-    return setting_options(hunt, params, name)
-
-
-def setting_options(hunt: NetworkHunt, params: Mapping[str, str], name: str) -> tuple[str, ...]:
-    options = [word for key, text in params.items() for word in ("--set", f"{key}={text}")]
-    for key, value in hunt.overrides.items():
-        options += [f"--{key}", str(value)]
-    return *options, "--property", name, "--first"

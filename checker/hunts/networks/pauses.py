@@ -17,7 +17,7 @@ from random import Random
 
 from roamcheck.model.compiler.durations import MICROSECONDS
 
-from .runs import GraphStep
+from .runs import PASSING, FastRun, GraphStep
 
 FEWEST_PERIODS = 8
 MOST_PERIODS = 512  # a number of one byte wraps, with a margin
@@ -52,17 +52,20 @@ def heavy_tailed(rng: Random, mean: int) -> int:
     return int(mean * (rng.paretovariate(2) - 1))
 
 
-def long_exchange(steps: Sequence[GraphStep], nodes: int) -> int:
+def long_exchange(run: FastRun) -> int:
     """Return the most steps between two moves, if that is many and no timer has fired; else 0.
 
     Nothing but a run tells how long a download of 40 blocks takes, so blind pauses seldom end at
     its last block. Like PCT, a second run therefore spreads its moves over the measured length.
     """
+    steps = run.steps
+    if run.ending not in PASSING or run.is_restless:
+        return 0
     if len(steps) > MOST_REPEATED_STEPS or any(step.action == "timeout" for step in steps):
         return 0
     moves = [position for position, step in enumerate(steps) if step.is_move]
     longest = max(later - position for position, later in pairwise([0, *moves, len(steps)]))
-    return longest if moves and longest >= EXCHANGE_STEPS * nodes else 0
+    return longest if moves and longest >= EXCHANGE_STEPS * len(run.graph) else 0
 
 
 def draw_periods(rng: Random) -> int:

@@ -7,17 +7,16 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from enum import Enum
+from dataclasses import dataclass, field
+from enum import Enum, StrEnum
 from typing import NamedTuple
 
+from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.hunts.interface import HuntRun
 
-from .coverage.totals import Exercise
 from .long_runs import USUAL_ROUNDS
 
-Graph = dict[str, list[str]]  # the sorted neighbours of each node; a link is listed at both ends
-MAX_STEPS = 20_000
+MAX_STEPS = 20_000  # of a run, by default: a few seconds, and dozens of floods among 32 nodes
 WORD = re.compile(r"\w+")
 NAME_PART = re.compile(r"[^\W_]+")
 
@@ -94,19 +93,63 @@ REST = GraphStep("rest")  # no step of the model: the run waits until nothing is
 
 
 class Ending(Enum):
-    """How a run on the clock has passed."""
+    """Why a run has ended. The JSON of a hunt has the names of the first four."""
 
     REST = "came to rest"
     CYCLE = "repeated a state"
-    HELD = "held for 8 rounds of the longest timer or more"
-    BRIEF = "held for fewer than 8 rounds of the longest timer"
+    HELD = "held for enough rounds of its timers"
+    BRIEF = "held for many steps, but for fewer than 8 rounds of the longest timer"
+    VIOLATION = "violated a property, or is suspected of that"
+    STEP_LIMIT = "ran out of steps"
+    CONSTRAINT = "could not go on within the constraint or the capacity"
+    UNFAIR_CYCLE = "failed in a cycle that may pass over a message for ever"
+
+
+PASSING = frozenset({Ending.REST, Ending.CYCLE, Ending.HELD, Ending.BRIEF})
+INCOMPLETE = frozenset({Ending.STEP_LIMIT, Ending.CONSTRAINT, Ending.UNFAIR_CYCLE})
+
+
+class Shortfall(StrEnum):
+    """What leaves a pass nearly empty if all runs lack it, however few they are."""
+
+    NO_STEP = (
+        "no run took a step, so only the start was checked; see that a node sends or sets a timer"
+    )
+    SILENT_GROUP = (
+        "no node of the graph's largest group ever got a message; if the protocol has a root, name"
+        " one in that group"
+    )
+    EXPIRY = (
+        "no run had the steps to wait for time_limit before a move, so a late expiry can hide;"
+        " raise --steps, or shorten the expiry and time_limit"
+    )
+    END = (
+        "no run had the steps to wait for time_limit at its end, so a late expiry can hide;"
+        " raise --steps, or shorten the expiry and time_limit"
+    )
+    FLOOD = (
+        "no run had the steps to let its first flood of messages end before a move, so a bug in"
+        " full tables can hide; raise --steps, or hunt fewer nodes"
+    )
+
+
+@dataclass(frozen=True, kw_only=True)
+class Exercise:
+    """What one run has done."""
+
+    moves: Mapping[str, int]
+    faults: Mapping[str, int]
+    budgets: Mapping[str, float]  # of the faults that its network declares
+    handlers: Mapping[str, int]
+    warnings: tuple[str, ...]
+    supported: frozenset[str]  # warnings that something never happens
+    refuted: frozenset[str]  # likewise
 
 
 @dataclass(frozen=True, kw_only=True)
 class Timing:
-    """The times of a run on the clock, in microseconds; see `convergence.py`."""
+    """The times of a run on the clock, in microseconds; see `scheduler/timed_ending.py`."""
 
-    ending: Ending | None
     calm_start: int
     end: int
     held: int  # for so long before the end, no property was false
@@ -114,16 +157,7 @@ class Timing:
     span: int
     periods: frozenset[int]  # of all timers
     respites: Mapping[str, int]  # by property, the longest that it has held before a lapse
-    has_aged: bool  # whether it has had a long pause
-
-    @property
-    def unawaited(self) -> int:
-        """The longest timer of a run that has held only briefly.
-
-        After a long pause, that may be one that had backed off, and was cancelled by the next move.
-        """
-        is_brief = self.ending is Ending.BRIEF and not self.has_aged
-        return max(self.periods, default=0) if is_brief else 0
+    unawaited: int  # the longest timer, if the run has ended too soon for it; else 0
 
 
 @dataclass(frozen=True)
@@ -133,8 +167,7 @@ class FastRun(HuntRun):
     graph: Graph
     steps: Sequence[GraphStep]
     loop: int | None = None  # of a lasso: `steps[loop:]` repeat forever
-    is_complete: bool = True  # False: its steps ran out, or it has no end that can be judged
-    is_out_of_steps: bool = False
+    ending: Ending = Ending.REST
     is_restless: bool = False  # whether it has waited in vain for `on_rest` after its last move
     false_in_cycle: tuple[str, ...] = ()  # of `when_quiescent`, in the cycle in which it ends
     unchecked: tuple[str, ...] = ()  # the properties that need the end which it lacks
@@ -146,11 +179,21 @@ class FastRun(HuntRun):
     guarded_because: str | None = None  # why its handlers have not run on live nodes
     longest_pause: int = 0  # before a move: in microseconds on a clock, or else in rounds of timers
     is_kept_young: bool = False  # whether `--steps` has cut a long pause short
+    waits: Mapping[Shortfall, bool] = field(default_factory=dict)  # whether each had its steps
     clock_seed: int = 0  # see `nodes/clock.py`; 0 if the run has read no clock
     refusals: tuple[str, ...] = ()  # as in `DrawnNetwork`
     timing: Timing | None = None
     exercise: Exercise | None = None  # only for the run of a seed
     convergence: float | None = None  # in seconds, the least `converges_within` that it meets
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether it has an end that can be judged."""
+        return self.ending not in INCOMPLETE
+
+    @property
+    def is_out_of_steps(self) -> bool:
+        return self.ending is Ending.STEP_LIMIT
 
     @property
     def moves(self) -> list[GraphStep]:

@@ -25,8 +25,9 @@ from roamcheck.nodes.errors import ReplayMismatch
 
 from .coverage.exercise import count_moves
 from .coverage.totals import Absences, Exercised, distinct, young_note
-from .graph_hunter import GraphFinding, GraphHunter, GraphRun
-from .runs import Ending, FastRun
+from .findings import GraphFinding
+from .graph_hunter import GraphHunter, GraphRun
+from .runs import PASSING, Ending, FastRun
 from .slow_path import SearchedRun
 from .system import GraphSystem
 
@@ -250,9 +251,9 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
 
     def count_times(self, seed: int, run: FastRun) -> None:
         timing = run.timing
-        if timing is None or timing.ending is None:
+        if timing is None or run.ending not in PASSING:
             return
-        self.endings[timing.ending] += 1
+        self.endings[run.ending] += 1
         self.longest_hold = max(self.longest_hold, timing.held)
         self.longest_timer = max(self.longest_timer, timing.unawaited)
         seconds = run.convergence

@@ -14,12 +14,11 @@ from roamcheck.checker.core.loading.projects import Project, model_errors
 from roamcheck.checker.core.networks.loading import NetworkFactory
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.graphs.drawing import draw_graph
 from roamcheck.checker.graphs.topology import Topology
 from roamcheck.model.network import Network
 from roamcheck.nodes.errors import ModelError, RoamcheckError
-
-from .runs import Graph
 
 GRAPH = "graph"  # the parameter
 # A least size up to this is what the protocol needs, as for a quorum, and shrinking keeps it.

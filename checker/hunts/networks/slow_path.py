@@ -24,15 +24,15 @@ from roamcheck.checker.core.verdicts.verdict import Reachable, Violated
 from roamcheck.checker.explorer.hooks import ExplorerHooks
 from roamcheck.checker.explorer.sampling.monitor import INVARIANTS
 from roamcheck.checker.explorer.sampling.search import search_system
+from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.graphs.edits import graph_size, is_drawable, smaller_graphs
 from roamcheck.checker.hunts.interface import Failure, HuntRun
 from roamcheck.nodes.errors import ModelError, ReplayMismatch, UsageError
 from roamcheck.nodes.violation import Violation
 
 from .counterexamples.shrinking import SMALL
-from .coverage.totals import Exercise
-from .runs import FastRun, Graph
-from .scheduler.fast_hunter import generalized
+from .monitors.judgement import generalized
+from .runs import Exercise, FastRun
 from .settings import NetworkHunt
 from .system import system_for
 

@@ -17,8 +17,8 @@ from itertools import combinations, pairwise
 from random import Random
 from typing import NamedTuple, TypeVar
 
+from roamcheck.checker.core.support.halving import blocks
 from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.hunts.sizes import blocks
 from roamcheck.spec.messages import Frame
 
 from .hunter import Hunter

@@ -19,10 +19,11 @@ from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.graphs.topology import Topology
 from roamcheck.checker.hunts.networks.coverage.graph_use import built_graph
-from roamcheck.checker.hunts.networks.graph_hunter import GraphFinding, GraphRun
-from roamcheck.checker.hunts.networks.runs import Graph
+from roamcheck.checker.hunts.networks.findings import GraphFinding
+from roamcheck.checker.hunts.networks.graph_hunter import GraphRun
 from roamcheck.checker.hunts.networks.search import GraphSearch
 from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.checker.hunts.networks.system import GraphSystem

@@ -15,7 +15,7 @@ from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.unreached import Unexercised
 from roamcheck.checker.core.verdicts.verdict import Holds, HoldsWithin, Progress, Unknown
-from roamcheck.checker.hunts.networks.graph_hunter import GraphFinding
+from roamcheck.checker.hunts.networks.findings import GraphFinding
 from roamcheck.checker.hunts.networks.search import GraphResult
 from roamcheck.checker.scopes.verdict import (
     STORED_NAME,

@@ -22,7 +22,7 @@ from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.verdicts.findings import path_to_failure
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.verdict import Counterexample, StepFailed, Violated
-from roamcheck.checker.hunts.networks.runs import Graph
+from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.checker.scopes.verdict import STORED_NAME
 from roamcheck.model.compiler.budget import RENEW, BudgetCost

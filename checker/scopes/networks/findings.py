@@ -9,13 +9,13 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.hunts.interface import Failure, FindingFiles
 from roamcheck.checker.hunts.networks.coverage.graph_use import built_links
-from roamcheck.checker.hunts.networks.graph_hunter import (
+from roamcheck.checker.hunts.networks.findings import (
     GraphFinding,
     cause_of,
     moves_of,
     setting_options,
 )
-from roamcheck.checker.hunts.networks.scheduler.fast_hunter import generalized
+from roamcheck.checker.hunts.networks.monitors.judgement import generalized
 from roamcheck.checker.hunts.networks.settings import GRAPH, NetworkHunt
 
 from .confirmation import GraphTrace

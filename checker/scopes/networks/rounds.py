@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.result import PropertyResult, Result
-from roamcheck.checker.hunts.networks.runs import Graph
+from roamcheck.checker.graphs.adjacency import Graph
 
 FIRST_LIMIT = 1_000  # these take about as long as compiling the model
 GROWTH = 16

@@ -27,7 +27,7 @@ from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.checker.core.verdicts.verdict import LIVENESS_KINDS, Progress, Unknown
-from roamcheck.checker.hunts.networks.runs import Graph
+from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.checker.scopes.verdict import SearchedScope
 from roamcheck.model.compiler.predicates.properties import declared_properties, default_properties

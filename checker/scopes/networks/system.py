@@ -9,7 +9,7 @@ from typing import Any, NoReturn, cast
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.support.options import as_sizes, require_integer
 from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.graphs.drawing import node_names
+from roamcheck.checker.graphs.adjacency import node_names
 from roamcheck.checker.hunts.networks.coverage.graph_use import graph_warnings, ignores
 from roamcheck.checker.hunts.networks.settings import GRAPH, NetworkHunt, with_size
 from roamcheck.checker.hunts.networks.system import (

@@ -18,12 +18,8 @@ from roamcheck.checker.hunts.networks.coverage.costs import measure_costs
 from roamcheck.checker.hunts.networks.coverage.exercise import count_moves
 from roamcheck.checker.hunts.networks.coverage.graph_use import built_links
 from roamcheck.checker.hunts.networks.coverage.totals import young_note
-from roamcheck.checker.hunts.networks.graph_hunter import (
-    SHRUNK_PER_KIND,
-    GraphFinding,
-    GraphHunter,
-    GraphRun,
-)
+from roamcheck.checker.hunts.networks.findings import GraphFinding
+from roamcheck.checker.hunts.networks.graph_hunter import SHRUNK_PER_KIND, GraphHunter, GraphRun
 from roamcheck.checker.hunts.networks.search import (
     brief_note,
     guarded_note,

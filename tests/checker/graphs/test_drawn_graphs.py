@@ -6,7 +6,8 @@ from random import Random
 import networkx as nx
 import pytest
 
-from roamcheck.checker.graphs.drawing import SHAPES, draw_graph, node_names
+from roamcheck.checker.graphs.adjacency import node_names
+from roamcheck.checker.graphs.drawing import SHAPES, draw_graph
 
 
 @pytest.mark.parametrize("shape", dict.fromkeys(SHAPES))

@@ -9,7 +9,8 @@ import pytest
 
 import roamcheck as api
 from roamcheck.checker.core.verdicts.unreached import Caveat
-from roamcheck.checker.graphs.drawing import draw_graph, links_of, literal, named
+from roamcheck.checker.graphs.adjacency import links_of, literal, named
+from roamcheck.checker.graphs.drawing import draw_graph
 from roamcheck.checker.graphs.readers import reading
 from roamcheck.checker.graphs.readers.reading import parse, read_topology
 from roamcheck.checker.hunts.networks import graph_hunter

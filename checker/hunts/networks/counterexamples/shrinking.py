@@ -17,17 +17,17 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import count
 from typing import NamedTuple, Protocol
 
+from roamcheck.checker.core.support.halving import blocks
 from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.graphs.drawing import Link, editable, links_of, literal
+from roamcheck.checker.graphs.adjacency import Graph, Link, editable, links_of, literal
 from roamcheck.checker.graphs.edits import Edited, contractions, deletions, fewer_links, is_drawable
 from roamcheck.checker.hunts.networks.pauses import (
     FEWEST_PERIODS,
     most_periods,
     periods_before_moves,
 )
-from roamcheck.checker.hunts.networks.runs import REST, FastRun, Graph, GraphStep
+from roamcheck.checker.hunts.networks.runs import REST, FastRun, GraphStep
 from roamcheck.checker.hunts.networks.settings import NetworkHunt
-from roamcheck.checker.hunts.sizes import blocks
 
 EDIT_BUDGET = 100_000  # only a failure that needs a large network uses it up
 HUNT_BUDGET = 20_000  # for each hunt on fewer nodes

@@ -13,12 +13,12 @@ from dataclasses import replace
 from itertools import chain
 from random import Random
 
-from roamcheck.checker.graphs.drawing import dead_ends
+from roamcheck.checker.graphs.adjacency import dead_ends
 from roamcheck.checker.graphs.edits import merged_into, unrenamed
 from roamcheck.checker.graphs.topology import restricted
-from roamcheck.checker.hunts.networks.monitors.convergence import Patience
 from roamcheck.checker.hunts.networks.runs import FastRun
 from roamcheck.checker.hunts.networks.scheduler.fast_hunter import FastHunter
+from roamcheck.checker.hunts.networks.scheduler.limits import Patience
 from roamcheck.model.compiler.durations import MICROSECONDS
 
 from .shrinking import NETWORK_EDITS, Script, Shrinker, drop_moves

@@ -14,10 +14,12 @@ from statistics import fmean
 from typing import Any
 
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.hunts.networks.execution.launcher import Launcher
+from roamcheck.checker.hunts.networks.execution.running_network import RunningNetwork
 from roamcheck.checker.hunts.networks.execution.watching import NeedsGuards
-from roamcheck.checker.hunts.networks.runs import MAX_STEPS, ON_REST, Graph
-from roamcheck.checker.hunts.networks.scheduler.rounds import UntimedNetwork
+from roamcheck.checker.hunts.networks.runs import MAX_STEPS, ON_REST
+from roamcheck.checker.hunts.networks.scheduler.rounds import Rounds
 from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.model.compiler.layout import LANE
 from roamcheck.model.rubric import Call, Workload, rubric_of
@@ -60,7 +62,7 @@ def measure_costs(hunt: NetworkHunt) -> dict[str, Any] | None:
 def mean_messages(launcher: Launcher, workload: Workload, graph: Graph, rng: Random) -> float:
     untimed = replace(workload.network, latency=None, converges_within=None)
     running = launcher.start(untimed, graph, rng)
-    assert isinstance(running, UntimedNetwork)
+    assert running.layout.clock is None
     with running.guarding():
         come_to_rest(running)
         perform(running, workload.preparation)
@@ -70,20 +72,22 @@ def mean_messages(launcher: Launcher, workload: Workload, graph: Graph, rng: Ran
     return sum(s.nodes[0] not in workload.relays for s in deliveries) / len(workload.operations)
 
 
-def perform(running: UntimedNetwork, calls: Iterable[Call]) -> None:
+def perform(running: RunningNetwork, calls: Iterable[Call]) -> None:
     for name, *arguments in calls:
         if not running.attempt(("call", tuple(arguments), name)):
             raise ModelError(f"the move {name}({', '.join(arguments)}) stays disabled")
         come_to_rest(running)
 
 
-def come_to_rest(running: UntimedNetwork) -> None:
+def come_to_rest(running: RunningNetwork) -> None:
+    work = Rounds(running)
     limit = len(running.steps) + MAX_STEPS
     while not running.has_ended and len(running.steps) < limit:
-        if running.drain(limit) and not any(map(running.attempt, [*running.awaited_timers()])):
+        if work.drain(limit) and not any(map(running.attempt, [*running.awaited_timers()])):
             if running.is_cut_off:
                 raise ModelError(f"a run on {len(running.graph)} nodes exceeds the model's bounds")
             running.attempt((ON_REST, (), ""))
             return
-    why = running.failures[0].violation.conjunct if running.failures else "it never comes to rest"
+    failures = running.judgement.failures
+    why = failures[0].violation.conjunct if failures else "it never comes to rest"
     raise ModelError(f"with a graph of {len(running.graph)} nodes: {why}")

@@ -29,7 +29,7 @@ from roamcheck.checker.hunts.networks.execution.launcher import ModelCode
 from roamcheck.checker.hunts.networks.execution.running_network import RunningNetwork
 from roamcheck.checker.hunts.networks.monitors.lending import LentObjects
 from roamcheck.checker.hunts.networks.monitors.properties import WatchedProperty
-from roamcheck.checker.hunts.networks.runs import DYING, ON_REST, FastRun
+from roamcheck.checker.hunts.networks.runs import DYING, ON_REST, Exercise, FastRun, Shortfall
 from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.model.compiler.budget import RENEW
 from roamcheck.model.compiler.faults.registry import idle_options
@@ -38,8 +38,6 @@ from roamcheck.model.compiler.network_layout import NOTED_RETURN, is_history, un
 from roamcheck.model.network import Network
 from roamcheck.nodes.learned import NOTHING_LEARNED
 from roamcheck.nodes.snapshot import node_class
-
-from .totals import Exercise, Shortfall
 
 # By action, the name that the model has for it.
 MOVE_NAMES = {action: make.__name__ for action, make in MOVE_MAKERS.items()} | {
@@ -91,7 +89,7 @@ def exercise_of(
         *handler_claims(running, classes, code),
         *history_claims(running),
         *activity_claims(running, run, hunt.topology),
-        *running.waits.items(),
+        *run.waits.items(),
     ]
     is_spent = running.moves_left() < layout.net.concurrent_moves
     if actions[RENEW] or (is_spent and running.state[BUDGET].at_most):
@@ -204,7 +202,7 @@ def handler_claims(
 def history_claims(running: RunningNetwork) -> Iterator[Claim]:
     layout = running.layout
     for name in layout.note_receivers:
-        for prop in running.declared if is_history(layout.nodes[name]) else ():
+        for prop in running.monitors.declared if is_history(layout.nodes[name]) else ():
             if isinstance(prop, WatchedProperty) and name in (*prop.named, *prop.ranged):
                 has_call = (name, "noted") in layout.events_seen
                 yield idle_history_warning(prop.name, name, "Call"), has_call

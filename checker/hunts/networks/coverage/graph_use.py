@@ -19,10 +19,9 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.verdicts.unreached import Caveat
-from roamcheck.checker.graphs.drawing import literal
+from roamcheck.checker.graphs.adjacency import Graph, literal
 from roamcheck.checker.graphs.roles import captured_parameters, named_nodes
 from roamcheck.checker.graphs.topology import Topology
-from roamcheck.checker.hunts.networks.runs import Graph
 from roamcheck.checker.hunts.networks.settings import GRAPH, NetworkHunt, link_list
 from roamcheck.model.network import Network
 from roamcheck.nodes.errors import RoamcheckError, UsageError

@@ -24,11 +24,13 @@ from roamcheck.checker.core.networks.warnings import (
     stale_reads,
     stamp_warnings,
 )
+from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.graphs.drawing import MAX_NODES
 from roamcheck.checker.hunts.networks.execution.launcher import Launcher, ModelCode
-from roamcheck.checker.hunts.networks.runs import Graph
-from roamcheck.checker.hunts.networks.scheduler.driver import UNIFORM, Driver
+from roamcheck.checker.hunts.networks.scheduler.driver import Driver
 from roamcheck.checker.hunts.networks.scheduler.fast_hunter import driven_run
+from roamcheck.checker.hunts.networks.scheduler.limits import Limits
+from roamcheck.checker.hunts.networks.scheduler.plans import UNIFORM
 from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.compiler.faults.registry import idle_options
@@ -97,7 +99,7 @@ def rehearse(hunt: NetworkHunt, largest: NetworkSystem, graph: Graph) -> Iterato
     is_read = False
     for rng in map(Random, range(RUNS)):
         running = launcher.start(network, graph, rng)
-        driven_run(running, Driver.play, EAGER, rng, STEPS)
+        driven_run(running, Driver.disturb, EAGER, rng, Limits(STEPS))
         with launcher.guarding():
             found = [*stale_reads(running.layout), *code.builder.guards.warnings()]
             if code.builder.lowering is not None:

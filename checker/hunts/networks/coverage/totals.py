@@ -7,14 +7,14 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass, field
-from enum import StrEnum
 from typing import Any
 
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.elapsed import format_seconds
 from roamcheck.checker.core.verdicts.unreached import Caveat
+from roamcheck.checker.hunts.networks.runs import Exercise, Shortfall
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.network import ALL
 
@@ -22,43 +22,6 @@ from roamcheck.model.network import ALL
 ENOUGH_SUPPORT = 12
 # What differs between two examples of one warning: a drawn node, a change, or a returned text.
 EXAMPLE = re.compile(r"\bn\d\d+\b| \(.*\)(?=, but)|(?<=the text ).*(?=, which)")
-
-
-class Shortfall(StrEnum):
-    """What leaves a pass nearly empty if all runs lack it, however few they are."""
-
-    NO_STEP = (
-        "no run took a step, so only the start was checked; see that a node sends or sets a timer"
-    )
-    SILENT_GROUP = (
-        "no node of the graph's largest group ever got a message; if the protocol has a root, name"
-        " one in that group"
-    )
-    EXPIRY = (
-        "no run had the steps to wait for time_limit before a move, so a late expiry can hide;"
-        " raise --steps, or shorten the expiry and time_limit"
-    )
-    END = (
-        "no run had the steps to wait for time_limit at its end, so a late expiry can hide;"
-        " raise --steps, or shorten the expiry and time_limit"
-    )
-    FLOOD = (
-        "no run had the steps to let its first flood of messages end before a move, so a bug in"
-        " full tables can hide; raise --steps, or hunt fewer nodes"
-    )
-
-
-@dataclass(frozen=True, kw_only=True)
-class Exercise:
-    """What one run has done."""
-
-    moves: Mapping[str, int]
-    faults: Mapping[str, int]
-    budgets: Mapping[str, float]  # of the faults that its network declares
-    handlers: Mapping[str, int]
-    warnings: tuple[str, ...]
-    supported: frozenset[str]  # warnings that something never happens
-    refuted: frozenset[str]  # likewise
 
 
 @dataclass

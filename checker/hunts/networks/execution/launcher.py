@@ -20,12 +20,12 @@ from roamcheck.checker.core.live.sparse import GuardedLayout, SparseLayout
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.verdicts.failures import UserCodeError, format_error
 from roamcheck.checker.explorer.sampling.live_runs import has_predictable_code
+from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.hunts.networks.monitors.lending import LentObjects
 from roamcheck.checker.hunts.networks.monitors.properties import RunProperty, WatchedProperty
+from roamcheck.checker.hunts.networks.monitors.run_monitors import RunMonitors
 from roamcheck.checker.hunts.networks.monitors.temporal import Obligations, StepProperty
-from roamcheck.checker.hunts.networks.runs import FastRun, Graph
-from roamcheck.checker.hunts.networks.scheduler.event_loop import TimedNetwork
-from roamcheck.checker.hunts.networks.scheduler.rounds import UntimedNetwork
+from roamcheck.checker.hunts.networks.runs import FastRun
 from roamcheck.model.acyclic import acyclic, acyclic_parts
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.classes.merging import Merger
@@ -66,7 +66,7 @@ from roamcheck.nodes.values.set_order import SOME_ORDERS, sample_warning
 
 from .actions import shape_of
 from .obstacles import class_change, why_guarded
-from .running_network import RunningNetwork as RunningNetwork
+from .running_network import RunningNetwork
 from .watching import CallWatch, NeedsGuards
 
 OWN_COPIES = Learned(properties_change_arguments=True)  # so that no run asks for a rebuild
@@ -361,9 +361,8 @@ class Launcher:
             if code.has_clock and not seed:  # a copy draws it, in case the run reads no clock
                 seed = draw_seed(copy(rng))
             layout = code.layout(network, scripts, is_live=guarded_because is None, clock_seed=seed)
-            properties = [*self.properties(layout, code)]
-            kind = UntimedNetwork if layout.clock is None else TimedNetwork
-            running = kind(layout, graph, properties, partial(self.guarding, code))
+            monitors = RunMonitors(layout, [*self.properties(layout, code)])
+            running = RunningNetwork(layout, graph, monitors, partial(self.guarding, code))
             running.guarded_because = guarded_because
             running.start()
         return running

@@ -1,32 +1,13 @@
-"""Judge `eventually_always` in a run that may neither come to rest nor repeat a state.
-
-Periodic timers prevent the one, and a growing sequence number the other. So the run is judged by
-how long its properties have held, or failed to. A *round* is the duration of the longest timer. A
-*span* is some rounds, and more in a larger network, where news may cross one hop in each.
-"""
+"""`Lapses`: when the properties of `eventually_always` were false, in a run on the clock."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import NamedTuple
 
 from roamcheck.checker.core.live.sparse_slots import SparseState
 from roamcheck.checker.hunts.interface import Failure
 
 from .properties import Part, WatchedProperty
-
-SPAN_ROUNDS = 8
-NODES_PER_ROUND = 4  # a span has one more round for so many nodes
-SUSPECT_SPANS = 16  # a distance vector that counts to 64, by one in each round, stays below this
-SUSPECT_STEPS = 25_000  # a costly run may be suspected sooner
-HOLD_STEPS = 300  # for each node and each of a run's `rounds`; a lease may last for an hour
-
-
-class Patience(NamedTuple):
-    """What shrinking puts in place of the usual limits, since it knows what to expect."""
-
-    hold: int  # a run passes once its properties have held for so long
-    spans: int | None = None  # it is suspected after so many, even before its deadline
 
 
 class Lapses:

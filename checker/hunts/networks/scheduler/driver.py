@@ -14,20 +14,20 @@ on a clock. The rule is about finite executions: the endless part of a run follo
 schedule. `test_reach.py` compares the drawn histories with those of `fire`.
 
 Walks alone would seldom build a routing table before they break it. So most pauses follow the run's
-plan (`hunts/plans.py`), which makes some kinds of move rare and exaggerates the rest.
+plan (`plans.py`), which makes some kinds of move rare and exaggerates the rest.
 """
 
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from itertools import islice
 from random import Random
-from typing import Any, Generic, TypeVar
 
 from roamcheck.checker.hunts.networks.execution.actions import Key
 from roamcheck.checker.hunts.networks.execution.running_network import Doom, RunningNetwork
+from roamcheck.checker.hunts.networks.monitors.judgement import generalized
 from roamcheck.checker.hunts.networks.pauses import (
     RECOVERY_FACTOR,
     STUBBORN_SHARE,
@@ -36,26 +36,23 @@ from roamcheck.checker.hunts.networks.pauses import (
     is_long,
     step_allowance,
 )
-from roamcheck.checker.hunts.networks.runs import DYING, MESSAGE_FAULTS, MOVES, ON_REST, GraphStep
-from roamcheck.checker.hunts.plans import plan_digits
+from roamcheck.checker.hunts.networks.runs import (
+    DYING,
+    INCOMPLETE,
+    MESSAGE_FAULTS,
+    ON_REST,
+    REST,
+    FastRun,
+    GraphStep,
+)
 from roamcheck.model.network import ALL
 
 from .interference import Interference
+from .limits import Limits
+from .plans import UNIFORM, WEIGHED_AS, GraphPlan
 from .proposals import Proposer
 
-N = TypeVar("N", bound=RunningNetwork)
 Turns = dict[tuple[str, ...], int]  # what is left of each budget, by the actions that share it
-# A plan has few digits, so a rare action has the weight of a similar one.
-WEIGHED_AS = {"early": "lose", "split": "cut", "block": "down", "heal": "up", DYING: "fail"}
-ACTIONS = sorted(MOVES - {"recover", "mend", ON_REST, *WEIGHED_AS})  # those three are not drawn
-WEIGHTS = (1, 1, 1, 1, 0.1, 0.1, 4, 4)
-TABLES = {
-    "pace": (0.1, 0.3, 1, 3, 0, 0.03, 0.3, 1),
-    "slow": (0, 0, 0.1, 0.2, 0.4, 0, 0.2, 0.4),
-    "aim": (0.6, 0.6, 0.3, 0.9, 0.3, 0.9, 0.6, 0.9),
-    "timers": (0.3, 0.3, 0.05, 1, 0.05, 1, 0.3, 1),
-    "eagerness": (0.33, 0.33, 0, 0, 0.33, 0.7, 0.7, 1),
-}
 # A race of several faults needs several short walks in a row, so *free* runs have little else.
 FREE_SHARE = 0.4  # of the runs that are not patient
 FREE_WALKS = 0.9  # of their pauses; the rest let the protocol get somewhere first
@@ -76,38 +73,17 @@ REST_STEPS = 100  # for each node, in one wait for rest
 RESTLESS_STEPS = 10  # likewise, if the last wait was in vain
 
 
-@dataclass(frozen=True, slots=True)
-class GraphPlan:
-    """How one run is drawn. `slow`, `aim`, `timers` and `eagerness` are probabilities."""
+class Driver(ABC):
+    """Makes one run: `disturb`, or `follow` a script; then `settle`, and `record`."""
 
-    weights: Mapping[str, float]  # of each of ACTIONS
-    pace: float = 0.3  # the weight of making a move, against 1 for each pending slot
-    slow: float = 0  # that a slot, such as one channel, is held back throughout
-    aim: float = 0  # that a move goes where work is pending or a move has been
-    timers: float = 0.3  # that a timer fires although one slot is pending
-    eagerness: float = 0.33  # that the run spends all its budgets
-    exchange: int = 0  # the steps of a long exchange, if the network is known to have one
-    is_patient: bool = False  # see `long_runs.py`
-
-
-UNIFORM = GraphPlan(dict.fromkeys(ACTIONS, 1))
-
-
-def plan_of(strategy: str, seed: int, rng: Random) -> GraphPlan:
-    digits = plan_digits(strategy, seed, len(TABLES) + len(ACTIONS), rng)
-    if digits is None:
-        return UNIFORM
-    remaining = iter(digits)
-    settings: dict[str, Any] = {name: table[next(remaining)] for name, table in TABLES.items()}
-    return GraphPlan({action: WEIGHTS[next(remaining)] for action in ACTIONS}, **settings)
-
-
-class Driver(ABC, Generic[N]):
-    def __init__(self, running: N, plan: GraphPlan, rng: Random, max_steps: int) -> None:
+    def __init__(
+        self, running: RunningNetwork, plan: GraphPlan, rng: Random, limits: Limits
+    ) -> None:
         self.running = running
         self.plan = plan
         self.rng = rng
-        self.max_steps = max_steps
+        self.limits = limits
+        self.max_steps = max_steps = limits.steps
         self.names = [*running.layout.nodes]
         self.patience = max(max_steps // PATIENCE, 4 * len(self.names))  # steps, for one wait
         self.proposer = Proposer(running, plan.aim, rng)
@@ -115,116 +91,14 @@ class Driver(ABC, Generic[N]):
         self.walk_share = 0.0  # of the pauses
         self.has_rest_move = running.layout.net.on_rest is not None
         self.is_warming_up = False
+        self.is_restless = False  # whether the latest wait for `on_rest` was in vain
+        self.has_aged = False  # whether the run has had a long pause
+        self.is_kept_young = False  # whether `--steps` has cut one short
         self.pause_steps = step_allowance(len(self.names))  # that are left for long pauses
-        if running.has_step_limit:  # the moves and the end need most of it
+        if self.limits.is_stated:  # the moves and the end need most of it
             self.pause_steps = max_steps // (2 + RECOVERY_FACTOR)
 
-    def position_after(self, steps: int) -> int:
-        return min(self.max_steps, len(self.running.steps) + steps)
-
-    @abstractmethod
-    def await_rest(self, end: int) -> None:
-        """Take the network's own steps until `on_rest` may happen, or the run has `end` steps."""
-
-    def rest(self, choices: tuple[int, ...] = (), is_patient: bool = False) -> None:
-        """Wait for `on_rest`, and make that move. A timer may retry until the next move, though."""
-        running = self.running
-        steps = (RESTLESS_STEPS if running.is_restless else REST_STEPS) * len(self.names)
-        if is_patient:
-            steps = max(steps, self.max_steps // PATIENCE)
-        self.await_rest(self.position_after(steps))
-        running.is_restless = not running.has_ended and not running.has_finished_work()
-        if not running.is_restless and not self.is_over():
-            running.attempt((ON_REST, (), ""), choices)
-
-    @abstractmethod
-    def advance(self, pace: float) -> None:
-        """Take the network's own steps until a move is due."""
-
-    @abstractmethod
-    def advance_unsettled(self) -> None:
-        """Do the pending work, except for the steps of `settles`.
-
-        A takeover needs a broker that has done all but hear of the old connection's end. Chance
-        seldom leaves out just that.
-        """
-
-    @abstractmethod
-    def walk(self, steps: int) -> None:
-        """Take up to so many of the network's own steps, such that any sequence has a chance."""
-
-    @abstractmethod
-    def periods(self, end: int) -> Iterator[bool]:
-        """Let one period after another pass, while timers run and the run has under `end` steps.
-
-        Yields whether every timer has had its turn since it last yielded true.
-        """
-
-    def maybe_age(self, moves: int) -> None:
-        """Perhaps make a long pause, in a run of so many moves; see `pauses.py`."""
-        running = self.running
-        rng = self.rng
-        if not running.timed or self.is_over() or not is_long(rng, len(self.names), moves):
-            return
-        start = len(running.steps)
-        end = min(start + self.pause_steps, self.max_steps)
-        is_stubborn = rng.random() < STUBBORN_SHARE / len(self.names)
-        forms = None
-        compared = 0  # a comparison costs more than a period, so they get rarer
-        for number, is_round in enumerate(islice(self.periods(end), draw_periods(rng)), 1):
-            if is_round and number > 2 * compared and not is_stubborn:
-                former = forms
-                forms = running.node_forms()
-                if forms == former and not self.ages_unseen():
-                    break
-                compared = number
-        self.count_pause(start, end)
-
-    def ages_unseen(self) -> bool:
-        """Return whether time can change what happens although no node changes."""
-        return False
-
-    def count_pause(self, start: int, end: int) -> None:
-        """Account for a long pause, which was allowed the steps between these positions."""
-        running = self.running
-        taken = len(running.steps) - start
-        self.pause_steps -= taken
-        running.has_aged |= taken > 0
-        if running.has_step_limit:
-            running.is_kept_young |= len(running.steps) >= end
-        else:
-            self.max_steps += (1 + RECOVERY_FACTOR) * taken
-
-    @abstractmethod
-    def follow(self, steps: Sequence[GraphStep]) -> None:
-        """Take those of the steps that are enabled."""
-
-    @abstractmethod
-    def improvise(self, steps: Sequence[GraphStep]) -> None:
-        """As `follow`, for the moves among the steps. The rest is scheduled anew."""
-
-    def calm_down(self) -> None:
-        """Stop what would go on disturbing the network after its last move."""
-        self.interference.calm_down()
-
-    def await_renewal(self) -> None:
-        if not self.running.moves_left():
-            self.advance(0)
-
-    def repeat(self, move: GraphStep) -> None:
-        """Make a move of another run. A crash within a handler waits for a step of its node."""
-        if move.action.startswith(DYING):
-            self.running.doom = Doom(move.nodes, move.choices)
-            move = move._replace(action=move.action.removeprefix(DYING))
-        if move.action == ON_REST:
-            self.rest(move.choices)
-        elif move.is_move and not self.is_over():
-            self.running.attempt(move[:3], move.choices)
-
-    def is_over(self) -> bool:
-        return self.running.has_ended or len(self.running.steps) >= self.max_steps
-
-    def play(self) -> None:
+    def disturb(self) -> None:
         """Alternate pauses and moves, until the turns are spent and all has recovered."""
         running = self.running
         turns = self.draw_turns()
@@ -235,7 +109,7 @@ class Driver(ABC, Generic[N]):
         while left or running.due_moves() or self.crashes_in_last_pause():
             self.pause(count, rest_share)
             if self.is_over():
-                running.is_restless |= self.has_rest_move and not running.has_ended
+                self.is_restless |= self.has_rest_move and not running.has_ended
                 return
             if self.make_due_move(left):
                 continue
@@ -255,7 +129,57 @@ class Driver(ABC, Generic[N]):
                 left += 1
         if self.has_rest_move:
             self.calm_down()
-            self.rest(is_patient=not running.needs_rest)  # otherwise the run's end waits for it
+            self.rest(
+                is_patient=not running.monitors.needs_rest
+            )  # otherwise the run's end waits for it
+
+    def settle(self) -> None:
+        """End the run fairly, without further optional moves."""
+        self.calm_down()
+        self.end_fairly()
+        running = self.running
+        if running.judgement.failures or running.last_cut_off >= 0:  # those explain any unrest
+            self.is_restless = False
+        self.is_restless = self.is_restless and not self.has_finished_work()
+
+    def record(self) -> FastRun:
+        running = self.running
+        judgement = running.judgement
+        assert judgement.ending is not None
+        judged = {prop.name for prop in judgement.judged if prop.matches_nodes}
+        if judgement.ending in INCOMPLETE and all(step == REST for step in running.steps):
+            judged.clear()  # the constraint has allowed no step
+        if self.is_restless:
+            judged.difference_update(prop.name for prop in running.monitors.lasting)
+        return FastRun(
+            running.graph,
+            tuple(running.steps),
+            failures=tuple(map(generalized, judgement.failures)),
+            loop=judgement.loop,
+            ending=judgement.ending,
+            is_restless=self.is_restless,
+            false_in_cycle=tuple(sorted(judgement.false_in_cycle)),
+            unchecked=running.monitors.unchecked_names(),
+            judged=frozenset(judged),
+            rounds=self.limits.rounds,
+            reached=frozenset(judgement.reached),
+            thinned=running.monitors.thinned_names(),
+            start_choices=running.start_choices,
+            is_kept_young=self.is_kept_young,
+            guarded_because=running.guarded_because,
+        )
+
+    def calm_down(self) -> None:
+        """Stop what would go on disturbing the network after its last move."""
+        self.interference.calm_down()
+
+    def is_over(self) -> bool:
+        return self.running.has_ended or len(self.running.steps) >= self.max_steps
+
+    def position_after(self, steps: int) -> int:
+        return min(self.max_steps, len(self.running.steps) + steps)
+
+    # ---- moves and faults ------------------------------------------------------------------------
 
     def draw_turns(self) -> Turns:
         """Draw how freely the run walks, and return the turns of each budget."""
@@ -302,23 +226,30 @@ class Driver(ABC, Generic[N]):
                 return True
         return False
 
-    def crashes_in_last_pause(self) -> bool:
-        """Let the network work after its last move, and return whether a restart is then due."""
-        if self.rng.random() < self.walk_share:
-            self.walk(self.draw_walk() + self.draw_walk())
-        if not self.running.due_moves():
-            self.advance(0)
-        return bool(self.running.due_moves())
+    def propose(self, action: str) -> Key | None:
+        return self.proposer.propose(action)
 
-    def draw_walk(self) -> int:
-        """Return the length of a walk. Most races are a few steps wide."""
-        rng = self.rng
-        kind = rng.random()
-        if kind < 0.7:
-            return rng.choice((0, 0, 0, 1, 1, 2, 3))
-        if kind < 0.9:
-            return rng.randint(1, 8 + 2 * len(self.names))
-        return int(self.patience ** rng.random())
+    def move(self, key: Key) -> bool:
+        if key[0] == DYING:
+            self.running.doom = Doom(key[1])
+            return True
+        self.running.catch_up()  # the move may end a violation that has lasted since a rest
+        is_taken = not self.is_over() and self.running.attempt(key)
+        if is_taken:
+            self.proposer.note(key)
+        return is_taken
+
+    def repeat(self, move: GraphStep) -> None:
+        """Make a move of another run. A crash within a handler waits for a step of its node."""
+        if move.action.startswith(DYING):
+            self.running.doom = Doom(move.nodes, move.choices)
+            move = move._replace(action=move.action.removeprefix(DYING))
+        if move.action == ON_REST:
+            self.rest(move.choices)
+        elif move.is_move and not self.is_over():
+            self.running.attempt(move[:3], move.choices)
+
+    # ---- pauses ----------------------------------------------------------------------------------
 
     def pause(self, moves: int, rest_share: float) -> None:
         """Let the network work until the next move, in a run of so many."""
@@ -328,7 +259,7 @@ class Driver(ABC, Generic[N]):
             self.walk(rng.randint(0, self.plan.exchange))
         elif not self.is_warming_up and rng.random() < self.walk_share:
             self.walk(self.draw_walk())
-            while self.has_rest_move and running.has_finished_work() and rng.random() < 0.5:
+            while self.has_rest_move and self.has_finished_work() and rng.random() < 0.5:
                 self.rest()
                 self.walk(self.draw_walk())
         elif running.actions.settles and not self.is_warming_up and rng.random() < UNSETTLED_SHARE:
@@ -352,8 +283,81 @@ class Driver(ABC, Generic[N]):
             self.is_warming_up &= not has_moved
         else:
             self.advance(pace)
-            if self.running.has_finished_work() and rng.random() >= SKIPPED_RESTS:
+            if self.has_finished_work() and rng.random() >= SKIPPED_RESTS:
                 self.rest()
+
+    def crashes_in_last_pause(self) -> bool:
+        """Let the network work after its last move, and return whether a restart is then due."""
+        if self.rng.random() < self.walk_share:
+            self.walk(self.draw_walk() + self.draw_walk())
+        if not self.running.due_moves():
+            self.advance(0)
+        return bool(self.running.due_moves())
+
+    def draw_walk(self) -> int:
+        """Return the length of a walk. Most races are a few steps wide."""
+        rng = self.rng
+        kind = rng.random()
+        if kind < 0.7:
+            return rng.choice((0, 0, 0, 1, 1, 2, 3))
+        if kind < 0.9:
+            return rng.randint(1, 8 + 2 * len(self.names))
+        return int(self.patience ** rng.random())
+
+    def maybe_age(self, moves: int) -> None:
+        """Perhaps make a long pause, in a run of so many moves; see `pauses.py`."""
+        running = self.running
+        rng = self.rng
+        if not running.timed or self.is_over() or not is_long(rng, len(self.names), moves):
+            return
+        start = len(running.steps)
+        end = min(start + self.pause_steps, self.max_steps)
+        is_stubborn = rng.random() < STUBBORN_SHARE / len(self.names)
+        forms = None
+        compared = 0  # a comparison costs more than a period, so they get rarer
+        for number, is_round in enumerate(islice(self.periods(end), draw_periods(rng)), 1):
+            if is_round and number > 2 * compared and not is_stubborn:
+                former = forms
+                forms = running.node_forms()
+                if forms == former and not self.ages_unseen():
+                    break
+                compared = number
+        self.count_pause(start, end)
+
+    def ages_unseen(self) -> bool:
+        """Return whether time can change what happens although no node changes."""
+        return False
+
+    def count_pause(self, start: int, end: int) -> None:
+        """Account for a long pause, which was allowed the steps between these positions."""
+        running = self.running
+        taken = len(running.steps) - start
+        self.pause_steps -= taken
+        self.has_aged |= taken > 0
+        if self.limits.is_stated:
+            self.is_kept_young |= len(running.steps) >= end
+        else:
+            self.max_steps += (1 + RECOVERY_FACTOR) * taken
+
+    def await_renewal(self) -> None:
+        if not self.running.moves_left():
+            self.advance(0)
+
+    # ---- on_rest ---------------------------------------------------------------------------------
+
+    def rest(self, choices: tuple[int, ...] = (), is_patient: bool = False) -> None:
+        """Wait for `on_rest`, and make that move. A timer may retry until the next move, though."""
+        running = self.running
+        steps = (RESTLESS_STEPS if self.is_restless else REST_STEPS) * len(self.names)
+        if is_patient:
+            steps = max(steps, self.max_steps // PATIENCE)
+        self.await_rest(self.position_after(steps))
+        self.is_restless = not running.has_ended and not self.has_finished_work()
+        if not self.is_restless and not self.is_over():
+            running.attempt((ON_REST, (), ""), choices)
+
+    def has_finished_work(self) -> bool:
+        return self.is_resting() and not any(self.running.awaited_timers())
 
     def move_after_rest(self) -> bool:
         """The functions may all be waiting for `on_rest`. Return whether any is willing then."""
@@ -364,15 +368,47 @@ class Driver(ABC, Generic[N]):
         self.move(key)
         return True
 
-    def move(self, key: Key) -> bool:
-        if key[0] == DYING:
-            self.running.doom = Doom(key[1])
-            return True
-        self.running.catch_up()  # the move may end a violation that has lasted since a rest
-        is_taken = not self.is_over() and self.running.attempt(key)
-        if is_taken:
-            self.proposer.note(key)
-        return is_taken
+    # ---- what depends on whether there is a clock ------------------------------------------------
 
-    def propose(self, action: str) -> Key | None:
-        return self.proposer.propose(action)
+    @abstractmethod
+    def walk(self, steps: int) -> None:
+        """Take up to so many of the network's own steps, such that any sequence has a chance."""
+
+    @abstractmethod
+    def advance(self, pace: float) -> None:
+        """Take the network's own steps until a move is due."""
+
+    @abstractmethod
+    def advance_unsettled(self) -> None:
+        """Do the pending work, except for the steps of `settles`.
+
+        A takeover needs a broker that has done all but hear of the old connection's end. Chance
+        seldom leaves out just that.
+        """
+
+    @abstractmethod
+    def periods(self, end: int) -> Iterator[bool]:
+        """Let one period after another pass, while timers run and the run has under `end` steps.
+
+        Yields whether every timer has had its turn since it last yielded true.
+        """
+
+    @abstractmethod
+    def await_rest(self, end: int) -> None:
+        """Take the network's own steps until `on_rest` may happen, or the run has `end` steps."""
+
+    @abstractmethod
+    def is_resting(self) -> bool:
+        """Return whether the run has found that nothing is pending in this state."""
+
+    @abstractmethod
+    def end_fairly(self) -> None:
+        """Take the network's own steps until the run has an `Ending`."""
+
+    @abstractmethod
+    def follow(self, steps: Sequence[GraphStep]) -> None:
+        """Take those of the steps that are enabled."""
+
+    @abstractmethod
+    def improvise(self, steps: Sequence[GraphStep]) -> None:
+        """As `follow`, for the moves among the steps. The rest is scheduled anew."""

@@ -8,28 +8,21 @@ from copy import copy
 from dataclasses import replace
 from functools import partial
 from random import Random
-from typing import Any
 
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.hunts.interface import Failure
-from roamcheck.checker.hunts.networks.execution.launcher import (
-    Launcher,
-    RunningNetwork,
-    why_not_fast,
-)
+from roamcheck.checker.graphs.adjacency import Graph
+from roamcheck.checker.hunts.networks.execution.launcher import Launcher, why_not_fast
+from roamcheck.checker.hunts.networks.execution.running_network import RunningNetwork
 from roamcheck.checker.hunts.networks.execution.watching import NeedsGuards
-from roamcheck.checker.hunts.networks.long_runs import USUAL_ROUNDS, is_patient
-from roamcheck.checker.hunts.networks.monitors.convergence import Patience
+from roamcheck.checker.hunts.networks.long_runs import USUAL_ROUNDS
 from roamcheck.checker.hunts.networks.pauses import RECOVERY_FACTOR, step_allowance
-from roamcheck.checker.hunts.networks.runs import FastRun, Graph, GraphStep
+from roamcheck.checker.hunts.networks.runs import FastRun, GraphStep
 from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.nodes.errors import RoamcheckError
-from roamcheck.nodes.violation import Violation
 
-from .driver import UNIFORM, Driver, GraphPlan, plan_of
-from .event_loop import TimedNetwork
-from .rounds import UntimedNetwork
+from .driver import Driver
+from .limits import Limits, Patience, default_steps
+from .plans import UNIFORM, GraphPlan, plan_of
 from .timed_driver import TimedDriver
 from .untimed_driver import UntimedDriver
 
@@ -50,10 +43,14 @@ class FastHunter:
 
     def like(self, run: FastRun) -> FastHunter:
         """Return a hunter whose runs last as long as this one, and read its choices alike."""
-        hunter = copy(self)
-        hunter.rounds = run.rounds
+        hunter = self.for_rounds(run.rounds)
         hunter.start_choices = run.start_choices
         hunter.launcher = self.launcher.like(run)
+        return hunter
+
+    def for_rounds(self, rounds: int) -> FastHunter:
+        hunter = copy(self)
+        hunter.rounds = rounds
         return hunter
 
     def looking_for(self, name: str, patience: Patience) -> FastHunter:
@@ -72,9 +69,7 @@ class FastHunter:
 
     def follow(self, graph: Graph, steps: Sequence[GraphStep], max_steps: int | None) -> FastRun:
         """Take those of the steps that are enabled, and then end fairly."""
-        drive = partial(
-            self.drive, act=lambda d: d.follow(steps), rng=Random(0), max_steps=max_steps
-        )
+        drive = partial(self.scripted_run, lambda d: d.follow(steps), Random(0), max_steps)
         return self.try_run(graph, Random(0), drive, self.start_choices)
 
     def improvise(
@@ -82,7 +77,7 @@ class FastHunter:
     ) -> FastRun:
         """Make the moves among the steps, under a schedule that the seed draws."""
         rng = Random(seed)
-        drive = partial(self.drive, act=lambda d: d.improvise(steps), rng=rng, max_steps=max_steps)
+        drive = partial(self.scripted_run, lambda d: d.improvise(steps), rng, max_steps)
         return self.try_run(graph, rng, drive)
 
     def try_run(
@@ -97,70 +92,55 @@ class FastHunter:
                 return drive(running)
         return FastRun(graph, ())
 
+    def try_start(
+        self, graph: Graph, rng: Random, choices: tuple[int, ...]
+    ) -> RunningNetwork | None:
+        with suppress(RoamcheckError):  # such as a move or a property that names a deleted node
+            network = self.hunt.network(graph)
+            if why_not_fast(network) is None:
+                return self.launcher.start(network, graph, rng, choices)
+        return None
+
+    def limits(self, running: RunningNetwork) -> Limits:
+        stated = self.hunt.max_steps
+        return Limits(stated or default_steps(running), bool(stated), self.rounds, self.patience)
+
     def random_run(
         self, running: RunningNetwork, seed: int, rng: Random, exchange: int = 0
     ) -> FastRun:
-        plan = plan_of(self.hunt.strategy, seed, rng)
-        plan = replace(plan, exchange=exchange, is_patient=is_patient(seed))
-        return self.drive(running, Driver.play, rng, None, plan)
+        plan = replace(plan_of(self.hunt.strategy, seed, rng), exchange=exchange)
+        return driven_run(running, Driver.disturb, plan, rng, self.limits(running))
 
-    def drive(
+    def scripted_run(
         self,
-        running: RunningNetwork,
-        act: Callable[[Driver[Any]], None],
+        act: Callable[[Driver], None],
         rng: Random,
         max_steps: int | None,
-        plan: GraphPlan = UNIFORM,
+        running: RunningNetwork,
     ) -> FastRun:
-        most = self.hunt.max_steps or running.default_steps
-        running.has_step_limit = self.hunt.max_steps is not None
-        if not running.has_step_limit and act is not Driver.play:  # a script may have long pauses
+        limits = self.limits(running)
+        most = limits.steps
+        if not limits.is_stated:  # a script may have long pauses
             most += (1 + RECOVERY_FACTOR) * step_allowance(len(running.layout.nodes))
-        return with_kinds(driven_run(running, act, plan, rng, min(most, max_steps or most)))
+        limits = limits._replace(steps=min(most, max_steps or most))
+        return driven_run(running, act, UNIFORM, rng, limits)
 
-    def try_start(
-        self, graph: Graph, rng: Random, choices: tuple[int, ...] = ()
-    ) -> RunningNetwork | None:
-        try:
-            network = self.hunt.network(graph)
-            if why_not_fast(network) is not None:
-                return None
-            running = self.launcher.start(network, graph, rng, choices)
-        except RoamcheckError:  # such as a move or a property that names a deleted node
-            return None
-        running.rounds = self.rounds
-        if isinstance(running, TimedNetwork):
-            running.patience = self.patience
-        return running
+
+def driver_for(running: RunningNetwork, plan: GraphPlan, rng: Random, limits: Limits) -> Driver:
+    kind = UntimedDriver if running.layout.clock is None else TimedDriver
+    return kind(running, plan, rng, limits)
 
 
 def driven_run(
     running: RunningNetwork,
-    act: Callable[[Driver[Any]], None],
+    act: Callable[[Driver], None],
     plan: GraphPlan,
     rng: Random,
-    max_steps: int,
+    limits: Limits,
 ) -> FastRun:
     """Let the network's driver `act`, and then end the run fairly."""
-    kind: type[Driver[Any]] = UntimedDriver if isinstance(running, UntimedNetwork) else TimedDriver
     with running.guarding():
-        driver = kind(running, plan, rng, max_steps)
+        driver = driver_for(running, plan, rng, limits)
         act(driver)
-        driver.calm_down()
-        running.settle(driver.max_steps)
-    return running.record()
-
-
-def with_kinds(run: FastRun) -> FastRun:
-    return replace(run, failures=tuple(map(generalized, run.failures)))
-
-
-def generalized(failure: Failure) -> Failure:
-    """Keep only the property, or the type of an exception.
-
-    A user's message names nodes and values, so each run would otherwise fail in a kind of its own.
-    The trace gets the message from `fire`.
-    """
-    name, conjunct = failure.kind()
-    kind = conjunct.partition(":")[0] if name == NO_EXCEPTION else name
-    return replace(failure, violation=Violation(kind))
+        driver.settle()
+    return driver.record()

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import pairwise
 from math import inf
 from random import Random
 
-from roamcheck.checker.hunts.networks.coverage.totals import Shortfall
 from roamcheck.checker.hunts.networks.execution.actions import Key
+from roamcheck.checker.hunts.networks.execution.running_network import RunningNetwork
 from roamcheck.checker.hunts.networks.pauses import (
     FEWEST_PERIODS,
     LONGEST_PAUSE,
@@ -18,13 +19,23 @@ from roamcheck.checker.hunts.networks.pauses import (
     draw_periods,
     is_long,
 )
-from roamcheck.checker.hunts.networks.runs import MESSAGE_FAULTS, GraphStep
+from roamcheck.checker.hunts.networks.runs import (
+    MESSAGE_FAULTS,
+    Ending,
+    FastRun,
+    GraphStep,
+    Shortfall,
+    Timing,
+)
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.compiler.faults.common_clock import MARGIN
 
-from .driver import Driver, GraphPlan, Turns
-from .event_loop import TimedNetwork
+from .driver import Driver, Turns
+from .event_loop import EventLoop
+from .limits import Limits
+from .plans import GraphPlan
 from .schedules import Drawn, Scripted, is_narrow, rounded
+from .timed_ending import TimedEnding
 
 PAUSE_STEPS = 150  # for each node, between two moves
 LEAST_EAGERNESS = 0.7  # the end of a run costs more than its moves, so most spend their budgets
@@ -35,15 +46,64 @@ DRIFTED_PERIODS = 8  # once a fast timer is so far ahead of a slow one, all phas
 BURSTS = (1, 1, 1, 2, 4, 16)  # a route expires only if several updates in a row are lost
 
 
-class TimedDriver(Driver[TimedNetwork]):
-    def __init__(self, running: TimedNetwork, plan: GraphPlan, rng: Random, max_steps: int) -> None:
+class TimedDriver(Driver):
+    def __init__(
+        self, running: RunningNetwork, plan: GraphPlan, rng: Random, limits: Limits
+    ) -> None:
         plan = replace(plan, eagerness=max(plan.eagerness, LEAST_EAGERNESS))
-        super().__init__(running, plan, rng, max_steps)
+        super().__init__(running, plan, rng, limits)
         self.patience = min(self.patience, PAUSE_STEPS * len(self.names))
-        self.schedule = running.agenda.schedule = Drawn(running.clock, rng)
-        running.interference = self.interference
+        self.events = EventLoop(running, self.interference)
+        self.timeline = self.events.timeline
+        self.rule = TimedEnding(self.events, limits)
+        self.schedule = self.events.agenda.schedule = Drawn(self.events.clock, rng)
+        self.waits: dict[Shortfall, bool] = {}  # as in `FastRun`
         self.pauses = 0  # of a patient run, so far
-        self.spare_steps = max_steps // 2  # for its floods; the end needs the rest
+        self.spare_steps = limits.steps // 2  # for its floods; the end needs the rest
+
+    def is_resting(self) -> bool:
+        return self.events.is_resting()
+
+    def end_fairly(self) -> None:
+        self.rule.settle(self.max_steps)
+
+    def record(self) -> FastRun:
+        run = super().record()
+        layout = self.running.layout
+        monitors = self.running.monitors
+        timeline = self.timeline
+        move_times = self.events.move_times
+        if timeline.has_stated_limit() and timeline.unseen_wait() and not monitors.needs_rest:
+            has_waited = layout.now - move_times[-1] >= timeline.time_limit
+            self.waits[Shortfall.END] = has_waited or not run.is_out_of_steps
+        lasting = monitors.lasting
+        has_converged = lasting and monitors.judgement.judged >= {*lasting} and not run.failures
+        is_thinned = monitors.is_large and timeline.lapses.is_costly
+        return replace(
+            run,
+            timing=self.timing(run.ending),
+            clock_seed=layout.learned.clock_seed if layout.reads_clock() else 0,
+            convergence=timeline.slowest / MICROSECONDS if has_converged else None,
+            thinned=run.thinned | {prop.name for prop in lasting if is_thinned},
+            longest_pause=max((later - time for time, later in pairwise(move_times)), default=0),
+            waits=self.waits,
+        )
+
+    def timing(self, ending: Ending) -> Timing:
+        now = self.running.layout.now
+        lapses = self.timeline.lapses
+        # After a long pause, the longest timer may be one that had backed off, and was cancelled.
+        is_too_brief = ending is Ending.BRIEF and not self.has_aged
+        return Timing(
+            calm_start=lapses.calm_time,
+            end=now,
+            held=now - lapses.good_time,
+            span=self.rule.span_rounds * self.rule.round_time(),
+            round=self.rule.round_time(),
+            periods=frozenset(self.events.clock.durations),
+            respites=lapses.respites,
+            unawaited=self.events.clock.longest if is_too_brief else 0,
+        )
 
     def draw_turns(self) -> Turns:
         """Also draw how late a failed link may be noticed, and whether clocks drift."""
@@ -57,23 +117,23 @@ class TimedDriver(Driver[TimedNetwork]):
     def walk(self, steps: int) -> None:
         """The agenda has drawn the order. The move may come at any time before the next event."""
         running = self.running
-        running.run_until(inf, inf, self.position_after(steps))
+        self.events.run_until(inf, inf, self.position_after(steps))
         if self.rng.random() < 0.5:
             now = running.layout.now
-            event = running.agenda.first(running.state)
+            event = self.events.agenda.first(running.state)
             gap = self.schedule.gap() if event is None else event[0] - now
             wait = self.rng.choice((gap, rounded(self.rng.random() * gap, gap)))
-            running.run_until(now + wait, -inf, self.max_steps)
+            self.events.run_until(now + wait, -inf, self.max_steps)
 
     def advance_unsettled(self) -> None:
         running = self.running
         wait = self.schedule.crossing_time()
         end = running.layout.now + wait
         for _ in range(self.patience):
-            agenda = running.agenda
+            agenda = self.events.agenda
             agenda.redraw([key for key in agenda.unbounded if key[0] == "settle"], 2 * wait)
             before = len(running.steps)
-            running.run_until(end, 0, self.position_after(1))
+            self.events.run_until(end, 0, self.position_after(1))
             if len(running.steps) == before:
                 return
 
@@ -89,11 +149,11 @@ class TimedDriver(Driver[TimedNetwork]):
         self.await_time(time)
         if rng.random() < 0.5:  # the move falls amid whatever happens next
             steps = len(running.steps) + rng.randrange(2 * len(self.names))
-            running.run_until(inf, inf, min(limit, steps))
+            self.events.run_until(inf, inf, min(limit, steps))
 
     def start_up_time(self) -> int:
         """Draw a time by which the protocol has built its first tables."""
-        return self.rng.randint(1, 3) * self.schedule.period() + self.running.clock.latency[1]
+        return self.rng.randint(1, 3) * self.schedule.period() + self.events.clock.latency[1]
 
     def await_time(self, time: int) -> bool:
         """Wait for as many steps as a pause has. Return false if that may be amid a flood.
@@ -103,15 +163,15 @@ class TimedDriver(Driver[TimedNetwork]):
         """
         running = self.running
         end = self.position_after(self.patience)
-        running.run_until(time, self.rng.random(), end)
+        self.events.run_until(time, self.rng.random(), end)
         if len(running.steps) < end or not self.plan.is_patient:
             return len(running.steps) < end
-        flood = min([2 * self.schedule.crossing_time(), *running.running_durations()])
+        flood = min([2 * self.schedule.crossing_time(), *self.events.running_durations()])
         last = self.position_after(self.spare_steps)
-        running.run_until(running.layout.now + flood, 0, last)
+        self.events.run_until(running.layout.now + flood, 0, last)
         taken = len(running.steps) - end
         self.spare_steps -= taken
-        if not running.has_step_limit:
+        if not self.limits.is_stated:
             self.max_steps += taken
         return len(running.steps) < last
 
@@ -120,17 +180,19 @@ class TimedDriver(Driver[TimedNetwork]):
         super().maybe_age(moves)
         running = self.running
         rng = self.rng
-        if not running.clock.longest and is_long(rng, len(self.names), moves):
+        if not self.events.clock.longest and is_long(rng, len(self.names), moves):
             # Without timers, only the number of steps can measure a long exchange.
             self.wait(inf, any_scale(rng, self.pause_steps))
-        limit = running.unseen_wait()
+        limit = self.timeline.unseen_wait()
         if not limit or self.is_over() or rng.random() >= min(CLOCK_PAUSES, 3 / (moves + 1)):
             return
         pause = rng.choice((limit, rng.randint(0, limit), any_scale(rng, limit)))
         self.wait(pause - pause % MARGIN, self.pause_steps)
-        if running.may_idle() and rng.random() < IDLE_SHARE:
+        if self.timeline.may_idle() and rng.random() < IDLE_SHARE:
             pause = int(limit * (LONGEST_PAUSE / limit) ** rng.choice((1, rng.random())))
-            running.run_until(running.layout.now + pause - pause % MICROSECONDS, 0, self.max_steps)
+            self.events.run_until(
+                running.layout.now + pause - pause % MICROSECONDS, 0, self.max_steps
+            )
 
     def ages_unseen(self) -> bool:
         return self.running.layout.reads_clock() or any(map(is_narrow, self.schedule.drifting))
@@ -140,32 +202,30 @@ class TimedDriver(Driver[TimedNetwork]):
         running = self.running
         start = len(running.steps)
         end = self.position_after(steps)
-        running.run_until(running.layout.now + duration, 0, end)
+        self.events.run_until(running.layout.now + duration, 0, end)
         self.count_pause(start, end)
         return len(running.steps) < end
 
     def pause(self, moves: int, rest_share: float) -> None:
         """A patient run begins with full tables, and waits for `time_limit` before one move."""
-        running = self.running
         if self.plan.is_patient:
             self.pauses += 1
             if self.pauses == 1 and not self.has_rest_move:  # which warms up by itself
-                running.waits[Shortfall.FLOOD] = self.await_time(self.start_up_time())
+                self.waits[Shortfall.FLOOD] = self.await_time(self.start_up_time())
             is_last = self.pauses >= moves
             is_chosen = is_last or not self.rng.randrange(1 + moves - self.pauses)
-            if is_chosen and running.unseen_wait() and Shortfall.EXPIRY not in running.waits:
+            if is_chosen and self.timeline.unseen_wait() and Shortfall.EXPIRY not in self.waits:
                 self.await_expiry()
         super().pause(moves, rest_share)
 
     def await_expiry(self) -> None:
         """If that takes too many steps, the default `time_limit` is not reached."""
-        running = self.running
-        if running.has_stated_limit():
-            steps = self.max_steps // 2 if running.has_step_limit else self.max_steps
-            running.waits[Shortfall.EXPIRY] = self.wait(running.time_limit, steps)
+        if self.timeline.has_stated_limit():
+            steps = self.max_steps // 2 if self.limits.is_stated else self.max_steps
+            self.waits[Shortfall.EXPIRY] = self.wait(self.timeline.time_limit, steps)
         else:
-            self.wait(running.time_limit, self.pause_steps)
-            running.waits[Shortfall.EXPIRY] = True
+            self.wait(self.timeline.time_limit, self.pause_steps)
+            self.waits[Shortfall.EXPIRY] = True
 
     def await_drift(self) -> None:
         """Let fast and slow timers part. Even a run without moves needs that."""
@@ -183,13 +243,13 @@ class TimedDriver(Driver[TimedNetwork]):
         latest = layout.now + LONGEST_PAUSE
         round_end = layout.now
         while not running.has_ended and len(running.steps) < end and layout.now < latest:
-            if running.agenda.first(running.state) is None:
+            if self.events.agenda.first(running.state) is None:
                 return
-            durations = running.running_durations() or [self.schedule.crossing_time() or 1]
-            running.run_until(min(layout.now + pace(durations), latest), 0, end)
+            durations = self.events.running_durations() or [self.schedule.crossing_time() or 1]
+            self.events.run_until(min(layout.now + pace(durations), latest), 0, end)
             is_round = layout.now > round_end
             if is_round:
-                round_end = layout.now + max(running.running_durations(), default=0)
+                round_end = layout.now + max(self.events.running_durations(), default=0)
             yield is_round
 
     def propose(self, action: str) -> Key | None:
@@ -208,7 +268,7 @@ class TimedDriver(Driver[TimedNetwork]):
             return False
         if fault == "lose" and running.layout.policy.is_fifo:
             position = self.rng.randrange(len(running.state[channel]) or 1)
-            if position and running.lose_queued(channel, position):
+            if position and self.events.lose_queued(channel, position):
                 return True
         self.interference.arm(channel, fault, self.rng.choice(BURSTS))
         return True
@@ -224,7 +284,7 @@ class TimedDriver(Driver[TimedNetwork]):
             return
         self.schedule.lateness = 0
         running = self.running
-        agenda = running.agenda
+        agenda = self.events.agenda
         start = len(running.steps)
         end = self.position_after(self.pause_steps)
         late = {*agenda.unbounded.values()}
@@ -232,11 +292,11 @@ class TimedDriver(Driver[TimedNetwork]):
             if len(running.steps) >= end:
                 agenda.redraw([*agenda.unbounded])
             else:
-                running.run_until(inf, inf, len(running.steps) + 1)
+                self.events.run_until(inf, inf, len(running.steps) + 1)
         self.count_pause(start, end)
 
     def follow(self, steps: Sequence[GraphStep]) -> None:
-        self.running.agenda.schedule = Scripted(steps)
+        self.events.agenda.schedule = Scripted(steps)
         for rank, step in enumerate(steps):
             if step.is_move:
                 self.make(step, step.time, rank)
@@ -244,14 +304,13 @@ class TimedDriver(Driver[TimedNetwork]):
     def improvise(self, steps: Sequence[GraphStep]) -> None:
         for step in steps:
             if step.action in MESSAGE_FAULTS:  # its message may now arrive sooner
-                self.make(step, step.time - self.running.clock.latency[1], 0)
+                self.make(step, step.time - self.events.clock.latency[1], 0)
             elif step.is_move:
                 self.make(step, step.time, self.rng.random())
 
     def make(self, move: GraphStep, time: int, rank: float) -> None:
-        running = self.running
-        running.run_until(time, rank, self.max_steps)
-        if move.is_queued_loss and running.lose_queued(move.nodes, move.choices[0]):
+        self.events.run_until(time, rank, self.max_steps)
+        if move.is_queued_loss and self.events.lose_queued(move.nodes, move.choices[0]):
             return
         if move.action in MESSAGE_FAULTS:
             self.interference.arm(move.nodes, move.action)
@@ -265,14 +324,14 @@ class TimedDriver(Driver[TimedNetwork]):
         for _ in range(self.patience):
             if running.moves_left() or not running.wants_renewal() or self.is_over():
                 return
-            running.run_until(inf, inf, len(running.steps) + 1)
+            self.events.run_until(inf, inf, len(running.steps) + 1)
 
     def await_rest(self, end: int) -> None:
         running = self.running
         steps = end - len(running.steps)
-        if running.agenda.unbounded:  # that delay is the run's own, and not the protocol's
+        if self.events.agenda.unbounded:  # that delay is the run's own, and not the protocol's
             self.await_detection()
         for _ in range(steps):
-            if self.is_over() or running.has_finished_work():
+            if self.is_over() or self.has_finished_work():
                 return
-            running.run_until(inf, inf, len(running.steps) + 1)
+            self.events.run_until(inf, inf, len(running.steps) + 1)

@@ -5,17 +5,22 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
-from functools import cached_property
+from random import Random
 from typing import Any
 
 from roamcheck.checker.core.live.sparse_slots import is_channel
 from roamcheck.checker.hunts.networks.execution.actions import Key, key_serving
-from roamcheck.checker.hunts.networks.pauses import heavy_tailed
-from roamcheck.checker.hunts.networks.runs import MESSAGE_FAULTS, ON_REST, REST, GraphStep
+from roamcheck.checker.hunts.networks.execution.running_network import RunningNetwork
+from roamcheck.checker.hunts.networks.long_runs import USUAL_ROUNDS
+from roamcheck.checker.hunts.networks.pauses import heavy_tailed, most_periods
+from roamcheck.checker.hunts.networks.runs import MESSAGE_FAULTS, ON_REST, REST, FastRun, GraphStep
 from roamcheck.model.compiler.budget import RENEW
 
 from .driver import Driver
-from .rounds import UntimedNetwork
+from .limits import Limits
+from .plans import GraphPlan
+from .rounds import Rounds
+from .untimed_ending import UntimedEnding
 
 SLOW_SPEED = 0.02  # of a slow slot, against 1
 # Of a timeout in a walk, as `GraphPlan.timers`. With the last, a message outlasts many retries.
@@ -23,11 +28,34 @@ WALK_TIMERS = (0.1, 0.5, 0.5, 0.9, 100)
 RETRIES = 8  # the scale of a walk's timeouts. Each may start a flood, so they need a limit.
 
 
-class UntimedDriver(Driver[UntimedNetwork]):
+class UntimedDriver(Driver):
+    def __init__(
+        self, running: RunningNetwork, plan: GraphPlan, rng: Random, limits: Limits
+    ) -> None:
+        super().__init__(running, plan, rng, limits)
+        self.work = Rounds(running)
+        self.rule = UntimedEnding(self.work, limits.rounds)
+        self.speeds: dict[Any, float] = {}  # by slot; each is drawn when it first holds something
+
+    def is_resting(self) -> bool:
+        return self.work.is_resting()
+
+    def end_fairly(self) -> None:
+        self.rule.settle(self.max_steps)
+
+    def record(self) -> FastRun:
+        run = super().record()
+        needs_rounds = self.rule.is_prolonged or run.loop is not None
+        return replace(
+            run,
+            rounds=run.rounds if needs_rounds else USUAL_ROUNDS,
+            longest_pause=most_periods(run.steps) if self.running.timed else 0,
+        )
+
     def follow(self, steps: Sequence[GraphStep]) -> None:
         for step in steps:
             if step.action == REST.action:
-                self.running.drain(self.max_steps)
+                self.work.drain(self.max_steps)
             elif step.action == ON_REST:
                 self.rest(step.choices)
             elif step.action != RENEW and not self.is_over():  # each rest renews
@@ -42,11 +70,6 @@ class UntimedDriver(Driver[UntimedNetwork]):
                 self.repeat(step)
         self.advance(0)
 
-    @cached_property
-    def speeds(self) -> dict[Any, float]:
-        """By slot; each is drawn when the slot first holds something."""
-        return {}
-
     def advance(self, pace: float, held: Collection[Any] = ()) -> None:
         """With no `pace`, go on until the network rests."""
         running = self.running
@@ -56,7 +79,7 @@ class UntimedDriver(Driver[UntimedNetwork]):
         if len(running.steps) >= end:  # it may never rest, and the moves need steps too
             self.patience = 4 * len(self.names)
             if self.plan.is_patient:  # or else a large table may never be complete before a move
-                running.drain(self.max_steps // 2)
+                self.work.drain(self.max_steps // 2)
 
     def advance_unsettled(self) -> None:
         self.advance(0, held=self.running.actions.settles)
@@ -87,7 +110,7 @@ class UntimedDriver(Driver[UntimedNetwork]):
                     stuck.clear()
             elif len(stuck) == len(pending):
                 if not held:
-                    running.rest()
+                    self.work.rest()
                 return
             elif (slot := self.pick(pending, stuck, pace)) is None:
                 return
@@ -116,7 +139,7 @@ class UntimedDriver(Driver[UntimedNetwork]):
     def await_rest(self, end: int) -> None:
         running = self.running
         while not running.has_ended and len(running.steps) < end:
-            if running.drain(end):
+            if self.work.drain(end):
                 fired = [key for key in [*running.awaited_timers()] if running.attempt(key)]
                 if not fired:
                     return
@@ -126,12 +149,12 @@ class UntimedDriver(Driver[UntimedNetwork]):
         running = self.running
         share = self.rng.choice((1, 1, 0.5))
         fires = defaultdict[str, bool](lambda: self.rng.random() < share)
-        while running.drain(end):
+        while self.work.drain(end):
             before = running.version
             for name in running.timed:
                 for timer in filter(fires.__getitem__, running.offered("timeout", name)):
                     if len(running.steps) < end and running.attempt(("timeout", (name,), timer)):
-                        running.drain(end)
+                        self.work.drain(end)
             if running.version == before:
                 return
             yield True

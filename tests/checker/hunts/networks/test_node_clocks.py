@@ -19,6 +19,7 @@ from roamcheck.checker.hunts.networks.coverage.rehearsal import EAGER
 from roamcheck.checker.hunts.networks.execution.launcher import Launcher
 from roamcheck.checker.hunts.networks.scheduler.driver import Driver
 from roamcheck.checker.hunts.networks.scheduler.fast_hunter import driven_run
+from roamcheck.checker.hunts.networks.scheduler.limits import Limits
 from roamcheck.nodes.errors import ModelError
 
 PAIR = {"n00": ["n01"], "n01": ["n00"]}
@@ -37,7 +38,7 @@ def pair(kind, *arguments, graph=PAIR, latency=1, **options):
 def play(launcher, seed):
     rng = Random(seed)
     running = launcher.start(launcher.system.network, PAIR, rng)
-    return running, driven_run(running, Driver.play, EAGER, rng, 60)
+    return running, driven_run(running, Driver.disturb, EAGER, rng, Limits(60))
 
 
 @dataclass

@@ -7,7 +7,7 @@ import pytest
 import roamcheck
 from roamcheck import IN_RANGE, Network, Node
 from roamcheck.checker.graphs.readers.reading import read_topology
-from roamcheck.checker.hunts.networks.coverage.totals import Shortfall
+from roamcheck.checker.hunts.networks.runs import Shortfall
 from roamcheck.nodes.errors import ModelError, UsageError
 from support.commands import roamcheck as command
 

@@ -6,7 +6,8 @@ from types import SimpleNamespace
 import networkx as nx
 import pytest
 
-from roamcheck.checker.graphs.drawing import dead_ends, draw_graph, literal, node_names
+from roamcheck.checker.graphs.adjacency import dead_ends, literal, node_names
+from roamcheck.checker.graphs.drawing import draw_graph
 from roamcheck.checker.graphs.edits import graph_size
 from roamcheck.checker.hunts.interface import Failure
 from roamcheck.checker.hunts.networks.counterexamples import shrinking

@@ -6,7 +6,7 @@ import pytest
 
 import roamcheck
 from roamcheck import IN_RANGE, Inject, Network, Node
-from roamcheck.checker.hunts.networks.coverage.totals import Shortfall
+from roamcheck.checker.hunts.networks.runs import Shortfall
 
 pytestmark = pytest.mark.in_ci
 DAY = 86_400

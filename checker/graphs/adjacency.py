@@ -1,0 +1,55 @@
+"""A graph as a model's function gets it, and its conversions to and from networkx."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import TypeVar
+
+import networkx as nx
+
+Graph = dict[str, list[str]]  # the sorted neighbours of each node; a link is listed at both ends
+T = TypeVar("T")
+Link = tuple[str, str]
+MAX_GIVEN_NODES = 5_000  # community meshes have a few thousand
+
+
+def node_names(size: int) -> list[str]:
+    """Return n00, n01 and so on, which sort by their numbers.
+
+    A name such as `a` would capture a property's parameter.
+    """
+    digits = max(2, len(str(size - 1)))
+    return [f"n{k:0{digits}}" for k in range(size)]
+
+
+def literal(graph: nx.Graph[str]) -> Graph:
+    return {name: sorted(graph[name]) for name in sorted(graph)}
+
+
+def named(graph: nx.Graph[T], names: Mapping[T, str]) -> Graph:
+    """As `literal`, with these names for the nodes."""
+    return dict(sorted((names[u], sorted(names[v] for v in graph[u])) for u in graph))
+
+
+def editable(graph: Graph) -> nx.Graph[str]:
+    neighbours: dict[str, Iterable[str]] = {**graph}
+    return nx.Graph(neighbours)
+
+
+def links_of(graph: Graph) -> list[Link]:
+    return [(u, v) for u in graph for v in graph[u] if u < v]
+
+
+def dead_ends(graph: Graph, names: Iterable[str]) -> list[str]:
+    """Return those of the nodes that the others do not need in order to stay connected."""
+    unneeded = set(names)
+    whole = editable(graph)
+    towards_root: dict[str, str] = {}
+    for name in sorted(graph.keys() - unneeded):
+        if name not in towards_root:  # the first of its component
+            edges = nx.bfs_edges(whole, name, sort_neighbors=sorted)
+            towards_root.update((child, parent) for parent, child in edges)
+            continue
+        while (name := towards_root[name]) in unneeded:
+            unneeded.remove(name)
+    return sorted(unneeded)

@@ -1,0 +1,112 @@
+"""`GraphFinding`: a confirmed failure, with its cause and the command that checks its graph."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Any
+
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.storage.filenames import safe_stem
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.traces.elapsed import is_tick
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.graphs.adjacency import Graph
+from roamcheck.checker.hunts.cause_wording import WITHOUT_MOVES
+from roamcheck.checker.hunts.interface import Cause, Failure, Finding, FindingFiles
+from roamcheck.model.compiler.budget import AT_REST, RENEW
+from roamcheck.model.interface import StepKind
+from roamcheck.nodes.errors import RoamcheckError
+
+from .settings import GRAPH, NetworkHunt
+
+MOVE_LIMIT = "at_most"
+
+
+@dataclass(frozen=True, eq=False, kw_only=True, repr=False)
+class GraphFinding(Finding):
+    """A finding in a user's network. `result` is that of the network for `graph`."""
+
+    graph: Graph
+    moves: int  # with the faults
+    check_options: tuple[str, ...]  # with which `check` looks for a shortest trace
+
+    def priority(self) -> tuple[bool, int, int]:
+        length = 0 if self.trace is None else self.trace.length
+        return not self.outcome.failed, len(self.graph), length
+
+    def origin(self) -> str:
+        assert self.discovery is not None
+        found = f"{plural(self.found_size, 'node')}, {plural(self.discovery.length, 'step')}"
+        size = f"{plural(len(self.graph), 'node')} and {plural(self.moves, 'move')}"
+        return f"seed {self.seed} ({found}), shrunk to {size}"
+
+    @property
+    def is_worth_checking(self) -> bool:
+        """Whether to suggest `check_command`, which is not so for a timed model's hunt.
+
+        `check` counts ticks, so it seldom gets as far as a hunt. It also has other clocks.
+        """
+        system = self.result.system
+        assert isinstance(system, NetworkSystem)
+        return self.seed is None or system.network.latency is None
+
+    def check_command(self) -> list[str]:
+        target = self.result.system.trace_files.required_target
+        return ["roamcheck", "check", str(target), *self.check_options]
+
+    def to_json(self, files: FindingFiles) -> dict[str, Any]:
+        return super().to_json(files) | {
+            "found_nodes": self.found_size,
+            "nodes": len(self.graph),
+            "moves": self.moves,
+            "graph": self.graph,
+            "check": self.check_command(),
+        }
+
+
+def moves_of(trace: Trace | None) -> list[str]:
+    """Return the action of each step that the environment takes."""
+    steps = () if trace is None else (each for each in trace.steps if not is_tick(each.step))
+    moves = (each for each in steps if each.step.kind is not StepKind.PROTOCOL)
+    names = (move_name(s) for s in moves if s.action != RENEW and AT_REST not in s.step.arguments)
+    return [*filter(None, names)]
+
+
+def move_name(step: TraceStep) -> str | None:
+    """The model's action for LinkUp and LinkDown is a walk that lacks one of its two links."""
+    ends = step.arguments.keys() & {"leaves", "joins"}
+    if step.action != "walk" or len(ends) != 1:
+        return step.presenter.move_kind(step)
+    return "link-up" if "joins" in ends else "link-down"
+
+
+def cause_of(failure: Failure, moves: list[str]) -> Cause:
+    """Failures are alike if they need the same kinds of move."""
+    _, subject = failure.kind()
+    kinds = sorted(set(moves))
+    key = safe_stem("+".join([subject, *kinds]))
+    if not kinds:
+        return Cause(key, subject + WITHOUT_MOVES)
+    return Cause(key, f"{subject} after {' and '.join(kinds)}")
+
+
+def check_options(hunt: NetworkHunt, graph: Graph, name: str, moves: int) -> tuple[str, ...]:
+    """Return the options of a `check` for this failure. Fewer moves make it end much sooner."""
+    system = hunt.system(graph)
+    with suppress(RoamcheckError):  # the function may have no such parameter
+        fewer = replace(hunt, params={**hunt.params, MOVE_LIMIT: moves}).system(graph)
+        if fewer.network.at_most == moves < system.network.at_most:
+            system = fewer
+    # Double quotes spare the shell's escapes.
+    params = {**system.params, GRAPH: json.dumps(graph, separators=(",", ":"))}
+    return setting_options(hunt, params, name)
+
+
+def setting_options(hunt: NetworkHunt, params: Mapping[str, str], name: str) -> tuple[str, ...]:
+    options = [word for key, text in params.items() for word in ("--set", f"{key}={text}")]
+    for key, value in hunt.overrides.items():
+        options += [f"--{key}", str(value)]
+    return *options, "--property", name, "--first"

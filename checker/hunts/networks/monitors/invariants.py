@@ -1,0 +1,51 @@
+"""Decide when `always` and `sometimes` are called.
+
+Most are called after every step. But one that takes `net` or a pair of nodes costs as much as the
+network is large. In a large network it is *thinned*: called once in as many steps as there are
+nodes, and whenever the scheduler asks to `catch_up`. That is at rest, before a move, before much
+time passes, and at the end. `acyclic` is costly too, but `loops.py` tells when to call it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from roamcheck.checker.core.live.sparse_slots import SparseState
+
+from .judgement import Judgement
+from .loops import loop_watches
+from .properties import Part, WatchedProperty
+
+
+class Invariants:
+    def __init__(
+        self, properties: Sequence[WatchedProperty], judgement: Judgement, is_large: bool
+    ) -> None:
+        self.judgement = judgement
+        self.thinned = [prop for prop in properties if is_large and prop.is_costly]
+        self.exact = [prop for prop in properties if prop not in self.thinned]
+        self.loop_watches = loop_watches(self.thinned)
+        self.unseen: set[Part] = set()  # what has changed since the thinned ones were called
+
+    def observe(self, state: SparseState, changed: set[Part]) -> None:
+        """Judge the state after a step, as far as that is cheap."""
+        judgement = self.judgement
+        if self.exact:
+            judgement.watch(self.exact, state, changed)
+        if self.thinned:
+            self.unseen |= changed
+            if judgement.ending:  # they may have failed in the same step
+                judgement.watch(self.thinned, state)
+            for watch in self.loop_watches:
+                if not judgement.ending and watch.suspects(state, changed):
+                    judgement.watch([watch.prop], state)
+
+    def catch_up(self, state: SparseState) -> None:
+        if self.unseen and not self.judgement.ending:
+            self.judgement.watch(self.sampled(), state, self.unseen)
+            self.unseen = set()
+
+    def sampled(self) -> list[WatchedProperty]:
+        """Return the thinned properties that no `LoopWatch` follows."""
+        followed = [watch.prop for watch in self.loop_watches if watch.has_seen_all]
+        return [prop for prop in self.thinned if prop not in followed]

@@ -1,0 +1,214 @@
+"""The rule that ends a run on the clock, which may neither come to rest nor repeat a state.
+
+Periodic timers prevent the one, and a growing sequence number the other. So the run is judged by
+how long its properties have held, or failed to. A *round* is the duration of the longest timer. A
+*span* is some rounds, and more in a larger network, where news may cross one hop in each.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from dataclasses import replace
+from math import inf
+
+from roamcheck.checker.hunts.interface import Failure
+from roamcheck.checker.hunts.networks.long_runs import USUAL_ROUNDS
+from roamcheck.checker.hunts.networks.pauses import RECOVERY_FACTOR
+from roamcheck.checker.hunts.networks.runs import INCOMPLETE, Ending, GraphStep
+from roamcheck.nodes.moments import PROPERTIES
+
+from .event_loop import EventLoop
+from .limits import Limits
+
+SPAN_ROUNDS = 8  # expiries usually take three or four periods; this leaves as many again
+NODES_PER_ROUND = 4  # a span has one more round for so many nodes
+SUSPECT_SPANS = 16  # a distance vector that counts to 64, by one in each round, stays below this
+SUSPECT_STEPS = 25_000  # a costly run may be suspected sooner
+HOLD_STEPS = 300  # for each node and each of a run's `rounds`; a lease may last for an hour
+# After so many different states, a number probably grows. Only one in so many is then compared.
+EAGER_COMPARISONS = 24
+LAZY_COMPARISONS = 8
+
+
+class TimedEnding:
+    def __init__(self, events: EventLoop, limits: Limits) -> None:
+        running = events.running
+        self.running = running
+        self.monitors = running.monitors
+        self.judgement = running.judgement
+        self.layout = running.layout
+        self.events = events
+        self.agenda = events.agenda
+        self.clock = events.clock
+        self.timeline = events.timeline
+        self.lapses = events.timeline.lapses
+
+        self.rounds = limits.rounds
+        self.patience = limits.patience
+        self.size = len(self.layout.nodes)
+        self.span_rounds = SPAN_ROUNDS + self.size // NODES_PER_ROUND
+        self.seen: dict[Hashable, int] = {}  # the position of each state that was compared
+        self.chances = 0  # to compare one
+
+    def settle(self, max_steps: int) -> None:
+        """End the run fairly. If it meets a bound, it may have held for long enough by then."""
+        self.run_to_end(max_steps)
+        has_held = self.events.is_detected and self.has_held_for_long() and not self.owes_time()
+        if self.judgement.ending in INCOMPLETE and has_held:
+            self.judgement.judged.update(self.monitors.lasting)
+            owes_response = self.monitors.responses.awaits_response(len(self.running.steps))
+            if not self.monitors.needs_rest and not owes_response:
+                self.monitors.note_settled()
+                self.judgement.ending = Ending.HELD
+
+    def run_to_end(self, max_steps: int) -> None:
+        """Go on until the run rests, repeats a state, has held for long, or is suspected."""
+        running = self.running
+        agenda = self.agenda
+        agenda.schedule.calm_down()
+        running.calm_down()
+        due = running.due_moves()
+        anchor = None  # states are compared whenever this step has come round
+        anchor_time = -inf
+        # Without rest, only a cycle settles the properties that need it. It gets half of the steps.
+        halfway = (len(running.steps) + max_steps) // 2
+        while not self.judgement.ending and len(running.steps) < max_steps:
+            if self.monitors.needs_rest and len(running.steps) >= halfway:
+                agenda.schedule.stop_drawing()
+            running.is_cut_off = False
+            if self.layout.acting is None:  # a crash may have cut the latest step
+                due = running.due_moves()
+            if due and any(map(running.attempt, due)):
+                continue
+            if running.is_cut_off:
+                return self.timeline.give_up(Ending.CONSTRAINT)
+            if (event := agenda.first(running.state)) is None:
+                self.events.rest()
+                if self.layout.learned.clock_readers >= PROPERTIES and not running.is_cut_off:
+                    self.timeline.wait_at_end()
+                return running.end_at_rest()
+            time = event[0]
+            if time > self.layout.now:
+                if not agenda.unbounded:
+                    self.events.is_detected = True
+                    self.end_if_decided(compares=anchor_time == self.layout.now)
+                    if running.has_ended:  # `watch_cycle` may have served the event
+                        break
+                self.timeline.wait_until(time)
+            if event[3] == anchor or time - anchor_time > self.round_time():
+                anchor = event[3]
+                anchor_time = time
+            self.events.serve(event)
+        return self.timeline.give_up(Ending.STEP_LIMIT)  # unless it has ended
+
+    def round_time(self) -> int:
+        return max(self.clock.longest, self.clock.latency[1] * self.size)
+
+    def end_if_decided(self, compares: bool) -> None:
+        running = self.running
+        now = self.layout.now
+        if now < self.agenda.schedule.regular_from:
+            self.seen.clear()
+        elif compares and running.steps and running.steps[-1].time == now:
+            self.look_for_cycle()
+        if compares and self.patience is None and self.suspects(haste=2):
+            self.agenda.schedule.stop_drawing()  # a cycle would turn the suspicion into a proof
+        if running.has_ended or not (self.has_held() or self.suspects()):
+            return
+        self.timeline.judge()  # in a large network, the last call may be some steps old
+        if running.has_ended:
+            return
+        if self.has_held():
+            self.monitors.note_settled()
+            running.end(Ending.HELD if self.has_held_for_long() else Ending.BRIEF)
+        elif suspects := self.suspects():
+            self.judgement.fail(*(replace(failure, is_suspected=True) for failure in suspects))
+
+    def look_for_cycle(self) -> None:
+        running = self.running
+        if self.layout.reads_clock():  # equal nodes at different times are no cycle
+            return
+        if self.seen and next(iter(self.seen.values())) < self.events.repeatable_from:
+            self.seen.clear()
+        self.chances += 1
+        if len(self.seen) < EAGER_COMPARISONS or not self.chances % LAZY_COMPARISONS:
+            position = self.seen.setdefault(running.form(), len(running.steps))
+            if position < len(running.steps):
+                self.close_cycle(position)
+
+    def has_held(self) -> bool:
+        if self.lapses.current or not self.is_long_enough():
+            return False
+        return self.monitors.responses.may_end(len(self.running.steps))
+
+    def is_long_enough(self) -> bool:
+        lapses = self.lapses
+        time = self.layout.now - lapses.good_time
+        if self.patience is not None:
+            return time >= self.patience.hold
+        steps = len(self.running.steps) - lapses.good_position
+        if self.monitors.needs_rest or self.owes_time():
+            return False
+        if steps >= HOLD_STEPS * self.rounds * self.size:
+            return True
+        rounds = SPAN_ROUNDS + self.rounds - USUAL_ROUNDS
+        if not self.clock.longest or time < rounds * self.round_time():
+            return False
+        # A timer has to notice the expiry.
+        return time >= self.timeline.unseen_wait() + self.round_time()
+
+    def owes_time(self) -> bool:
+        """The default `time_limit` gives way if it takes too many steps; the user's does not."""
+        if not self.timeline.has_stated_limit():
+            return False
+        return self.layout.now - self.lapses.good_time < self.timeline.unseen_wait()
+
+    def suspects(self, haste: int = 1) -> list[Failure]:
+        """Return the properties that would be overdue after `haste` times their present wait."""
+        lapses = self.lapses
+        found = []
+        time = lapses.good_time - lapses.calm_time
+        steps = lapses.good_position - lapses.calm_position
+        is_hasty = self.patience is not None and self.patience.spans is not None
+        has_deadline = self.timeline.within < inf
+        if (is_hasty or not has_deadline) and self.is_overdue(haste * time, haste * steps):
+            found += lapses.after(lapses.good_position - 1)
+        for prop in self.monitors.responses.properties:
+            if prop.open:
+                position, time = max(prop.oldest(), (lapses.calm_position, lapses.calm_time))
+                waited = self.layout.now - time
+                if self.is_overdue(haste * waited, haste * (len(self.running.steps) - position)):
+                    lapses.respites[prop.name] = time - lapses.calm_time
+                    found.append(prop.failure())
+        return found
+
+    def is_overdue(self, time: int, steps: int) -> bool:
+        """Without timers, a protocol has no pace of its own, so only its steps count."""
+        rounds = time // self.round_time()
+        if self.patience is not None and self.patience.spans is not None:
+            return rounds >= self.patience.spans * self.span_rounds
+        if time < RECOVERY_FACTOR * self.lapses.calm_time:
+            return False
+        if time < RECOVERY_FACTOR * self.timeline.unseen_wait():
+            return False
+        if steps >= SUSPECT_STEPS:  # an expiry must have had time to pass through every node
+            return rounds >= SPAN_ROUNDS + self.size
+        return rounds >= SUSPECT_SPANS * self.span_rounds and bool(self.clock.longest)
+
+    def close_cycle(self, position: int) -> None:
+        running = self.running
+        running.catch_up()
+        self.timeline.judge()
+        if not running.has_ended:
+            self.judgement.failures += self.lapses.after(position)
+            self.judgement.failures += self.monitors.endless_failures(position)
+            self.judgement.loop = position if self.judgement.failures else None
+            self.monitors.watch_cycle(running.go_round(position, self.serve_next))
+            self.monitors.note_settled()
+            running.end(Ending.CYCLE)
+
+    def serve_next(self, _: GraphStep) -> None:
+        self.events.run_until(inf, inf, len(self.running.steps) + 1)
+
+    def has_held_for_long(self) -> bool:
+        return self.layout.now - self.lapses.good_time >= SPAN_ROUNDS * self.round_time()

@@ -1,0 +1,127 @@
+"""The rule that ends a run without a clock: at rest, in a cycle, or after enough good rounds."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+
+from roamcheck.checker.core.live.sparse_slots import is_channel
+from roamcheck.checker.hunts.interface import Failure
+from roamcheck.checker.hunts.networks.long_runs import USUAL_ROUNDS
+from roamcheck.checker.hunts.networks.runs import REST, Ending
+
+from .rounds import Rounds
+
+COMPARED_ROUNDS = 8  # while all is well, a long run looks for a repeated state once in so many
+
+
+class UntimedEnding:
+    def __init__(self, work: Rounds, rounds: int) -> None:
+        running = work.running
+        self.running = running
+        self.monitors = running.monitors
+        self.judgement = running.judgement
+        self.work = work
+        self.rounds = rounds
+        self.is_prolonged = False  # whether the run has gone on where a usual one ends
+
+    def settle(self, max_steps: int) -> None:
+        """End the run fairly, in rounds that serve what is pending and fire each timer once.
+
+        `eventually_always` fails only in a final state or on a cycle of rounds, never by patience.
+        """
+        running = self.running
+        responses = self.monitors.responses
+        running.calm_down()
+        seen: dict[Hashable, tuple[int, int]] = {}  # by state: its round, and the steps so far
+        failing: list[list[Failure]] = []  # by round
+        good_rounds = 0
+        # A long run may meet a bound first. It has then settled if it has this many good rounds.
+        enough = USUAL_ROUNDS
+        while not running.has_ended and len(running.steps) < max_steps:
+            is_resting = self.work.drain(max_steps)
+            if any(map(running.attempt, running.due_moves())):
+                good_rounds = 0
+                seen.clear()
+                continue
+            if is_resting and not self.work.has_timers():
+                return running.end_at_rest()
+            if running.has_ended or (not is_resting and len(running.steps) >= max_steps):
+                break
+            failed = [flag for prop in self.monitors.lasting if (flag := prop.flag(running.state))]
+            is_good = is_resting and not failed and not self.monitors.needs_rest
+            good_rounds = good_rounds + 1 if is_good else 0
+            if good_rounds >= self.rounds and responses.may_end(len(running.steps)):
+                return self.close_held()
+            self.is_prolonged |= good_rounds >= USUAL_ROUNDS
+            if failed and self.is_prolonged:  # a relapse, which may come again after as long
+                enough = len(failing) + 1
+            is_well = good_rounds > USUAL_ROUNDS and not any(failing[USUAL_ROUNDS:])
+            is_well = is_well and not responses.awaits_response(len(running.steps))
+            if is_well and good_rounds % COMPARED_ROUNDS:
+                failing.append(self.fire_timers(max_steps, is_resting))
+                continue
+            form = running.form()
+            if form in seen and len(running.steps) < max_steps:
+                first, position = seen[form]
+                if running.last_cut_off >= position:  # the cycle passes over an enabled step
+                    break
+                if is_resting and not self.monitors.termination and self.are_timers_idle(position):
+                    return running.end_at_rest()
+                return self.close_cycle(position, failing[first:], is_resting)
+            seen[form] = len(failing), len(running.steps)
+            failing.append(failed + self.fire_timers(max_steps, is_resting))
+        if good_rounds >= enough and not responses.awaits_response(len(running.steps)):
+            return self.close_held()
+        is_out_of_steps = len(running.steps) >= max_steps
+        return running.end(Ending.STEP_LIMIT if is_out_of_steps else Ending.CONSTRAINT)
+
+    def close_held(self) -> None:
+        self.monitors.note_settled()
+        self.running.end(Ending.HELD)
+
+    def fire_timers(self, max_steps: int, is_resting: bool) -> list[Failure]:
+        """In a long run, also return what a timeout breaks, which the round may repair again."""
+        running = self.running
+        watched = self.monitors.lasting if self.rounds > USUAL_ROUNDS else ()
+        failed = []
+        for name in running.timed:
+            for timer in running.offered("timeout", name):
+                if len(running.steps) < max_steps and running.attempt(("timeout", (name,), timer)):
+                    failed += filter(None, (prop.flag(running.state, {name}) for prop in watched))
+                    # Otherwise its messages could keep the next peer timer waiting in each round.
+                    is_resting = is_resting and self.work.drain(max_steps)
+        return failed
+
+    def are_timers_idle(self, position: int) -> bool:
+        """Return whether the cycle from `position` has only timeouts that change nothing."""
+        running = self.running
+        cycle = [step for step in running.steps[position:] if step != REST]
+        if any(step.action != "timeout" or step.choices for step in cycle):
+            return False
+        state = running.state.copy()
+        length = len(running.steps)
+        form = running.form()
+        is_idle = all(running.take(step) and running.form() == form for step in cycle)
+        if not running.has_ended:
+            running.state = state
+            del running.steps[length:]
+        if is_idle:
+            del running.steps[position:]
+            self.judgement.watch(self.monitors.at_rest, running.state)
+        return is_idle
+
+    def close_cycle(self, position: int, failing: list[list[Failure]], is_resting: bool) -> None:
+        """End in the cycle from `position`. `failing` has the failures of each of its rounds."""
+        running = self.running
+        found = [*failing, self.monitors.endless_failures(position)]
+        failures = {failure.property: failure for failed in found for failure in failed}
+        # A channel that reorders may have passed over one of its messages in each round.
+        is_fair = running.layout.policy.is_fifo or not any(map(is_channel, running.pending()))
+        if failures and not running.has_ended and (is_fair or is_resting):
+            self.judgement.failures += failures.values()
+            self.judgement.loop = position
+        elif not failures and (is_fair or is_resting):
+            self.monitors.watch_cycle(running.go_round(position, running.take))
+        liveness = *self.monitors.lasting, *self.monitors.responses.properties
+        self.judgement.judged.update(p for p in liveness if p.name not in failures)
+        running.end(Ending.UNFAIR_CYCLE if failures else Ending.CYCLE)  # or as a violation

@@ -47,7 +47,7 @@ from roamcheck.nodes.values.set_order import AgreeingOrders
 NODES = 3  # if the hunt allows it; with two, a property of two named nodes would cover all
 PART_NODES = 16  # of a large topology; under the guards, each node takes milliseconds to start
 RUNS = 2
-STEPS = 60  # of each; a guarded step costs as much as dozens of others
+STEPS = 60  # of each, with its long pauses; a guarded step costs as much as dozens of others
 EAGER = replace(UNIFORM, eagerness=1, pace=1)
 
 
@@ -99,7 +99,7 @@ def rehearse(hunt: NetworkHunt, largest: NetworkSystem, graph: Graph) -> Iterato
     is_read = False
     for rng in map(Random, range(RUNS)):
         running = launcher.start(network, graph, rng)
-        driven_run(running, Driver.disturb, EAGER, rng, Limits(STEPS))
+        driven_run(running, Driver.disturb, EAGER, rng, Limits(STEPS, is_stated=True))
         with launcher.guarding():
             found = [*stale_reads(running.layout), *code.builder.guards.warnings()]
             if code.builder.lowering is not None:

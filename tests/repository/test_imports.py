@@ -73,6 +73,8 @@ CORE = [
     *("system", "results", "engines", "live", "loading", "networks", "audit"),
     *("checkpoints", "dispatch", "counters", "diagnosis", "refinement", "check"),
 ]
+# Likewise, the packages of checker/hunts/networks/.
+HUNT = ["monitors", "execution", "scheduler", "coverage", "counterexamples"]
 # The other parts of checker/, and those that each may import besides the core.
 FEATURES = {
     "cluster": set(),
@@ -224,6 +226,8 @@ def checker_order_violations(file: str, tree: ast.AST) -> Iterator[str]:
             if part == "hunts":  # its two kinds share only what is above their folders
                 kinds = {"networks", "scenarios"} - {Path(file).parts[2]}
                 forbidden += [f"hunts.{kind}" for kind in kinds]
+                if (folder := Path(file).parent.name) in HUNT:
+                    forbidden += [f"hunts.networks.{n}" for n in HUNT[HUNT.index(folder) + 1 :]]
         case _:
             return
     for module in imports(tree, package_of(file)):

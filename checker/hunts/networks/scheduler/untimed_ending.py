@@ -83,7 +83,7 @@ class UntimedEnding:
         """In a long run, also return what a timeout breaks, which the round may repair again."""
         running = self.running
         watched = self.monitors.lasting if self.rounds > USUAL_ROUNDS else ()
-        failed = []
+        failed: list[Failure] = []
         for name in running.timed:
             for timer in running.offered("timeout", name):
                 if len(running.steps) < max_steps and running.attempt(("timeout", (name,), timer)):

@@ -214,7 +214,7 @@ class Recorder:
         events = []
 
         def is_busy():
-            return any(len(slot) == 2 for slot in running.layout.pending(running.state))
+            return any(len(slot) == 2 for slot in running.state.pending())
 
         def record(state, changed):
             nonlocal was_busy  # a step may have changed the old state in place by now

@@ -25,6 +25,7 @@ from .live_nodes import LiveState
 from .sparse import SparseAction, SparseLayout
 from .sparse_slots import SparseState
 from .tagged_clock import TaggedClock
+from .transitions import Transitions
 
 StepName = tuple[str, tuple[str, ...], str]  # the action, its nodes, and a timer's name
 
@@ -36,22 +37,23 @@ def has_local_steps(layout: SparseLayout) -> bool:
 
 
 def fire_in_place(
-    layout: SparseLayout, step: StepName, action: SparseAction, state: SparseState
+    transitions: Transitions, step: StepName, action: SparseAction, state: SparseState
 ) -> SparseState | None:
-    """As `layout.fire`, but the result may be `state` itself, changed."""
+    """As `transitions.fire`, but the result may be `state` itself, changed."""
+    layout = transitions.layout
     if (call := plain_call(layout, step, state)) is None:
-        return layout.fire(action, state)
+        return transitions.fire(action, state)
     name = call.name
     before = state[name]
     if layout.objects.has_clock:
         call.time = layout.moment(name)
-    if not (outcomes := layout.call_live(call, before.node)):
+    if not (outcomes := layout.handler_calls.call_live(call, before.node)):
         return None
     ((node, sends),) = outcomes
     if not are_plain(sends, name, state):
         layout.answered = call, outcomes
-        return layout.fire(action, state)
-    layout.count_call(name, call.event, call.arguments)
+        return transitions.fire(action, state)
+    layout.handler_calls.count(name, call.event, call.arguments)
     after = NodeState(node, before.links)
     execution = StepExecution(layout, {name: after})
     execution.record(name, call.event, call.arguments, None)
@@ -60,7 +62,7 @@ def fire_in_place(
     if layout.clock is not None:  # this may raise, so the state is still untouched
         after = layout.clock.with_timers(name, before, after, execution.events)
     state[name] = after
-    layout.move_messages(state, action.takes, execution.appended)
+    transitions.move_messages(state, action.takes, execution.appended)
     return state
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import islice
 from typing import Any
 
 from roamcheck.model.compiler.execution import Outcome
@@ -30,6 +31,10 @@ class SparseState(dict[Any, Any]):
         state = SparseState(self)
         state.standing = self.standing
         return state
+
+    def pending(self) -> list[Any]:
+        """Return the queues that hold something and the flags that are set, the oldest first."""
+        return [*islice(self, self.standing, None)]
 
     def __missing__(self, name: SlotName) -> Any:
         return STANDING.get(name[0], ()) if len(name) == 3 else ()

@@ -79,11 +79,11 @@ def exercise_of(
         if step.action in moving
     ]
     handlers = Counter[str]()
-    for (name, event), count in layout.handled.items():
+    for (name, event), count in layout.handler_calls.counts.items():
         is_shown = hooks.shown_handler(node_class(layout.nodes[name]), event, "") is not None
         if is_shown and layout.has_handler(name, event):
             handlers[f"{classes[name]}.{event}"] += count
-    layout.events_seen.update(layout.handled)
+    layout.events_seen.update(layout.handler_calls.counts)
     claims = [
         *move_claims(running, taken),
         *handler_claims(running, classes, code),
@@ -115,7 +115,7 @@ def activity_claims(
 ) -> Iterator[Claim]:
     """A real map has offline nodes. If the root is among them, nothing is tested."""
     layout = running.layout
-    receivers = {name for name, event in layout.handled if event == "receive"}
+    receivers = {name for name, event in layout.handler_calls.counts if event == "receive"}
     # Synchronous messages need no step, and a constraint that allows none has its own warning.
     yield Shortfall.NO_STEP, bool(run.length or receivers) or not run.is_complete
     if topology is not None and 1 < len(group := topology.largest_group) < len(topology.graph):
@@ -175,7 +175,7 @@ def handler_claims(
     running: RunningNetwork, classes: dict[str, str], code: ModelCode
 ) -> Iterator[Claim]:
     layout = running.layout
-    events = {(classes[name], event) for name, event in layout.handled}
+    events = {(classes[name], event) for name, event in layout.handler_calls.counts}
     for name in layout.openers_without_handler():
         yield unused_link_up(classes[name]), False
     yield from ((unused_link_up(kind), True) for kind, event in events if event == "link_up")

@@ -134,7 +134,7 @@ class Actions(dict[Key, list[SparseAction]]):
 
     def pending_work(self, state: SparseState) -> list[Any]:
         """Return the pending slots, and (action, detail, u, v) for work that is not one slot's."""
-        slots = self.layout.pending(state)
+        slots = state.pending()
         if self.layout.lanes == 1:
             return [*slots, *self.settles] if self.settles else slots
         work: list[Any] = [*self.settles]

@@ -11,6 +11,7 @@ from roamcheck.checker.core.live.live_nodes import LiveState
 from roamcheck.checker.core.live.local_steps import fire_in_place, has_local_steps
 from roamcheck.checker.core.live.sparse import SparseLayout
 from roamcheck.checker.core.live.sparse_slots import SparseState
+from roamcheck.checker.core.live.transitions import Transitions
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.hunts.networks.monitors.properties import IN_FLIGHT, TOPOLOGY, Part
 from roamcheck.checker.hunts.networks.monitors.run_monitors import RunMonitors
@@ -71,14 +72,15 @@ class RunningNetwork:
         self.monitors = monitors
         self.judgement = monitors.judgement
         self.guarding = guarding
+        self.transitions = Transitions(layout)
         self.actions = Actions(layout)
         self.timed = layout.nodes_with("timers")
         self.synchronous = {name for name, _ in layout.policy.synchronous}
         self.has_local_steps = has_local_steps(layout)
-        self.is_bounded = bool(monitors.constraint or layout.capacity)
+        self.is_bounded = bool(monitors.constraint or self.transitions.capacity)
         self.needs_old_state = self.is_bounded or bool(monitors.step_watch.properties)
 
-        self.state = layout.state_before_start()
+        self.state = self.transitions.state_before_start()
         self.version = 0  # of `state`, which a step may change in place
         self.start_choices: tuple[int, ...] = ()
         self.steps: list[GraphStep] = []
@@ -99,7 +101,7 @@ class RunningNetwork:
         outcome = None
         try:
             if (outcome := self.starting()) is not None:
-                self.state = layout.state_with(outcome, self.state)
+                self.state = self.transitions.state_with(outcome, self.state)
         except HandlerError as error:
             self.judgement.fail_with(error)
         self.start_choices = tuple(layout.scripts.taken)
@@ -163,14 +165,14 @@ class RunningNetwork:
         restarts = layout.restarts
         for _ in layout.scripts.runs(choices):
             if self.is_bounded:
-                layout.step_calls = []
+                layout.handler_calls.of_step = []
             layout.trigger = options and layout.tried(options)
             try:
                 if is_local and self.has_local_steps and len(actions) == 1:
                     state = self.state.copy() if self.needs_old_state else self.state
-                    after = fire_in_place(layout, key, actions[0], state)
+                    after = fire_in_place(self.transitions, key, actions[0], state)
                 else:
-                    after = layout.fire(layout.tried(actions)[0], self.state)
+                    after = self.transitions.fire(layout.tried(actions)[0], self.state)
             except HandlerError as error:
                 self.catch_up()  # a violation that was missed comes first
                 if not self.has_ended:
@@ -215,7 +217,7 @@ class RunningNetwork:
 
     def cuts_off(self, after: SparseState, changed: Collection[Part]) -> bool:
         """Return whether the latest step leaves the bounds, and note that for its handlers."""
-        calls = self.cut_offs.calls("", self.layout.step_calls or ())
+        calls = self.cut_offs.calls("", self.layout.handler_calls.of_step or ())
         self.cut_offs.made.update(calls)
         if self.is_out_of_bounds(after, changed):
             return True
@@ -223,7 +225,7 @@ class RunningNetwork:
         return False
 
     def is_out_of_bounds(self, state: SparseState, changed: Collection[Part] | None) -> bool:
-        if self.layout.exceeds_capacity(state):
+        if self.transitions.exceeds_capacity(state):
             return True
         return bool(self.monitors.constraint and self.monitors.constraint.flag(state, changed))
 

@@ -152,7 +152,7 @@ class EventLoop:
         running = self.running
         if self.agenda.unbounded:
             return False
-        slots = self.layout.pending(running.state)
+        slots = running.state.pending()
         event = self.agenda.first(running.state)
         if slots and event is not None and event[0] <= self.layout.now:
             return False

@@ -188,10 +188,10 @@ def compare_with_fire(starter, runs, model):
             assert {name: mine.get(name) or None for name in names} == {
                 name: value or None for name, value in theirs.items()
             }
-            assert {*map(slot_label, running.layout.pending(running.state))} <= {*names}
+            assert {*map(slot_label, running.state.pending())} <= {*names}
             assert failed_constraint_of(model, state) is None
         # On a clock, each wait has shown that nothing was overdue.
-        if not run.timing and not running.layout.capacity:
+        if not run.timing and not running.transitions.capacity:
             for position, step in enumerate(run.steps):
                 done = sum(each != REST for each in run.steps[:position])
                 assert step != REST or not has_work(model, path[done][1])

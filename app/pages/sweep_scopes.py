@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from roamcheck.checker.core.support.html import escape
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.wording.display import display_heading
@@ -58,5 +60,5 @@ def render_scopes(location: str, summary: Row, traces: Traces) -> str:
     return document(location, states, result, "", sections)
 
 
-def urgency(rows: list[Row]) -> int:
+def urgency(rows: Sequence[Row]) -> int:
     return min([*scopes.STATUSES].index(row["status"]) for row in rows)

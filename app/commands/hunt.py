@@ -12,18 +12,20 @@ from roamcheck.app import report
 from roamcheck.app.flags import QuestionCommand, ask
 from roamcheck.app.options import debug_option
 from roamcheck.app.results import Reporter
+from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
 from roamcheck.checker.questions.samples import AnyHunt, GraphHunt
 
 PROGRESS_WIDTH = 66  # 80 columns, less the spinner and the elapsed time
+LOG_WIDTH = 80
 
 
 @click.command(
     cls=QuestionCommand,
     everyday="--nodes --graph --set --protocol --brokers --regressions --property --examples"
     " --seconds --seed --first --workers --strict --json",
-    epilog="Example: roamcheck hunt routing.py --seconds 60 --workers 2",
+    epilog="Example: roamcheck hunt routing.py --seconds 60",
 )
 @click.argument("models", nargs=-1, metavar="[MODEL…]")
 @debug_option
@@ -60,9 +62,11 @@ def hunt_target(reporter: Reporter, question: AnyHunt) -> ExitCode:
 
         output = HuntOutput(reporter, system, question.first)
     notices = {""}  # that were shown
-    with reporter.model_output(), report.status() as show:
+    log = ProgressLog(system.name, limit.seconds_left)
+    with reporter.model_output(), report.status() as show, report.periodic_log(log.line):
 
         def show_progress(done: SamplingProgress) -> None:
+            log.latest = done
             if done.notice not in notices:
                 notices.add(done.notice)
                 report.remark(done.notice)
@@ -75,6 +79,39 @@ def hunt_target(reporter: Reporter, question: AnyHunt) -> ExitCode:
     return result.exit_code
 
 
+class ProgressLog:
+    """Words the progress for a log, and for a terminal until its status line appears."""
+
+    def __init__(self, name: str, time_limit: float | None) -> None:
+        self.name = name
+        self.time_limit = time_limit
+        self.has_status_line = report.has_status_line()
+        self.latest: SamplingProgress | None = None
+
+    def line(self, seconds: float) -> str | None:
+        done = self.latest
+        if self.has_status_line and done and done.seconds >= report.SECONDS_BEFORE_STATUS:
+            return None
+        estimates = [] if self.time_limit is None else [self.time_limit - seconds]
+        if done is None or not done.examples:
+            text = f"still in its first run after {rough_time(seconds)}"
+        else:
+            runs = plural(done.examples, "run")
+            if done.max_examples is not None:
+                runs = f"{done.examples:,} of {plural(done.max_examples, 'run')}"
+                estimates.append(seconds * (done.max_examples / done.examples - 1))
+            text = f"{runs} in {rough_time(seconds)}, {plural(done.traces, 'trace')}"
+        if (left := min(estimates, default=0)) >= 1:
+            text += f", about {rough_time(left)} left"
+        return after_name(self.name, f": {text}", LOG_WIDTH)
+
+
+def rough_time(seconds: float) -> str:
+    if seconds < 120:
+        return f"{seconds:.0f} s"
+    return f"{seconds / 60:.0f} min" if seconds < 7200 else f"{seconds / 3600:,.0f} h"
+
+
 def progress_text(name: str, progress: SamplingProgress) -> str:
     """Return the progress line, shortening the model's name if the line would be too long."""
     rate = progress.steps / progress.seconds if progress.seconds else 0
@@ -85,5 +122,9 @@ def progress_text(name: str, progress: SamplingProgress) -> str:
     )
     if progress.activity:
         counts = f": run {progress.examples:,}, {progress.activity}"
-    width = PROGRESS_WIDTH - len(counts)
+    return after_name(name, counts, PROGRESS_WIDTH)
+
+
+def after_name(name: str, counts: str, columns: int) -> str:
+    width = max(1, columns - len(counts))
     return (name if len(name) <= width else f"{name[: width - 1]}…") + counts

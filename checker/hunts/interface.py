@@ -201,6 +201,14 @@ class SeedHunter(ABC, Generic[R, F]):
     def unjudged(self, run: R) -> Sequence[str]:
         """Return the properties about which a run says nothing."""
 
+    def declares_harmless(self) -> bool:
+        """Return whether the model may have effects outside itself, such as on a file."""
+        return any(guards.shared.harmless for guards in self.guards())
+
+    def abridged(self, run: R) -> R:
+        """Return what a hunt needs in order to count a run. Its `length` may be lost."""
+        return run
+
     def sifted_run(self, seed: int) -> SiftedRun[R]:
         run = self.run(seed)
         return SiftedRun(run, is_cut_short=bool(run.failures))

@@ -11,13 +11,14 @@ from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import nullcontext, suppress
 from dataclasses import replace
+from functools import partial
 from itertools import count, islice
 from random import Random
 from time import monotonic
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from roamcheck.checker.core.results.result import PropertyResult
-from roamcheck.checker.core.support.forks import WorkerDied
+from roamcheck.checker.core.support.forks import SECONDS_BEFORE_WORKERS, WorkerDied, unasked_workers
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.core.support.options import DEFAULT_RUNS, SamplingOptions, require_integer
 from roamcheck.checker.core.support.text import plural
@@ -29,7 +30,7 @@ from roamcheck.checker.explorer.sampling.sampler import PROGRESS_INTERVAL, Sampl
 
 from .interface import F, Failure, R, SeedHunter, best_finding
 from .result import HuntStats, SeedResult
-from .workers import HuntWorkers
+from .workers import HuntWorkers, measured_run
 
 T = TypeVar("T", bound=SeedResult[Any])
 OFFSET_BITS = 48  # far apart, and still exact for a reader that parses JSON numbers as floats
@@ -65,10 +66,14 @@ class SeedSearch(ABC, Generic[R, F, T]):
         seconds: float | None = None,
         first: bool = False,
         workers: int = 1,
+        takes_all_cores: bool = False,
         progress: Callable[[SamplingProgress], None] | None = None,
         on_finding: Callable[[F], None] | None = None,
     ) -> None:
-        """`seconds` without `examples` allows any number of runs. Raises UsageError."""
+        """`seconds` without `examples` allows any number of runs. Raises UsageError.
+
+        With `takes_all_cores` in place of `workers`, those join a hunt that lasts.
+        """
         require_integer("seed", seed, 0)
         require_integer("workers", workers, 1)
         self.worker_count = workers
@@ -86,8 +91,7 @@ class SeedSearch(ABC, Generic[R, F, T]):
         self.hunter = hunter
         self.seeds = seeds_from(seed)
         self.workers: HuntWorkers[R] | None = None
-        if workers > 1:
-            self.workers = HuntWorkers(hunter, islice(seeds_from(seed), self.max_runs), workers)
+        self.may_add_workers = takes_all_cores
         self.inherited = 0  # the runs that `regressions` has set aside
         self.runs = self.steps = self.longest = self.cut_short = self.shrunk = 0
         self.failing_runs = Counter[str]()  # by property
@@ -98,6 +102,25 @@ class SeedSearch(ABC, Generic[R, F, T]):
         self.findings: dict[Hashable, F] = {}  # the first of each `Finding.key`
         self.disagreements: list[str] = []
         self.start_time = monotonic()
+        self.share_remaining_seeds(workers, are_optional=False)
+
+    def share_remaining_seeds(self, workers: int, *, are_optional: bool) -> None:
+        if workers > 1:
+            seeds = islice(seeds_from(self.options.seed), self.runs, self.max_runs)
+            self.workers = HuntWorkers(
+                self.hunter, seeds, workers, leading=self.leading, are_optional=are_optional
+            )
+
+    def adjust_workers(self) -> None:
+        """Add optional workers when they are due, and drop them if they have given up."""
+        if self.workers is not None and self.workers.are_closed:
+            self.workers = None
+        # Only a finished run shows how much memory a worker needs.
+        if self.may_add_workers and self.runs and self.elapsed >= SECONDS_BEFORE_WORKERS:
+            self.may_add_workers = False
+            # What is harmless in one process may not be in two, such as a scratch file.
+            if not self.hunter.declares_harmless():
+                self.share_remaining_seeds(unasked_workers(), are_optional=True)
 
     def run(self, between_batches: Callable[[], None] = lambda: None) -> T:
         """Hunt until a limit is reached. After Ctrl-C, the result holds what was found so far."""
@@ -122,6 +145,7 @@ class SeedSearch(ABC, Generic[R, F, T]):
                 if self.progress is not None and self.notice():
                     self.show_progress()
                 while not self.is_over():
+                    self.adjust_workers()
                     self.run_batch()
                     self.examine_latest()
                     between_batches()
@@ -154,16 +178,18 @@ class SeedSearch(ABC, Generic[R, F, T]):
         failure, and they do not take the caller's files and output for the model's.
         """
         deadline = monotonic() + PROGRESS_INTERVAL
+        run_seed = self.workers.run if self.workers else partial(measured_run, self.hunter)
         with nullcontext() if self.workers else self.hunter.guarded():
             for seed in self.seeds:
-                self.count(seed, *(self.workers or self.hunter).sifted_run(seed))
+                run, is_cut_short, length = run_seed(seed)
+                self.steps += length
+                self.longest = max(self.longest, length)
+                self.count(seed, run, is_cut_short)
                 if self.unexamined is not None or self.is_over() or monotonic() >= deadline:
                     break
 
     def count(self, seed: int, run: R, is_cut_short: bool) -> None:
         self.runs += 1
-        self.steps += run.length
-        self.longest = max(self.longest, run.length)
         self.cut_short += is_cut_short
         self.not_judging.update(self.hunter.unjudged(run))
         if run.failures:

@@ -9,6 +9,9 @@ costs only time.
 
 Warnings and errors are not merged. If a task raises, or makes the guards warn of something new, the
 main process repeats it. So they come in the order, and with the tracebacks, of a single process.
+
+Workers that the user has not asked for are *optional*, and must never fail a hunt. If one cannot
+start, dies or raises, all are closed, and the main process goes on alone.
 """
 
 from __future__ import annotations
@@ -17,6 +20,7 @@ import gc
 import pickle
 from collections import Counter, deque
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from itertools import islice
 from multiprocessing.connection import wait
 from time import monotonic
@@ -33,16 +37,28 @@ from roamcheck.checker.core.support.forks import (
 from roamcheck.checker.core.support.interrupts import check_time_limit, defer_interrupts
 from roamcheck.nodes.errors import ModelError, UsageError
 
-from .interface import R, SeedHunter, SiftedRun
+from .interface import R, SeedHunter
 
 MAX_WORKERS = 256  # each is a process and an open file
 BATCH_SECONDS = 0.2  # the guards are verified after each batch, which may cost more than a run
 SEEDS_AHEAD = 256  # for each worker: enough to keep it busy while another shrinks
+BYTES_AHEAD = 1 << 26  # of all waiting runs; one that fails on a large map has megabytes
 
 
 class SeedTask(NamedTuple):
     seed: int
     shrink_for: str | None = None  # a property; None is to run the seed
+
+
+class MeasuredRun(NamedTuple, Generic[R]):
+    run: R  # as `SeedHunter.abridged` leaves it
+    is_cut_short: bool
+    length: int  # of the whole run
+
+
+def measured_run(hunter: SeedHunter[R, Any], seed: int) -> MeasuredRun[R]:
+    run, is_cut_short = hunter.sifted_run(seed)
+    return MeasuredRun(hunter.abridged(run), is_cut_short, run.length)
 
 
 class TaskReply(NamedTuple):
@@ -93,9 +109,9 @@ class HuntProcess(Generic[R]):
     def reply(self, task: SeedTask, run: bytes | None) -> TaskReply:
         if run is not None:
             return TaskReply(pickle.dumps(self.hunter.shrink(pickle.loads(run))))
-        sifted = self.hunter.sifted_run(task.seed)
-        failures = sifted.run.failures
-        return TaskReply(pickle.dumps(sifted), leading=failures[0].kind() if failures else None)
+        measured = measured_run(self.hunter, task.seed)
+        failures = measured.run.failures
+        return TaskReply(pickle.dumps(measured), leading=failures[0].kind() if failures else None)
 
 
 class HuntWorkers(Generic[R]):
@@ -104,27 +120,38 @@ class HuntWorkers(Generic[R]):
     Call no method within `hunter.guarded()`: the guards would take a wait for a handler that hangs.
     """
 
-    def __init__(self, hunter: SeedHunter[R, Any], seeds: Iterator[int], count: int) -> None:
+    def __init__(
+        self,
+        hunter: SeedHunter[R, Any],
+        seeds: Iterator[int],
+        count: int,
+        *,
+        leading: Counter[tuple[str, str]],
+        are_optional: bool,
+    ) -> None:
+        """`leading` counts the failures of the seeds that the hunt has run by itself."""
         if not CAN_FORK:
             raise UsageError("--workers needs os.fork, which this platform lacks")
         if count > MAX_WORKERS:
             raise UsageError(f"workers must be at most {MAX_WORKERS}, got {count}")
         self.hunter = hunter
         self.seeds = seeds
+        self.are_optional = are_optional
+        self.are_closed = False
         self.processes = [HuntProcess(hunter) for _ in range(count)]
         self.batch_size = 1
         self.room = SEEDS_AHEAD * count  # how many more seeds may be handed out
         self.replies: dict[SeedTask, TaskReply] = {}  # that the hunt has yet to ask for
         self.unpredicted = deque[int]()  # seeds that are handed out, but not counted in `leading`
-        self.leading = Counter[tuple[str, str]]()  # as the hunt will have it
+        self.leading = leading.copy()  # as the hunt will have it
         self.to_shrink = deque[TaskBatch]()
         self.predicted: set[SeedTask] = set()
 
-    def sifted_run(self, seed: int) -> SiftedRun[R]:
-        """As the hunter's. Also raises WorkerDied."""
-        sifted: SiftedRun[R] = self.value_of(SeedTask(seed), lambda: self.hunter.sifted_run(seed))
+    def run(self, seed: int) -> MeasuredRun[R]:
+        """As `measured_run`. Also raises WorkerDied."""
+        run: MeasuredRun[R] = self.value_of(SeedTask(seed), lambda: measured_run(self.hunter, seed))
         self.room += 1
-        return sifted
+        return run
 
     def shrink(self, seed: int, run: R) -> R:
         """As the hunter's. Also raises WorkerDied."""
@@ -137,7 +164,7 @@ class HuntWorkers(Generic[R]):
         return shrunk
 
     def value_of(self, task: SeedTask, repeat: Callable[[], object]) -> Any:
-        reply = self.wait_for(task)
+        reply = self.wait_or_give_up(task) if self.are_optional else self.wait_for(task)
         if reply.death is not None:
             raise WorkerDied(f"a worker process {reply.death}; try fewer --workers")
         has_news = reply.news and not reply.news.issubset(self.hunter.warnings())
@@ -150,6 +177,14 @@ class HuntWorkers(Generic[R]):
         if reply.refusal is not None:  # impure code need not misbehave twice
             raise ModelError(reply.refusal)
         return value
+
+    def wait_or_give_up(self, task: SeedTask) -> TaskReply:
+        """After any trouble, return a reply that leaves the task to the main process."""
+        with suppress(WorkerDied, OSError):
+            if not self.are_closed and (reply := self.wait_for(task)).value is not None:
+                return reply
+        self.close()
+        return TaskReply()
 
     def wait_for(self, task: SeedTask) -> TaskReply:
         timeout = 0.0
@@ -176,6 +211,8 @@ class HuntWorkers(Generic[R]):
         try:
             replies, seconds = process.fork.receive()
         except ProcessDiedError as error:
+            if self.are_optional:  # at once: memory may be short, so no other must take its place
+                raise WorkerDied(str(error)) from None
             return [TaskReply(death=str(error))] * len(process.batch)
         if replies[-1].value is None or replies[-1].news:
             process.fork.close()  # its guards would say the same of every later batch
@@ -212,11 +249,16 @@ class HuntWorkers(Generic[R]):
         """Shrinking goes first, since the hunt will wait for it before it needs further seeds."""
         if self.to_shrink:
             return self.to_shrink.popleft()
+        waiting = (reply.value for task, reply in self.replies.items() if task.shrink_for is None)
+        if sum(map(len, filter(None, waiting))) > BYTES_AHEAD:
+            return {}
         seeds = [*islice(self.seeds, min(self.batch_size, self.room))]
         self.room -= len(seeds)
         self.unpredicted += seeds
         return dict.fromkeys(map(SeedTask, seeds))
 
     def close(self) -> None:
+        self.are_closed = True
+        self.replies.clear()
         for process in self.processes:
             process.fork.close()

@@ -125,8 +125,12 @@ class Sample(Runs, Traced, OfModel):
 @record(frozen=True, kw_only=True)
 class AnyHunt(Runs, Traced):
     strict: bool = option(False, SWITCH, "Do not pass after a warning or a suspicion.")
-    workers: int = option(
-        1, "N", "Processes to use; without a time limit, the findings are the same.", most=64
+    workers: int | None = option(
+        None,
+        "N",
+        "Processes to use; without a time limit, the findings are the same.",
+        shown="up to all",
+        most=64,
     )
 
     def search(self, system: Any, **options: Any) -> SeedResult[Any]:
@@ -141,6 +145,8 @@ class AnyHunt(Runs, Traced):
 
         options = self.values("seed", "examples", "first", "workers")
         options |= {"seconds": limit.seconds_left, "progress": progress, "on_finding": on_found}
+        # `search` has no --workers, by which a user could keep it to one core.
+        options["takes_all_cores"] = self.workers is None and self.asked.verb == "hunt"
         found = in_time(limit, partial(self.search, system, **options))
         return HuntVerdict.of(found, self.strict) if self.asked.verb == "hunt" else found
 

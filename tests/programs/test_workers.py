@@ -164,7 +164,7 @@ def test_the_command_takes_all_cores_if_it_lasts(options, patience, forks, monke
     started = []
     begin = workers.ForkedWorker.begin
     monkeypatch.setattr(gate, "SECONDS_BEFORE_WORKERS", patience)
-    monkeypatch.setattr(gate, "usable_cores", lambda: 2)
+    monkeypatch.setattr(gate, "unasked_workers", lambda: 2)
     monkeypatch.setattr(workers.ForkedWorker, "begin", lambda *a: started.append(begin(*a)))
     arguments = [MODEL, "--deviations", "1", "--traces", str(tmp_path), *options]
     assert CliRunner().invoke(check_command, arguments).exit_code == 1

@@ -15,11 +15,16 @@ from typing import Generic, NoReturn, TypeVar
 from roamcheck.nodes.errors import RoamcheckError
 
 from .interrupts import STOP_SIGNALS, check_interrupt
+from .system_memory import CGROUP, available, peak_resident
 
 Request = TypeVar("Request")
 Reply = TypeVar("Reply")
 
 CAN_FORK = hasattr(os, "fork")  # Windows cannot
+IS_FORK_SAFE = sys.platform == "linux"  # the system libraries of macOS may crash after one
+SECONDS_BEFORE_WORKERS = 3  # a shorter search gains little, and warms the caches that forks inherit
+MAX_UNASKED_WORKERS = 64  # as many as --workers allows
+WORKER_GROWTH = 2  # a later run may need more memory than any that the main process has seen
 POLL_SECONDS = 0.1
 PR_SET_PDEATHSIG = 1  # from <linux/prctl.h>
 
@@ -172,10 +177,20 @@ def describe_death(status: int | None) -> str:
     return f"was killed by {names.get(-code, f'signal {-code}')}"
 
 
-def usable_cores() -> int:
+def unasked_workers() -> int:
+    """Return how many processes a command without `--workers` uses after SECONDS_BEFORE_WORKERS."""
+    if not IS_FORK_SAFE:
+        return 1
+    fitting = available() / max(1, WORKER_GROWTH * peak_resident())
+    return max(1, int(min(usable_cores(), fitting, MAX_UNASKED_WORKERS)))
+
+
+def usable_cores(group: Path = CGROUP) -> int:
     """Return how many processes can run at once. A container may see more cores than it gets."""
     cores = len(os.sched_getaffinity(0)) if sys.platform == "linux" else os.cpu_count() or 1
-    with suppress(OSError, ValueError):  # the quota is "max" if there is none
-        quota, period = map(int, Path("/sys/fs/cgroup/cpu.max").read_text(encoding="ascii").split())
-        return min(cores, -(-quota // period))
-    return cores if CAN_FORK else 1
+    for names in (["cpu.max"], ["cpu/cpu.cfs_quota_us", "cpu/cpu.cfs_period_us"]):  # v2 and v1
+        with suppress(OSError, ValueError):  # the quota is "max" or -1 if there is none
+            quota, period = map(int, " ".join((group / name).read_text() for name in names).split())
+            if quota > 0:
+                return min(cores, -(-quota // period))
+    return cores

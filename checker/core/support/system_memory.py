@@ -70,3 +70,11 @@ def resident() -> int:
         return 0
     peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
     return peak if sys.platform == "darwin" else peak << 10  # bytes on macOS, otherwise KiB
+
+
+def peak_resident() -> int:
+    """Return the most bytes that this process has had. `ru_maxrss` may be those of its parent."""
+    with suppress(OSError):
+        if found := re.search(rb"VmHWM:\s*(\d+)", Path("/proc/self/status").read_bytes()):
+            return int(found[1]) << 10
+    return resident()

@@ -80,6 +80,14 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         for code in self.fast.launcher.known.values():
             yield from code.guards()
 
+    def declares_harmless(self) -> bool:
+        return bool(self.system.network.harmless) or super().declares_harmless()
+
+    def abridged(self, run: GraphRun) -> GraphRun:
+        """Only a trace needs the steps, of which a large map has hundreds of thousands."""
+        may_be_traced = run.failures or (run.is_out_of_steps and run.unchecked)
+        return run if may_be_traced or isinstance(run, SearchedRun) else replace(run, steps=())
+
     def size(self, run: GraphRun) -> int:
         return len(run.graph)
 

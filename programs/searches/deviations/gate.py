@@ -13,7 +13,7 @@ from roamcheck.checker.core.check import Check, Procedure
 from roamcheck.checker.core.diagnosis.run import log_note
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.support.forks import usable_cores
+from roamcheck.checker.core.support.forks import SECONDS_BEFORE_WORKERS, unasked_workers
 from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
@@ -42,8 +42,6 @@ from .epilogue import TOO_FAR
 from .progress import WorkloadNotes
 from .workers import ForkedWorkers, PlanWorkers
 
-SECONDS_BEFORE_WORKERS = 3
-
 
 class DeviationProcedure(Procedure):
     @override
@@ -56,7 +54,7 @@ class DeviationProcedure(Procedure):
 def local_workers(options: EngineOptions) -> PlanWorkers | None:
     if options.workers > 1:
         return ForkedWorkers(options.workers)
-    if options.takes_all_cores and (cores := usable_cores()) > 1:
+    if options.takes_all_cores and (cores := unasked_workers()) > 1:
         return ForkedWorkers(cores, patience=SECONDS_BEFORE_WORKERS)
     return None
 

@@ -6,11 +6,17 @@ from pathlib import Path
 from time import sleep
 
 import pytest
+from click.testing import CliRunner
 
-from roamcheck import ModelError, Network, Node, UsageError
+from roamcheck import ModelError, Network, Node, UsageError, hunt
+from roamcheck.app import report
+from roamcheck.app.commands.hunt import ProgressLog
+from roamcheck.app.commands.hunt import hunt as hunt_command
 from roamcheck.checker.core.results.out_of_time import in_time
-from roamcheck.checker.core.support import time_limit
+from roamcheck.checker.core.support import forks, time_limit
 from roamcheck.checker.core.support.forks import WorkerDied
+from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
+from roamcheck.checker.hunts import search as seed_search
 from roamcheck.checker.hunts.networks.counterexamples import shrinking
 from roamcheck.checker.hunts.networks.graph_hunter import GraphHunter
 from roamcheck.checker.hunts.networks.search import GraphSearch
@@ -199,3 +205,95 @@ def test_the_time_limit_ends_a_worker_that_stalls(in_worker, monkeypatch):
 def test_a_bad_number_of_workers_is_refused(workers):
     with pytest.raises(UsageError, match="workers"):
         GraphSearch(network(), workers=workers)
+
+
+@pytest.fixture
+def started(monkeypatch):
+    """Let two unasked workers join after the first run, and return a list of the forks."""
+    started = []
+    start = forks.ForkedFunction.start
+    monkeypatch.setattr(forks.ForkedFunction, "start", lambda fork: started.append(start(fork)))
+    monkeypatch.setattr(seed_search, "SECONDS_BEFORE_WORKERS", 0)
+    monkeypatch.setattr(seed_search, "PROGRESS_INTERVAL", 0)
+    monkeypatch.setattr(seed_search, "unasked_workers", lambda: 2)
+    return started
+
+
+def assert_same_on_all_cores(kind, system, examples=6):
+    searches = (kind(system, examples=examples, seed=0, takes_all_cores=on) for on in (False, True))
+    alone, shared = (each.run().to_json() | {"seconds": 0} for each in searches)
+    assert alone == shared
+
+
+def test_workers_that_join_midway_change_nothing(started, monkeypatch):
+    monkeypatch.setattr("roamcheck.checker.hunts.workers.BYTES_AHEAD", 0)
+    assert_same_on_all_cores(GraphSearch, network(always=[hears_one]))
+    assert_same_on_all_cores(HuntSearch, protocol(), examples=20)
+    assert len(started) == 4
+
+
+@pytest.mark.parametrize("action", [die, refuse])
+def test_a_hunt_outlives_unasked_workers(started, in_worker, action):
+    in_worker(2, action)
+    assert_same_on_all_cores(GraphSearch, network())
+    assert started
+
+
+def test_a_hunt_goes_on_if_unasked_workers_cannot_start(started, monkeypatch):
+    def start(_):
+        raise BlockingIOError
+
+    monkeypatch.setattr(forks.ForkedFunction, "start", start)
+    assert_same_on_all_cores(GraphSearch, network())
+
+
+def test_harmless_effects_stay_in_one_process(started):
+    GraphSearch(network(harmless=["open"]), examples=3, takes_all_cores=True).run()
+    assert not started
+
+
+def test_only_the_command_forks_unasked(started):
+    arguments = ["--brokers", "2", "--moves", "1", "--examples", "4"]
+    hunt(brokers=2, moves=1, examples=4)
+    CliRunner().invoke(hunt_command, [*arguments, "--workers", "1"])
+    assert not started
+    CliRunner().invoke(hunt_command, arguments)
+    assert started
+
+
+@pytest.mark.parametrize(
+    ("is_safe", "free", "count"), [(True, 900, 8), (True, 60, 3), (True, -5, 1), (False, 900, 1)]
+)
+def test_unasked_workers_fit_the_machine(monkeypatch, is_safe, free, count):
+    monkeypatch.setattr(forks, "IS_FORK_SAFE", is_safe)
+    monkeypatch.setattr(forks, "usable_cores", lambda: 8)
+    monkeypatch.setattr(forks, "peak_resident", lambda: 10)
+    monkeypatch.setattr(forks, "available", lambda: free)
+    assert forks.unasked_workers() == count
+
+
+@pytest.mark.parametrize(
+    "files", [{"cpu.max": "50 100"}, {"cpu/cpu.cfs_quota_us": "50", "cpu/cpu.cfs_period_us": "100"}]
+)
+def test_a_container_limits_the_cores(tmp_path, files):
+    (tmp_path / "cpu").mkdir()
+    for name, text in files.items():
+        (tmp_path / name).write_text(text)
+    assert forks.usable_cores(tmp_path) == 1
+
+
+def test_a_log_shows_progress_within_a_run(monkeypatch):
+    run = ScenarioHunter.run
+    monkeypatch.setattr(report, "LOG_SECONDS", 0.02)
+    monkeypatch.setattr(ScenarioHunter, "run", lambda *given: sleep(0.2) or run(*given))
+    result = CliRunner().invoke(hunt_command, ["--brokers", "2", "--moves", "1", "--examples", "1"])
+    assert "still in its first run" in result.output
+
+
+@pytest.mark.parametrize(("limit", "left"), [(None, "9 min"), (100, "40 s")])
+def test_a_log_tells_the_time_left(limit, left):
+    log = ProgressLog("babel", limit)
+    log.latest = SamplingProgress(
+        examples=10, max_examples=100, steps=0, states=0, traces=0, seconds=1
+    )
+    assert log.line(60) == f"babel: 10 of 100 runs in 60 s, 0 traces, about {left} left"

@@ -7,7 +7,7 @@ from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import field, replace
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING, NoReturn
+from typing import TYPE_CHECKING, NoReturn, cast
 
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel, RoamcheckError
@@ -55,6 +55,7 @@ if TYPE_CHECKING:
     from roamcheck.model.compiler.faults.ticks import Scale
 
     from .counters.detection import EndlessMoves
+    from .networks.builder import NetworkBuilder
     from .refinement import Refinement, WideningWatch
 
 MAX_STATES_TO_SHORTEN = 1_000_000
@@ -146,12 +147,15 @@ def check_system(
     is_explained = check.endless_moves is not None and check.endless_moves.has_refused
     if diagnoses and not result.stats.complete and not is_explained:
         result = diagnostician(builder, options).explained(result)
+    began = monotonic()
     for meaning in builder.review().other_meanings():
         result = compared(result, meaning, engine, options)
     if isinstance(system, BuildableNetwork) and system.network.when_quiescent:
         from .networks.unrest import with_unrest_warnings
 
-        result = with_unrest_warnings(result, options, search_quietly)
+        result = with_unrest_warnings(result, options, partial(search_again, builder))
+    seconds = result.stats.seconds + (monotonic() - began)  # the user has waited for these too
+    result = replace(result, stats=replace(result.stats, seconds=seconds))
     return result.strict() if options.strict else result
 
 
@@ -161,8 +165,11 @@ def is_cut_short(result: Result) -> bool:
     return not (stats.complete or stats.interrupted or stats.stopped or result.traces)
 
 
-def search_quietly(system: System, options: EngineOptions) -> Result:
-    return Check(system.builder(), TABLED, options, None).run()
+def search_again(first: ModelBuilder, system: System, options: EngineOptions) -> Result:
+    """Search the network of `first` for other properties, without reporting progress."""
+    builder = cast("NetworkBuilder", system.builder())
+    builder.reuse_calls(cast("NetworkBuilder", first))
+    return Check(builder, TABLED, options, None).run()
 
 
 def compared(

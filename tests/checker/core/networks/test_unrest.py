@@ -1,9 +1,13 @@
 """`when_quiescent` does not pass in silence if it is false in a cycle that never rests."""
 
+from unittest.mock import Mock
+
 import pytest
 
 import roamcheck as api
 from roamcheck import ALL, IN_RANGE, Heal, LinkDown, LinkUp, Network, Node, Partition, counter
+from roamcheck.checker.core import check
+from roamcheck.model.classes import lowering
 
 pytestmark = pytest.mark.in_ci
 PAIR = {"n00": ["n01"], "n01": ["n00"]}
@@ -84,6 +88,17 @@ def test_a_growing_number_hides_nothing():
     result = api.hunt(beacons("counts"), nodes=2, examples=4, steps=200)
     assert not result.passes_strict
     assert any("eventually_always" in text for text in result.warnings)
+
+
+def test_the_second_search_reuses_handler_calls_and_its_time_counts(monkeypatch):
+    tables = Mock(wraps=lowering.class_nodes)
+    second = Mock(wraps=check.search_again)
+    monkeypatch.setattr(lowering, "class_nodes", tables)
+    monkeypatch.setattr(check, "search_again", second)
+    monkeypatch.setattr(check, "monotonic", lambda: 100.0 * second.call_count)
+    result = api.check(beacons("deaf", capacity=1), audit=0)
+    assert warned(result) == ["agree"]
+    assert (tables.call_count, result.stats.seconds) == (1, 100)
 
 
 class Peer(Node):

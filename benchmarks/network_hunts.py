@@ -5,6 +5,7 @@ Each figure is the median of whole commands, in alternating runs.
 
 from __future__ import annotations
 
+import argparse
 import json
 import sys
 from statistics import median
@@ -13,6 +14,7 @@ from doc_parts.tables import table
 from harness import ROAMCHECK, ROOT, run_timed, warm_up
 
 ROUNDS = 3
+HUNT = (*ROAMCHECK, "hunt", "--workers", "1", "--json", "-")
 EXAMPLES = ROOT / "examples" / "classes"
 ROUTING = (f"{ROOT}/benchmarks/models/routing_with.py:routing_with", "--nodes=16", "--examples=40")
 HUNTS = {
@@ -21,32 +23,35 @@ HUNTS = {
     'with `transport="tcp"`': (*ROUTING, "--set=transport=tcp"),
 }
 BABEL_SEEDS = {8: 60, 32: 12, 320: 1}  # by the number of nodes
+SIMULATIONS = {"SimPy, bare": (), "SimPy, checking": ("--checking",)}
 
 
 def speed(arguments: tuple[str, ...]) -> float:
-    command = [*ROAMCHECK, "hunt", *arguments, "--json", "-"]
+    command = [*HUNT, *arguments]
     run = run_timed(command, env={"PYTHONPATH": str(ROOT / "examples")})
     return float(json.loads(run.output)["steps"] / run.cpu)
 
 
 def beside_simpy(nodes: int, seeds: int) -> list[str]:
-    """SimPy takes as many steps as the hunt has taken."""
+    """Return the speed of the hunt, then that of each simulation of as many steps."""
     babel = str(EXAMPLES / "babel.py")
-    command = [*ROAMCHECK, "hunt", babel, f"--nodes={nodes}", f"--examples={seeds}", "--json", "-"]
     peer = [sys.executable, str(ROOT / "benchmarks" / "simpy_babel.py"), babel, str(nodes)]
     ours = []
-    theirs = []
+    theirs: dict[str, list[float]] = {name: [] for name in SIMULATIONS}
     for _ in range(ROUNDS):
-        run = run_timed(command)
+        run = run_timed([*HUNT, babel, f"--nodes={nodes}", f"--examples={seeds}"])
         steps = json.loads(run.output)["steps"]
         ours.append(steps / run.cpu)
-        theirs.append(steps / run_timed([*peer, str(steps)]).cpu)
-    ratio = median(b / a for a, b in zip(ours, theirs, strict=True))
-    return [str(nodes), f"{median(ours):,.0f}", f"{median(theirs):,.0f}", f"{ratio:.1f}"]
+        for name, options in SIMULATIONS.items():
+            theirs[name].append(steps / run_timed([*peer, str(steps), *options]).cpu)
+    cells = [f"{median(ours):,.0f}"]
+    for speeds in theirs.values():
+        ratio = median(b / a for a, b in zip(ours, speeds, strict=True))
+        cells.append(f"{median(speeds):,.0f} ({ratio:.1f}×)")
+    return cells
 
 
-def main() -> None:
-    warm_up()
+def print_keywords() -> None:
     rounds = [[*map(speed, HUNTS.values())] for _ in range(ROUNDS)]
     rows = [
         [
@@ -57,9 +62,24 @@ def main() -> None:
         for number, name in enumerate(HUNTS)
     ]
     print(f"\nHunts of a network\n\n{table(('hunt', 'steps per CPU second', 'ratio'), rows, 1)}")
-    rows = [beside_simpy(*each) for each in BABEL_SEEDS.items()]
-    columns = "nodes", "roamcheck", "SimPy", "ratio"
-    print(f"\nBabel, in steps per CPU second\n\n{table(columns, rows, 1)}")
+
+
+def print_babel(sizes: list[int]) -> None:
+    columns = [beside_simpy(nodes, BABEL_SEEDS[nodes]) for nodes in sizes]
+    rows = [[*row] for row in zip(["roamcheck", *SIMULATIONS], *columns, strict=True)]
+    print(f"\nBabel, in steps per CPU second\n\n{table(('Nodes', *map(str, sizes)), rows, 1)}")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument(
+        "--simpy", nargs="+", type=int, choices=BABEL_SEEDS, help="only Babel, with so many nodes"
+    )
+    sizes = parser.parse_args().simpy
+    warm_up()
+    if not sizes:
+        print_keywords()
+    print_babel(sizes or [*BABEL_SEEDS])
 
 
 if __name__ == "__main__":

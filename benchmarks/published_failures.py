@@ -67,6 +67,8 @@ def children_cpu_seconds() -> float:
 def find(failure: Failure, command: str) -> dict[str, Any] | None:
     """Return the command's finding of this failure, or None if it has none in time."""
     model, *options = f"{failure.model} {getattr(failure, command)} --first --json -".split()
+    if command == "hunt":
+        options += ["--workers", "1"]  # the limit on CPU time is for one process
     with tempfile.TemporaryDirectory() as folder:  # for the traces
         process = subprocess.run(
             [sys.executable, "-m", "roamcheck", command, str(EXAMPLES / model), *options],

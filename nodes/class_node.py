@@ -130,8 +130,10 @@ class Node:
         effects.timers[name] = tuple(seconds) if isinstance(seconds, list) else seconds
         # A timer that is already running, perhaps because `timers()` lists it, needs a reset.
         may_be_listed = hasattr(type(self), "timers") and effects.event not in CONSTRUCTION
-        if (name in effects.running or may_be_listed) and ResetTimer(name) not in effects.sends:
-            effects.sends.append(ResetTimer(name))
+        if name in effects.running or may_be_listed:
+            reset = ResetTimer(name)
+            if reset not in effects.sends:
+                effects.sends.append(reset)
 
     def cancel_timer(self, name: str) -> None:
         """Stop a timer that `set_timer` started. Does nothing if it is not running."""

@@ -164,6 +164,8 @@ class StepExecution:
         for send in sends:
             if type(send) is tuple:
                 self.transmit(node, send[0], send[1])
+            elif isinstance(send, ResetTimer):
+                self.events.append((node, "reset_timer", (send.name,)))
             elif isinstance(send, Send):
                 self.require_numbered_connections(node, send)
                 self.transmit(node, send.to, send.message, send.connection)
@@ -174,8 +176,6 @@ class StepExecution:
                 if not self.layout.has_handler(send.to, "noted"):
                     raise ModelError(f"{node} sends {send}, but {send.to} has no method `noted`")
                 self.append(send.to, ("noted", send.word))
-            elif isinstance(send, ResetTimer):
-                self.events.append((node, "reset_timer", (send.name,)))
             elif isinstance(send, Raised):
                 self.error = self.error or send.error
                 self.sync_queue = ()

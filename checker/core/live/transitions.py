@@ -117,7 +117,7 @@ class Transitions:
         if takes:
             state[takes] = state[takes][1:]
         # No node can tell in which order a handler has sent to a set, but the schedule could.
-        for name in sorted(appended, key=tuple) if appended else ():
+        for name in sorted(appended, key=tuple) if len(appended) > 1 else appended:
             state[name] = self.layout.appender(name)(state[name], tuple(appended[name]))
         if takes and not state[takes]:
             del state[takes]

@@ -100,7 +100,15 @@ def getter_for(all_reads: tuple[NodeReads, ...], kind: type) -> Getter | None:
 
 
 def are_unchanging(values: tuple[Any, ...]) -> bool:
-    return all(is_record(value) for value in values if type(value) not in UNCHANGING)
+    for value in values:  # noqa: SIM110 (a generator would triple the cost, in every step)
+        if type(value) not in UNCHANGING and not is_record(value):
+            return False
+    return True
+
+
+def fields_fingerprint(values: tuple[Any, ...], state: LiveState) -> tuple[Hashable, bool]:
+    present = [() if value is ABSENT else (value,) for value in values]
+    return fingerprint(present, state.live.definition.references)
 
 
 class ReadFields(dict[type, Getter | None]):
@@ -124,10 +132,9 @@ class ReadFields(dict[type, Getter | None]):
 
     def fingerprint(self, state: LiveState) -> tuple[Hashable, bool]:
         node = state.restore()
-        references = state.live.definition.references
         if (getter := self[state.kind]) is None:
-            return fingerprint(node, references, ignore=state.kind.ignore)
-        return fingerprint([() if v is ABSENT else (v,) for v in getter(node)], references)
+            return fingerprint(node, state.live.definition.references, ignore=state.kind.ignore)
+        return fields_fingerprint(getter(node), state)
 
 
 class Borrower:
@@ -213,8 +220,12 @@ class FieldWatch:
 
     def is_unchanged(self, name: str, node: Any) -> bool:
         """Compare a node with what it was at the previous call."""
-        is_live = type(node) is LiveState
-        if is_live and (getter := self.fields[node.kind]) is not None:
+        key: Hashable
+        if type(node) is not LiveState:
+            key, is_partial = node_identity(node), False
+        elif (getter := self.fields[node.kind]) is None:
+            key, is_partial = self.fields.fingerprint(node)
+        else:
             values = getter(node.restore())
             if name in self.values and all(map(is_, values, self.values[name])):
                 return True
@@ -222,7 +233,7 @@ class FieldWatch:
                 self.values[name] = values
             else:
                 self.values.pop(name, None)
-        key, is_partial = self.fields.fingerprint(node) if is_live else (node_identity(node), False)
+            key, is_partial = fields_fingerprint(values, node)
         is_same = self.fingerprints.get(name) == key and not is_partial
         self.fingerprints[name] = key
         return is_same

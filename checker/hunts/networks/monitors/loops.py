@@ -58,6 +58,8 @@ class LoopWatch:
         if not self.hops:
             self.has_seen_all = all(self.ask(state, name) for name in self.prop.names)
             return not self.has_seen_all or self.any_goes_astray()
+        if self.hops.keys().isdisjoint(changed):
+            return False
         names: Any = filter(self.hops.__contains__, changed)
         before = {name: self.hops[name] for name in names}
         self.has_seen_all = all(self.ask(state, name) for name in before)

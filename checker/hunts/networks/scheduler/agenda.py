@@ -36,8 +36,10 @@ def queue_of(key: Key, slot: Any, state: SparseState) -> Any:
 
 def is_in_line(key: Key, window: TimeWindow) -> bool:
     """Return whether an item has to wait for those ahead of it."""
+    if not window.ordinal:
+        return False
     is_unordered = key[0] == "learn" or (key[0] == "deliver" and key[2])
-    return bool(window.ordinal) and not is_unordered
+    return not is_unordered
 
 
 class Agenda:
@@ -82,7 +84,9 @@ class Agenda:
 
     def add(self, key: Key, window: TimeWindow) -> None:
         schedule = self.schedule if window.tag < self.instant_end else PUNCTUAL
-        time, rank, choices = schedule.moment(key, window, max(window.earliest, self.layout.now))
+        now = self.layout.now
+        earliest = window.earliest if window.earliest > now else now  # `max` is slow before 3.13
+        time, rank, choices = schedule.moment(key, window, earliest)
         if is_in_line(key, window):
             ahead = self.last.get(window.slot)
             if ahead is not None and ahead > (time, rank) and ahead[0] <= window.latest:

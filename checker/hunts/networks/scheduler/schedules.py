@@ -5,6 +5,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Sequence
+from functools import lru_cache
 from math import inf
 from random import Random
 from typing import Any
@@ -82,7 +83,8 @@ class Drawn(Punctual):
             elif self.style == "by link" and not is_timer:
                 share = self.shares.setdefault(window.slot, share)
             earliest += width if share == 1 else rounded(share * width, width)
-        self.regular_from = max(self.regular_from, earliest + 1)
+        if earliest >= self.regular_from:
+            self.regular_from = earliest + 1
         return earliest, self.rng.random(), ()
 
     def drifts(self, timer: TimeWindow) -> bool:
@@ -122,11 +124,15 @@ def is_narrow(bounds: Range) -> bool:
 
 
 def rounded(time: float, scale: int) -> int:
+    unit = rounding_unit(scale)
+    return int(time) // unit * unit
+
+
+@lru_cache
+def rounding_unit(scale: int) -> int:
     """Keep two digits of the scale, since a trace waits once for each unit of each digit."""
     unit: int = 10 ** max(0, len(str(scale)) - 2)
-    if scale > MARGIN:
-        unit = max(unit, MARGIN)
-    return int(time) // unit * unit
+    return max(unit, MARGIN) if scale > MARGIN else unit
 
 
 class Scripted(Punctual):

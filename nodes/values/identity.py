@@ -286,7 +286,9 @@ def is_copy(first: Any, second: Any) -> bool:
 def is_atomic(value: Any) -> bool:
     """Return whether a value needs no copy: a scalar, or a plain tuple of such values."""
     kind = type(value)
-    return kind in PLAIN or kind is bytes or (kind is tuple and all(map(is_atomic, value)))
+    if kind is tuple:  # most are flat, and need no call for each item
+        return PLAIN.issuperset(map(type, value)) or all(map(is_atomic, value))
+    return kind in PLAIN or kind is bytes
 
 
 def distinct(values: Iterable[T]) -> tuple[T, ...]:

@@ -50,7 +50,7 @@ def fire_in_place(
     if not (outcomes := layout.handler_calls.call_live(call, before.node)):
         return None
     ((node, sends),) = outcomes
-    if not are_plain(sends, name, state):
+    if sends and not are_plain(sends, name, state):
         layout.answered = call, outcomes
         return transitions.fire(action, state)
     layout.handler_calls.count(name, call.event, call.arguments)

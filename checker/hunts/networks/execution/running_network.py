@@ -152,16 +152,17 @@ class RunningNetwork:
         if self.doom is not None and self.attempt_dying(key, self.doom):
             return True
         layout = self.layout
+        kind, nodes, detail = key
         options: Sequence[Any] = ()
-        if (action := key[0].removeprefix(DYING)) in QUERIES:
-            options = self.triggers((action, key[1], key[2]))
+        if (action := kind.removeprefix(DYING)) in QUERIES:
+            options = self.triggers((action, nodes, detail))
             if not options:
                 return self.has_ended
-        is_local = key[0] in LOCAL_ACTIONS and key[1][-1] not in self.synchronous
-        if is_local and layout.policy.reports_drops and key[0] == "deliver":
+        is_local = kind in LOCAL_ACTIONS and nodes[-1] not in self.synchronous
+        if is_local and layout.policy.reports_drops and kind == "deliver":
             # If the message is dropped, it is the sender whose handler runs.
-            is_local = self.state[key[1][-1]].up and not self.state[("blocked", *key[1])]
-        layout.acting = key[1][-1] if is_local else None
+            is_local = self.state[nodes[-1]].up and not self.state[("blocked", *nodes)]
+        layout.acting = nodes[-1] if is_local else None
         restarts = layout.restarts
         for _ in layout.scripts.runs(choices):
             if self.is_bounded:
@@ -176,7 +177,7 @@ class RunningNetwork:
             except HandlerError as error:
                 self.catch_up()  # a violation that was missed comes first
                 if not self.has_ended:
-                    self.steps.append(GraphStep(*key, tuple(layout.scripts.taken), layout.now))
+                    self.record(key)
                     self.judgement.fail_with(error)
                 return True
             if after is None or (action == "settle" and self.is_idle(after)):
@@ -194,10 +195,14 @@ class RunningNetwork:
                 self.last_cut_off = len(self.steps)
                 layout.restarts = restarts
                 continue
-            self.steps.append(GraphStep(*key, tuple(layout.scripts.taken), layout.now))
+            self.record(key)
             self.enter(after, changed)
             return True
         return False
+
+    def record(self, key: Key) -> None:
+        fields = *key, tuple(self.layout.scripts.taken), self.layout.now
+        self.steps.append(tuple.__new__(GraphStep, fields))  # its own constructor is slow
 
     def attempt_dying(self, key: Key, doom: Doom) -> bool:
         is_spared = key[0] in UNCUT_ACTIONS or key[0].startswith(DYING)

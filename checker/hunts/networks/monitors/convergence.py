@@ -41,7 +41,8 @@ class Lapses:
             self.latest[name] = position, failure
             respite = time - self.times.get(name, self.calm_time)
             self.respites[name] = max(respite, self.respites.get(name, 0))
-        self.prolong(time, position)
+        if self.current:
+            self.prolong(time, position)
         self.unseen = set()
         self.called_at = position
 

@@ -123,12 +123,12 @@ class ReadFields(dict[type, Getter | None]):
         getter = self[kind] = getter_for(reads, kind) if is_analyzed else None
         return getter
 
-    def values_in(self, state: LiveState) -> tuple[Any, ...] | None:
-        """Return the fields, if none of them can change in place."""
+    def mutable_fingerprint(self, state: LiveState) -> tuple[Hashable, bool] | None:
+        """As `fingerprint`, but None if none of the fields can change in place."""
         if (getter := self[state.kind]) is None:
-            return None
+            return self.fingerprint(state)
         values = getter(state.restore())
-        return values if are_unchanging(values) else None
+        return None if are_unchanging(values) else fields_fingerprint(values, state)
 
     def fingerprint(self, state: LiveState) -> tuple[Hashable, bool]:
         node = state.restore()
@@ -168,8 +168,7 @@ class Borrower:
             return self.copies[name]
         known = self.known.get(name)
         if known is None or known[0] is not state:
-            is_safe = self.fields.values_in(state) is not None
-            known = self.known[name] = state, None if is_safe else self.fields.fingerprint(state)
+            known = self.known[name] = state, self.fields.mutable_fingerprint(state)
         if known[1] is not None:
             self.exposed.append(known)
         return state.restore()

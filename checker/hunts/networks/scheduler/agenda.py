@@ -95,21 +95,21 @@ class Agenda:
         heappush(self.heap, (time, rank, next(self.serials), key, choices, window))
 
     def is_pending(self, event: Event, state: SparseState) -> bool:
-        window = event[-1]
+        _, _, _, key, _, window = event
         if window.timer is not None:
             return (window.timer, 0, window.tag) in state[window.slot].clocks
         if not window.tag:
-            return self.unbounded.get(event[3]) is window
-        queue = queue_of(event[3], window.slot, state)
+            return self.unbounded.get(key) is window
+        queue = queue_of(key, window.slot, state)
         if queue and queue[0].latest == window.tag:  # nearly always
             return True
         return any(item.latest == window.tag for item in queue)
 
     def is_next_in_queue(self, event: Event, state: SparseState) -> bool:
-        window = event[-1]
-        if not is_in_line(event[3], window):
+        _, _, _, key, _, window = event
+        if not is_in_line(key, window):
             return True
-        return bool(queue_of(event[3], window.slot, state)[0].latest == window.tag)
+        return bool(queue_of(key, window.slot, state)[0].latest == window.tag)
 
     def hold(self, event: Event) -> None:
         if event[-1].tag:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import atexit
+import gc
 import logging
 import os
 import re
@@ -115,6 +117,8 @@ def main() -> None:
         collect_rarely()
         # Importing NumPy starts a thread per core, and each would spin for 2**26 cycles or more.
         os.environ.setdefault("OPENBLAS_THREAD_TIMEOUT", "4")
+    elif sys.argv[1:2] == ["hunt"]:  # its runs leave garbage, so skip only the last collection
+        atexit.register(gc.freeze)
     stdout = CheckedStream(sys.stdout)
     sys.stdout = cast(TextIO, stdout)
     sys.stderr = cast(TextIO, CheckedStream(sys.stderr, is_optional=True))

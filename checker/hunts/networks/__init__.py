@@ -17,9 +17,12 @@ and does not compile the model. Imports go down this list:
 
 A new fault of the compiler needs:
 
-* a name in `runs.MOVES`, and its actions and budget in `execution/actions.py`;
-* a weight in `scheduler/plans.py`, and a place to happen in `scheduler/proposals.py`;
-* its recovery, if it has one, in `RunningNetwork.due_moves`;
+* a name in `runs.MOVES`, and in `MESSAGE_FAULTS` if it strikes a message;
+* its actions and its budget in `execution/actions.py`;
+* its recovery in `RunningNetwork.due_moves`, and `UNCUT_ACTIONS` if it calls no handler;
+* an entry in `WEIGHED_AS` of `scheduler/plans.py`, whose `ACTIONS` must leave out its recovery;
+* a case in `Proposer.propose`, which draws its nodes;
+* a case in `counterexamples/shrinking.py`, if it changes links or names a group of nodes;
 * its label in `counterexamples/translation.py`, and its keyword in `coverage/exercise.py`;
 * a probe in `tests/support/probes.py`, without which a test fails.
 

@@ -123,7 +123,9 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
 
         running = launcher.start(network, graph, rng)
         lowest = sizes[:LONGEST_RUN_SIZES]
-        is_too_costly = fast.rounds == MOST_ROUNDS and running.timed and len(graph) not in lowest
+        is_too_costly = (
+            fast.rounds == MOST_ROUNDS and running.timer_nodes and len(graph) not in lowest
+        )
         if is_too_costly and sizes != lowest:
             return self.one_run(lowest, seed, launcher)
 

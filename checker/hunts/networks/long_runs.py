@@ -2,11 +2,12 @@
 
 Most bugs show within a few rounds of timers, but a lease expires or a counter wraps much later. A
 run costs as much as it has rounds, so the longer runs are the rarer. A hunt's seeds are
-consecutive, so choosing by their remainder gives even a short hunt its share.
+consecutive, so choosing by their remainder gives even a short hunt its share. Which
+remainders they are does not matter, as long as each kind comes early.
 """
 
-USUAL_ROUNDS = 3
-MORE_ROUNDS = 40
+USUAL_ROUNDS = 3  # a neighbour usually expires after three silent periods
+MORE_ROUNDS = 40  # a distance vector counts to 16 or 32
 MOST_ROUNDS = 300  # a counter of one byte wraps
 LONGEST_RUN_SIZES = 3  # such a run draws from so many of the hunt's lowest sizes
 FEW_NODES_SIZES = 4  # likewise, the runs of `has_few_nodes`

@@ -19,7 +19,7 @@ from roamcheck.model.compiler.durations import MICROSECONDS
 
 from .runs import PASSING, FastRun, GraphStep
 
-FEWEST_PERIODS = 8
+FEWEST_PERIODS = 8  # ordinary pauses cover fewer
 MOST_PERIODS = 512  # a number of one byte wraps, with a margin
 LONGEST_PAUSE = 30 * 86_400 * MICROSECONDS  # a timer that doubles without a limit would overflow
 STEPS_PER_NODE = 2_500  # for all long pauses of a run: the longest, if a beacon has four hearers

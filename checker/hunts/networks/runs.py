@@ -153,7 +153,7 @@ class Timing:
     calm_start: int
     end: int
     held: int  # for so long before the end, no property was false
-    round: int  # the longest timer
+    round: int
     span: int
     periods: frozenset[int]  # of all timers
     respites: Mapping[str, int]  # by property, the longest that it has held before a lapse

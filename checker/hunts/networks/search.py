@@ -185,7 +185,7 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
         super().__init__(hunter, system.hunt.strategy, **options)
         self.searched = self.unfinished = self.unjudged = 0
         # The smallest unfinished run that leaves a property unchecked, with its seed.
-        self.restless: tuple[int, GraphRun] | None = None
+        self.smallest_unfinished: tuple[int, GraphRun] | None = None
         self.restless_runs = 0
         self.guarded_because: str | None = None
         self.false_in_cycles: set[str] = set()
@@ -262,9 +262,11 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
 
     def count_unfinished(self, seed: int, run: GraphRun) -> None:
         self.unfinished += 1
-        is_smallest = self.restless is None or rank(run) < rank(self.restless[1])
+        is_smallest = self.smallest_unfinished is None or rank(run) < rank(
+            self.smallest_unfinished[1]
+        )
         if run.unchecked and is_smallest:
-            self.restless = seed, run
+            self.smallest_unfinished = seed, run
 
     def unfinished_warnings(self) -> Iterator[Caveat]:
         """A protocol may be meant to run for ever, so warn only if a property needs an end."""
@@ -274,8 +276,8 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
             yield unrest_warning(self.system, name)
         if self.restless_runs:
             yield Caveat(restless_warning(plural(self.restless_runs, "run")))
-        if self.restless is not None:
-            seed, run = self.restless
+        if self.smallest_unfinished is not None:
+            seed, run = self.smallest_unfinished
             warning = unfinished_warning(self.system, plural(self.unfinished, "run"), run.unchecked)
             size = plural(len(run.graph), "node")
             if isinstance(run, FastRun):
@@ -286,14 +288,16 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
         """Leave out what another warning names, and what `first` has given no chance."""
         if self.options.first and self.cut_short:
             return
-        named = () if self.restless is None else self.restless[1].unchecked
+        named = () if self.smallest_unfinished is None else self.smallest_unfinished[1].unchecked
         for name in self.never_judged():
             if name not in named and name not in self.false_in_cycles:
                 yield never_judged_warning(self.system, name)
 
     def unfinished_traces(self) -> dict[str, Trace]:
         trace = None
-        if self.restless is not None and isinstance(run := self.restless[1], FastRun):
+        if self.smallest_unfinished is not None and isinstance(
+            run := self.smallest_unfinished[1], FastRun
+        ):
             # The warning stands without a trace.
             with suppress(ReplayMismatch, KeyboardInterrupt), self.hunter.guarded():
                 trace = self.graph_hunter.trace_unfinished(run)

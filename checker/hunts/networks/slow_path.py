@@ -37,7 +37,7 @@ from .settings import NetworkHunt
 from .system import system_for
 
 NODES_PER_SEARCH = 24  # a search has as many runs as make up this, so all sizes take alike
-STEPS_PER_NODE = 40
+STEPS_PER_NODE = 40  # of a searched run: enough for a few rounds of timers
 SHRINKING_TRIES = 32  # forward runs on each smaller graph
 SEARCH_BUDGET = 25_000  # steps, for shrinking
 COMPILE_COST = 8  # likewise, for each pair of nodes

@@ -4,9 +4,9 @@ An edit deletes or contracts nodes, or drops links, moves or steps. Every candid
 an edit need not be valid: steps that are not enabled are skipped. Edits end in a local minimum, and
 small runs are cheap, so the shrinker also hunts anew on fewer nodes.
 
-A model may rely on what all drawn graphs have in common. So a candidate is connected, has at least
-the hunt's lowest number of nodes, and numbers them from n00 in their former order. On a user's
-topology, it is a part of that instead; see `topology/parts.py`.
+A model may rely on what all drawn graphs have in common. So a candidate is connected, has one of
+the hunt's `shrunk_sizes`, and numbers its nodes from n00 in their former order. On a user's
+topology, it is a part of that instead; see `checker/graphs/topology.py`.
 
 The budgets count steps, not seconds, so the result is the same on every machine.
 """
@@ -31,7 +31,7 @@ from roamcheck.checker.hunts.networks.settings import NetworkHunt
 
 EDIT_BUDGET = 100_000  # only a failure that needs a large network uses it up
 HUNT_BUDGET = 20_000  # for each hunt on fewer nodes
-SHORT_HUNT_BUDGET = 4_000
+SHORT_HUNT_BUDGET = 4_000  # for a hunt that is less likely to succeed
 RUNS_PER_PAIR = 25  # of nodes, in such a hunt; the runs of a tiny network soon repeat themselves
 FINAL_BUDGET = 10_000  # for dropping steps
 NODE_COST = 8  # steps, for building a node and for trying its moves that are not enabled

@@ -23,10 +23,10 @@ from roamcheck.model.compiler.durations import MICROSECONDS
 
 from .shrinking import NETWORK_EDITS, Script, Shrinker, drop_moves
 
-FEW_NODES = 6
-QUICK_SPANS = (1, 4)
+FEW_NODES = 6  # most failures need no more, and such runs are cheap
+QUICK_SPANS = (1, 4)  # the second is for a protocol that the first has mistaken for failing
 MERGERS = 24  # the candidates of `around_moves`
-NEW_SCHEDULES = 3
+NEW_SCHEDULES = 3  # fewer than without a clock, since each costs more
 # In steps, as `cost` counts them.
 SMALL_BUDGET = 20_000
 LARGE_BUDGET = 100_000

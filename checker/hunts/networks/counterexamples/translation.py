@@ -27,7 +27,7 @@ from roamcheck.checker.hunts.networks.runs import (
     FastRun,
     GraphStep,
 )
-from roamcheck.model.compiler.budget import AT_REST
+from roamcheck.model.compiler.budget import AT_REST, BUDGET_ACTIONS
 from roamcheck.model.compiler.channels import Broadcast, Ended, Timed
 from roamcheck.model.compiler.faults.common_clock import FINE_DELAYS, longest_wait, time_passed
 from roamcheck.model.compiler.faults.partitions import BUDGETED
@@ -281,13 +281,13 @@ def labels_of(step: GraphStep) -> list[Label]:
         case "return":
             return [("return", *reversed(nodes))]
         case "repeat":
-            return [("deliver again later", *nodes)]
+            return [(BUDGET_ACTIONS["duplicates"], *nodes)]
         case "fail":
             return [("crash", *nodes, "crashes")]
         case "recover":
             return [("restart", *nodes, "crashes")]
         case "early":
-            return [("timeout too early", *nodes)]
+            return [(BUDGET_ACTIONS["early_timeouts"], *nodes)]
         case "settle":
             return [(step.detail.rpartition(" ")[0],)]
         case "split":

@@ -25,7 +25,7 @@ from roamcheck.model.compiler.layout import LANE
 from roamcheck.model.rubric import Call, Workload, rubric_of
 from roamcheck.nodes.errors import ModelError, RoamcheckError
 
-GRAPHS_PER_SIZE = 5
+GRAPHS_PER_SIZE = 5  # the cost depends on the shape, so one would mislead
 
 
 def measure_costs(hunt: NetworkHunt) -> dict[str, Any] | None:

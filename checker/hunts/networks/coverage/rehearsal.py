@@ -46,7 +46,7 @@ from roamcheck.nodes.values.set_order import AgreeingOrders
 
 NODES = 3  # if the hunt allows it; with two, a property of two named nodes would cover all
 PART_NODES = 16  # of a large topology; under the guards, each node takes milliseconds to start
-RUNS = 2
+RUNS = 2  # every hunt pays for them, however short it is
 STEPS = 60  # of each, with its long pauses; a guarded step costs as much as dozens of others
 EAGER = replace(UNIFORM, eagerness=1, pace=1)
 

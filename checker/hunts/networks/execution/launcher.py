@@ -65,7 +65,7 @@ from roamcheck.nodes.learned import CLOCK_SEED, Learned
 from roamcheck.nodes.values.set_order import SOME_ORDERS, sample_warning
 
 from .actions import shape_of
-from .obstacles import class_change, why_guarded
+from .guard_reasons import class_change, why_guarded
 from .running_network import RunningNetwork
 from .watching import CallWatch, NeedsGuards
 

@@ -36,18 +36,18 @@ from .actions import Actions, Key
 LOCAL_ACTIONS = frozenset({"deliver", "timeout", "act"})  # they change no link, and crash no node
 # By action, the method that lists what a node offers for it.
 QUERIES = {"timeout": "timers", "early": "timers", "act": "actions"}
-DOOMED_STEPS = 8  # only a handler that sends can be cut, so a crash waits for one
+CRASH_STEPS = 8  # only a handler that sends can be cut, so a crash waits for one
 WHOLE_STARTS = 3  # for each run in which a crash cuts a `start`
 # No crash falls within these: most call no handler, and the others are crashes themselves.
 UNCUT_ACTIONS = frozenset({"fail", "crash", "split", "mend", "block", "heal", RENEW, ON_REST})
 
 
-class Doom(NamedTuple):
+class PendingCrash(NamedTuple):
     """A crash that is to fall within one of the next steps of these nodes; of any, if none."""
 
     nodes: tuple[str, ...] = ()
     choices: tuple[int, ...] = ()
-    steps: int = DOOMED_STEPS
+    steps: int = CRASH_STEPS
 
 
 class RunningNetwork:
@@ -74,7 +74,7 @@ class RunningNetwork:
         self.guarding = guarding
         self.transitions = Transitions(layout)
         self.actions = Actions(layout)
-        self.timed = layout.nodes_with("timers")
+        self.timer_nodes = layout.nodes_with("timers")
         self.synchronous = {name for name, _ in layout.policy.synchronous}
         self.has_local_steps = has_local_steps(layout)
         self.is_bounded = bool(monitors.constraint or self.transitions.capacity)
@@ -84,7 +84,7 @@ class RunningNetwork:
         self.version = 0  # of `state`, which a step may change in place
         self.start_choices: tuple[int, ...] = ()
         self.steps: list[GraphStep] = []
-        self.doom: Doom | None = None
+        self.pending_crash: PendingCrash | None = None
         self.is_calm = False  # whether the optional moves are over
         self.cut_offs = CutOffs()
         # Whether the constraint has stopped a step in this state, which is then not a final one.
@@ -149,7 +149,7 @@ class RunningNetwork:
         actions = self.actions[key]
         if self.judgement.ending or not actions:
             return False
-        if self.doom is not None and self.attempt_dying(key, self.doom):
+        if self.pending_crash is not None and self.attempt_dying(key, self.pending_crash):
             return True
         layout = self.layout
         kind, nodes, detail = key
@@ -204,14 +204,16 @@ class RunningNetwork:
         fields = *key, tuple(self.layout.scripts.taken), self.layout.now
         self.steps.append(tuple.__new__(GraphStep, fields))  # its own constructor is slow
 
-    def attempt_dying(self, key: Key, doom: Doom) -> bool:
+    def attempt_dying(self, key: Key, crash: PendingCrash) -> bool:
         is_spared = key[0] in UNCUT_ACTIONS or key[0].startswith(DYING)
         if key[0] == "lose":  # on a clock, its twin could take a message that is not yet due
             is_spared = self.layout.clock is not None or not self.layout.policy.reports_losses
-        if is_spared or (doom.nodes and set(doom.nodes).isdisjoint(key[1])):
+        if is_spared or (crash.nodes and set(crash.nodes).isdisjoint(key[1])):
             return False
-        is_taken = self.attempt((DYING + key[0], key[1], key[2]), doom.choices)
-        self.doom = None if is_taken or doom.steps == 1 else doom._replace(steps=doom.steps - 1)
+        is_taken = self.attempt((DYING + key[0], key[1], key[2]), crash.choices)
+        self.pending_crash = (
+            None if is_taken or crash.steps == 1 else crash._replace(steps=crash.steps - 1)
+        )
         return is_taken
 
     def is_idle(self, after: SparseState) -> bool:
@@ -283,7 +285,7 @@ class RunningNetwork:
 
     def awaited_timers(self) -> Iterator[Key]:
         """Yield the timeouts that `on_rest` waits for."""
-        for name in self.timed:
+        for name in self.timer_nodes:
             for timer in self.offered("timeout", name):
                 if timer not in self.layout.net.background:
                     yield "timeout", (name,), timer

@@ -30,6 +30,10 @@ class Judgement:
         """The first reason stands, unless a property has failed."""
         self.ending = Ending.VIOLATION if self.failures else self.ending or reason
 
+    def accept_as_held(self) -> None:
+        """Revise the ending of a run that has met a bound only after it had held for long."""
+        self.ending = Ending.HELD
+
     def fail(self, *failures: Failure) -> None:
         """End the run, if there are any."""
         if failures:

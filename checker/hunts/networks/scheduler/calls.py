@@ -13,8 +13,8 @@ from random import Random
 from roamcheck.checker.hunts.networks.execution.actions import Key
 from roamcheck.checker.hunts.networks.execution.running_network import RunningNetwork
 
-AIMED_TRIES = 4
-OTHER_TRIES = 8
+AIMED_TRIES = 4  # each try calls the function, so they are few
+OTHER_TRIES = 8  # if these fail too, `last_resort` tries more
 WEIGHTS = (1, 1, 1, 0.2, 4)  # of a function, in one run
 # Of the calls in a model with `settles`, those that try their function's latest arguments. Only a
 # client that returns to the same broker races with what that has yet to settle.

@@ -3,15 +3,15 @@
 **Whatever `check` can do within the declared budgets has a chance in a run.** A heuristic may weigh
 the steps, but may not exclude one. An execution alternates pauses and moves, so two things suffice:
 
-* Any pause may be a *walk*: any number of the network's own steps, each drawn from all that are
-  enabled, after any delay. There is a pause before each move, each recovery, and the end.
+* Any pause may be a random *walk*: any number of the network's own steps, each drawn from all that
+  are enabled, after any delay. There is a pause before each move, each recovery, and the end.
 * Any enabled move may follow, since each budget has turns of its own and a recovery needs none.
 
 Most exceptions are those of size. A run has a limit of steps, and one pause gets a part of it. A
 delay has two digits (`schedules.py`). In a network of over 45 nodes, one side of a partition is
 small (`proposals.py`). Besides, no crash cuts a handler that `on_rest` calls, or that a loss calls
 on a clock. The rule is about finite executions: the endless part of a run follows one fair
-schedule. `test_reach.py` compares the drawn histories with those of `fire`.
+schedule. `tests/support/histories.py` compares the drawn histories with those of `fire`.
 
 Walks alone would seldom build a routing table before they break it. So most pauses follow the run's
 plan (`plans.py`), which makes some kinds of move rare and exaggerates the rest.
@@ -26,7 +26,7 @@ from itertools import islice
 from random import Random
 
 from roamcheck.checker.hunts.networks.execution.actions import Key
-from roamcheck.checker.hunts.networks.execution.running_network import Doom, RunningNetwork
+from roamcheck.checker.hunts.networks.execution.running_network import PendingCrash, RunningNetwork
 from roamcheck.checker.hunts.networks.monitors.judgement import generalized
 from roamcheck.checker.hunts.networks.pauses import (
     RECOVERY_FACTOR,
@@ -63,7 +63,7 @@ DUE_SHARE = 0.4  # of the moves at least, while one is due; a node that stays do
 UNLIMITED_MOVES = 20  # the turns of a budget without a limit; a free run may have any more
 RETRIED_TURNS = 2  # in which nothing was enabled; a link cannot return before its loss is noticed
 PROPOSALS = 12  # for each move; most kinds are disabled in most places
-PATIENCE = 8  # one wait takes at most this fraction of a run's steps
+WAIT_DIVISOR = 8  # one wait gets an eighth of the steps, since the network may never rest
 # A model with `on_rest` promises little before its first rest. So most of its runs *warm up*: they
 # rest after their first move, begin with the usual arguments of functions, and spend their budgets.
 REST_SHARES = (0, 0.2, 0.5)  # of a run's later moves, which wait for rest too
@@ -85,7 +85,7 @@ class Driver(ABC):
         self.limits = limits
         self.max_steps = max_steps = limits.steps
         self.names = [*running.layout.nodes]
-        self.patience = max(max_steps // PATIENCE, 4 * len(self.names))  # steps, for one wait
+        self.steps_per_wait = max(max_steps // WAIT_DIVISOR, 4 * len(self.names))
         self.proposer = Proposer(running, plan.aim, rng)
         self.interference = Interference(rng)
         self.walk_share = 0.0  # of the pauses
@@ -129,9 +129,8 @@ class Driver(ABC):
                 left += 1
         if self.has_rest_move:
             self.calm_down()
-            self.rest(
-                is_patient=not running.monitors.needs_rest
-            )  # otherwise the run's end waits for it
+            # If a property needs rest, the run's end waits for that anyway.
+            self.rest(waits_long=not running.monitors.needs_rest)
 
     def settle(self) -> None:
         """End the run fairly, without further optional moves."""
@@ -170,7 +169,7 @@ class Driver(ABC):
         )
 
     def calm_down(self) -> None:
-        """Stop what would go on disturbing the network after its last move."""
+        """Draw no further faults. One that already waits for its step may still strike."""
         self.interference.calm_down()
 
     def is_over(self) -> bool:
@@ -216,7 +215,12 @@ class Driver(ABC):
         return any(map(self.move, self.rng.sample(due, len(due))))
 
     def make_optional_move(self, turns: Turns) -> bool:
-        """Draw a move of `may` or a fault, and charge it to its own budget."""
+        """Draw a move of `may` or a fault, and charge it to its own budget.
+
+        This is where a crash is drawn: as "fail" from the budget `crashes`, as DYING within a
+        handler, or as "crash" from `may`. Only one within the first `start` is drawn elsewhere, in
+        `RunningNetwork.starting`.
+        """
         groups = {action: group for group, left in turns.items() if left for action in group}
         weights = [self.plan.weights[WEIGHED_AS.get(action, action)] for action in groups]
         for action in self.rng.choices([*groups], weights, k=PROPOSALS):
@@ -231,7 +235,7 @@ class Driver(ABC):
 
     def move(self, key: Key) -> bool:
         if key[0] == DYING:
-            self.running.doom = Doom(key[1])
+            self.running.pending_crash = PendingCrash(key[1])
             return True
         self.running.catch_up()  # the move may end a violation that has lasted since a rest
         is_taken = not self.is_over() and self.running.attempt(key)
@@ -242,7 +246,7 @@ class Driver(ABC):
     def repeat(self, move: GraphStep) -> None:
         """Make a move of another run. A crash within a handler waits for a step of its node."""
         if move.action.startswith(DYING):
-            self.running.doom = Doom(move.nodes, move.choices)
+            self.running.pending_crash = PendingCrash(move.nodes, move.choices)
             move = move._replace(action=move.action.removeprefix(DYING))
         if move.action == ON_REST:
             self.rest(move.choices)
@@ -272,6 +276,7 @@ class Driver(ABC):
 
     def planned_pause(self, rest_share: float) -> None:
         rng = self.rng
+        # Whatever its plan, a run has some moves at rest (0), and some almost at once (30).
         pace = self.plan.pace if rng.random() < 0.7 else rng.choice((0, 30))
         if not self.has_rest_move:
             self.advance(pace)
@@ -279,7 +284,7 @@ class Driver(ABC):
             if rng.random() >= EARLIEST_RESTS:
                 self.advance(0)
             has_moved = bool(self.proposer.latest[0])
-            self.rest(is_patient=self.is_warming_up and has_moved)
+            self.rest(waits_long=self.is_warming_up and has_moved)
             self.is_warming_up &= not has_moved
         else:
             self.advance(pace)
@@ -302,13 +307,13 @@ class Driver(ABC):
             return rng.choice((0, 0, 0, 1, 1, 2, 3))
         if kind < 0.9:
             return rng.randint(1, 8 + 2 * len(self.names))
-        return int(self.patience ** rng.random())
+        return int(self.steps_per_wait ** rng.random())
 
     def maybe_age(self, moves: int) -> None:
         """Perhaps make a long pause, in a run of so many moves; see `pauses.py`."""
         running = self.running
         rng = self.rng
-        if not running.timed or self.is_over() or not is_long(rng, len(self.names), moves):
+        if not running.timer_nodes or self.is_over() or not is_long(rng, len(self.names), moves):
             return
         start = len(running.steps)
         end = min(start + self.pause_steps, self.max_steps)
@@ -345,12 +350,12 @@ class Driver(ABC):
 
     # ---- on_rest ---------------------------------------------------------------------------------
 
-    def rest(self, choices: tuple[int, ...] = (), is_patient: bool = False) -> None:
+    def rest(self, choices: tuple[int, ...] = (), waits_long: bool = False) -> None:
         """Wait for `on_rest`, and make that move. A timer may retry until the next move, though."""
         running = self.running
         steps = (RESTLESS_STEPS if self.is_restless else REST_STEPS) * len(self.names)
-        if is_patient:
-            steps = max(steps, self.max_steps // PATIENCE)
+        if waits_long:
+            steps = max(steps, self.max_steps // WAIT_DIVISOR)
         self.await_rest(self.position_after(steps))
         self.is_restless = not running.has_ended and not self.has_finished_work()
         if not self.is_restless and not self.is_over():

@@ -62,7 +62,11 @@ class EventLoop:
             self.repeatable_from = len(self.running.steps)
 
     def running_durations(self) -> list[int]:
-        tags = (tag for name in self.running.timed for _, _, tag in self.running.state[name].clocks)
+        tags = (
+            tag
+            for name in self.running.timer_nodes
+            for _, _, tag in self.running.state[name].clocks
+        )
         return [duration for tag in tags if (duration := self.clock.windows[tag].duration)]
 
     def run_until(self, time: float, rank: float, max_steps: int) -> None:

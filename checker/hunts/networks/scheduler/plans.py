@@ -18,7 +18,7 @@ from roamcheck.checker.hunts.plans import plan_digits
 # A plan has few digits, so a rare action has the weight of a similar one.
 WEIGHED_AS = {"early": "lose", "split": "cut", "block": "down", "heal": "up", DYING: "fail"}
 ACTIONS = sorted(MOVES - {"recover", "mend", ON_REST, *WEIGHED_AS})  # those three are not drawn
-WEIGHTS = (1, 1, 1, 1, 0.1, 0.1, 4, 4)
+WEIGHTS = (1, 1, 1, 1, 0.1, 0.1, 4, 4)  # of an action; none is 0, which would exclude it
 TABLES = {
     "pace": (0.1, 0.3, 1, 3, 0, 0.03, 0.3, 1),
     "slow": (0, 0, 0.1, 0.2, 0.4, 0, 0.2, 0.4),

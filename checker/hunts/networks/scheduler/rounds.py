@@ -12,7 +12,7 @@ class Rounds:
         self.running = running
 
     def has_timers(self) -> bool:
-        return any(self.running.offered("timeout", name) for name in self.running.timed)
+        return any(self.running.offered("timeout", name) for name in self.running.timer_nodes)
 
     def is_resting(self) -> bool:
         running = self.running
@@ -35,7 +35,7 @@ class Rounds:
         """Serve the pending slots in turn, and return whether the network has come to rest.
 
         A message crosses any network in as many turns as it has nodes. After several times that,
-        the timers and moves must not wait any longer.
+        the timers and moves must not wait any longer. Even two nodes get 20 turns, for a handshake.
         """
         running = self.running
         for _ in range(20 + 4 * len(running.layout.nodes)):

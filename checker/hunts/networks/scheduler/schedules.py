@@ -18,7 +18,7 @@ from roamcheck.model.compiler.faults.common_clock import MARGIN
 # A time, the rank among the events of that time, and the choices of the step.
 Moment = tuple[int, float, tuple[int, ...]]
 Range = tuple[int, int]  # the least and the greatest duration of a timer
-RESTLESS_SHARE = 0.25  # of the runs, whose delays vary to the end
+VARYING_SHARE = 0.25  # of the runs, whose delays vary to the end
 
 
 class Punctual:
@@ -61,7 +61,7 @@ class Drawn(Punctual):
 
     def calm_down(self) -> None:
         self.is_calm = True
-        if self.rng.random() >= RESTLESS_SHARE:
+        if self.rng.random() >= VARYING_SHARE:
             self.steady_from = self.clock.layout.now + self.period() + self.crossing_time()
 
     def moment(self, key: Key, window: TimeWindow, earliest: int) -> Moment:

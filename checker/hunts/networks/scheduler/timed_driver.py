@@ -52,7 +52,7 @@ class TimedDriver(Driver):
     ) -> None:
         plan = replace(plan, eagerness=max(plan.eagerness, LEAST_EAGERNESS))
         super().__init__(running, plan, rng, limits)
-        self.patience = min(self.patience, PAUSE_STEPS * len(self.names))
+        self.steps_per_wait = min(self.steps_per_wait, PAUSE_STEPS * len(self.names))
         self.events = EventLoop(running, self.interference)
         self.timeline = self.events.timeline
         self.rule = TimedEnding(self.events, limits)
@@ -129,7 +129,7 @@ class TimedDriver(Driver):
         running = self.running
         wait = self.schedule.crossing_time()
         end = running.layout.now + wait
-        for _ in range(self.patience):
+        for _ in range(self.steps_per_wait):
             agenda = self.events.agenda
             agenda.redraw([key for key in agenda.unbounded if key[0] == "settle"], 2 * wait)
             before = len(running.steps)
@@ -138,9 +138,10 @@ class TimedDriver(Driver):
                 return
 
     def advance(self, pace: float) -> None:
+        """Time sets the pace here. Most moves meet full tables; the exact odds are guesses."""
         running = self.running
         rng = self.rng
-        limit = min(self.max_steps, len(running.steps) + self.patience)
+        limit = min(self.max_steps, len(running.steps) + self.steps_per_wait)
         time = running.layout.now
         if not time and rng.random() < 0.8:
             time = self.start_up_time()
@@ -162,7 +163,7 @@ class TimedDriver(Driver):
         patient run then goes on for as long as a question and its answer need to cross the network.
         """
         running = self.running
-        end = self.position_after(self.patience)
+        end = self.position_after(self.steps_per_wait)
         self.events.run_until(time, self.rng.random(), end)
         if len(running.steps) < end or not self.plan.is_patient:
             return len(running.steps) < end
@@ -291,8 +292,8 @@ class TimedDriver(Driver):
         while not running.has_ended and not late.isdisjoint(agenda.unbounded.values()):
             if len(running.steps) >= end:
                 agenda.redraw([*agenda.unbounded])
-            else:
-                self.events.run_until(inf, inf, len(running.steps) + 1)
+                break
+            self.events.run_until(inf, inf, len(running.steps) + 1)
         self.count_pause(start, end)
 
     def follow(self, steps: Sequence[GraphStep]) -> None:
@@ -321,7 +322,7 @@ class TimedDriver(Driver):
         running = self.running
         if not running.moves_left():
             self.await_detection()
-        for _ in range(self.patience):
+        for _ in range(self.steps_per_wait):
             if running.moves_left() or not running.wants_renewal() or self.is_over():
                 return
             self.events.run_until(inf, inf, len(running.steps) + 1)

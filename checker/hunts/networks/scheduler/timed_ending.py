@@ -1,8 +1,9 @@
 """The rule that ends a run on the clock, which may neither come to rest nor repeat a state.
 
 Periodic timers prevent the one, and a growing sequence number the other. So the run is judged by
-how long its properties have held, or failed to. A *round* is the duration of the longest timer. A
-*span* is some rounds, and more in a larger network, where news may cross one hop in each.
+how long its properties have held, or failed to. A *round* is the longest timer, or the time that
+news needs to cross the network if that is more. A *span* is some rounds, and more in a larger
+network, where news may cross one hop in each.
 """
 
 from __future__ import annotations
@@ -59,7 +60,7 @@ class TimedEnding:
             owes_response = self.monitors.responses.awaits_response(len(self.running.steps))
             if not self.monitors.needs_rest and not owes_response:
                 self.monitors.note_settled()
-                self.judgement.ending = Ending.HELD
+                self.judgement.accept_as_held()
 
     def run_to_end(self, max_steps: int) -> None:
         """Go on until the run rests, repeats a state, has held for long, or is suspected."""

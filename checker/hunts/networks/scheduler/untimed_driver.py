@@ -49,7 +49,7 @@ class UntimedDriver(Driver):
         return replace(
             run,
             rounds=run.rounds if needs_rounds else USUAL_ROUNDS,
-            longest_pause=most_periods(run.steps) if self.running.timed else 0,
+            longest_pause=most_periods(run.steps) if self.running.timer_nodes else 0,
         )
 
     def follow(self, steps: Sequence[GraphStep]) -> None:
@@ -73,11 +73,11 @@ class UntimedDriver(Driver):
     def advance(self, pace: float, held: Collection[Any] = ()) -> None:
         """With no `pace`, go on until the network rests."""
         running = self.running
-        timeouts = self.rng.randrange(1 + int(2 * self.plan.timers * len(running.timed)))
-        end = self.position_after(self.patience)
+        timeouts = self.rng.randrange(1 + int(2 * self.plan.timers * len(running.timer_nodes)))
+        end = self.position_after(self.steps_per_wait)
         self.serve(end, pace, self.plan.timers, timeouts, held)
         if len(running.steps) >= end:  # it may never rest, and the moves need steps too
-            self.patience = 4 * len(self.names)
+            self.steps_per_wait = 4 * len(self.names)
             if self.plan.is_patient:  # or else a large table may never be complete before a move
                 self.work.drain(self.max_steps // 2)
 
@@ -85,7 +85,7 @@ class UntimedDriver(Driver):
         self.advance(0, held=self.running.actions.settles)
 
     def walk(self, steps: int) -> None:
-        timed = len(self.running.timed)
+        timed = len(self.running.timer_nodes)
         timeouts = heavy_tailed(self.rng, RETRIES + timed) if timed else 0
         self.serve(self.position_after(steps), 0, self.rng.choice(WALK_TIMERS), timeouts)
 
@@ -105,7 +105,7 @@ class UntimedDriver(Driver):
                 pending = [slot for slot in pending if slot not in held]
             if timeouts and (not pending or random() < timer_share / len(pending)):
                 timeouts -= 1
-                key = self.proposer.offer("timeout", self.rng.choice(running.timed))
+                key = self.proposer.offer("timeout", self.rng.choice(running.timer_nodes))
                 if key and running.attempt(key):
                     stuck.clear()
             elif len(stuck) == len(pending):
@@ -151,7 +151,7 @@ class UntimedDriver(Driver):
         fires = defaultdict[str, bool](lambda: self.rng.random() < share)
         while self.work.drain(end):
             before = running.version
-            for name in running.timed:
+            for name in running.timer_nodes:
                 for timer in filter(fires.__getitem__, running.offered("timeout", name)):
                     if len(running.steps) < end and running.attempt(("timeout", (name,), timer)):
                         self.work.drain(end)

@@ -84,7 +84,7 @@ class UntimedEnding:
         running = self.running
         watched = self.monitors.lasting if self.rounds > USUAL_ROUNDS else ()
         failed: list[Failure] = []
-        for name in running.timed:
+        for name in running.timer_nodes:
             for timer in running.offered("timeout", name):
                 if len(running.steps) < max_steps and running.attempt(("timeout", (name,), timer)):
                     failed += filter(None, (prop.flag(running.state, {name}) for prop in watched))

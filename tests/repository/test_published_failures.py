@@ -13,7 +13,7 @@ from roamcheck import IN_RANGE
 from support.commands import roamcheck
 
 CHEAP = [(name, "check") for name in ("no-route", "detour", "draft-04", "chord")]
-MISSED = [("unknown-number", "check"), ("self-entry", "hunt")]
+MISSED = [("unknown-number", "check"), ("self-entry", "hunt"), ("self-entry-cause", "hunt")]
 COSTLY = [
     (name, command)
     for name, failure in FAILURES.items()

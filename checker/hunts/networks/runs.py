@@ -170,6 +170,7 @@ class FastRun(HuntRun):
     ending: Ending = Ending.REST
     is_restless: bool = False  # whether it has waited in vain for `on_rest` after its last move
     false_in_cycle: tuple[str, ...] = ()  # of `when_quiescent`, in the cycle in which it ends
+    relapsing: tuple[str, ...] = ()  # of `eventually_always`, false within its last good rounds
     unchecked: tuple[str, ...] = ()  # the properties that need the end which it lacks
     judged: frozenset[str] = frozenset()  # the properties that it could have shown to be false
     rounds: int = USUAL_ROUNDS  # as `rounds_of`, if its end has depended on that

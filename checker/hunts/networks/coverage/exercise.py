@@ -96,7 +96,7 @@ def exercise_of(
         claims.append((NEVER_RENEWED, RENEW in actions))
     refuted = frozenset(str(text) for text, is_refuted in claims if is_refuted)
     supported = frozenset(str(text) for text, _ in claims) - refuted
-    warnings = [*observed_warnings(running, classes)]
+    warnings = [*observed_warnings(running, classes), *map(relapse_warning, run.relapsing)]
     if not hunt.selected:
         warnings += unrequested_failures(layout.net, layout.guards.texts)
     return Exercise(
@@ -107,6 +107,13 @@ def exercise_of(
         warnings=tuple(dict.fromkeys(warnings)),
         supported=frozenset() if run.failures else supported,  # a failure ends a run early
         refuted=refuted,
+    )
+
+
+def relapse_warning(name: str) -> Caveat:
+    return Caveat(
+        f"{name} still turned false at the end of a long run, so it may never hold for good;"
+        " without a latency, any timer can fire at any time"
     )
 
 

@@ -49,6 +49,7 @@ class UntimedDriver(Driver):
         return replace(
             run,
             rounds=run.rounds if needs_rounds else USUAL_ROUNDS,
+            relapsing=tuple(sorted(self.rule.relapsing)),
             longest_pause=most_periods(run.steps) if self.running.timer_nodes else 0,
         )
 

@@ -12,6 +12,7 @@ from roamcheck.checker.hunts.networks.runs import REST, Ending
 from .rounds import Rounds
 
 COMPARED_ROUNDS = 8  # while all is well, a long run looks for a repeated state once in so many
+LATE_ROUNDS = 8  # of a long run; in earlier ones, a protocol may still be converging
 
 
 class UntimedEnding:
@@ -23,6 +24,7 @@ class UntimedEnding:
         self.work = work
         self.rounds = rounds
         self.is_prolonged = False  # whether the run has gone on where a usual one ends
+        self.relapsing: set[str] = set()  # as in `FastRun`
 
     def settle(self, max_steps: int) -> None:
         """End the run fairly, in rounds that serve what is pending and fire each timer once.
@@ -51,7 +53,7 @@ class UntimedEnding:
             is_good = is_resting and not failed and not self.monitors.needs_rest
             good_rounds = good_rounds + 1 if is_good else 0
             if good_rounds >= self.rounds and responses.may_end(len(running.steps)):
-                return self.close_held()
+                return self.close_held(failing, good_rounds)
             self.is_prolonged |= good_rounds >= USUAL_ROUNDS
             if failed and self.is_prolonged:  # a relapse, which may come again after as long
                 enough = len(failing) + 1
@@ -71,11 +73,20 @@ class UntimedEnding:
             seen[form] = len(failing), len(running.steps)
             failing.append(failed + self.fire_timers(max_steps, is_resting))
         if good_rounds >= enough and not responses.awaits_response(len(running.steps)):
-            return self.close_held()
+            return self.close_held(failing, good_rounds)
         is_out_of_steps = len(running.steps) >= max_steps
         return running.end(Ending.STEP_LIMIT if is_out_of_steps else Ending.CONSTRAINT)
 
-    def close_held(self) -> None:
+    def close_held(self, failing: list[list[Failure]], good_rounds: int) -> None:
+        """End after good rounds, but note what was false within the last of them, or is now.
+
+        A round may repair what its timeouts break. If a number grows, no cycle proves that endless.
+        """
+        if not self.running.has_ended:
+            recent = failing[-LATE_ROUNDS:] if good_rounds > 2 * LATE_ROUNDS else []
+            self.relapsing.update(failure.property for failed in recent for failure in failed)
+            state = self.running.state
+            self.relapsing.update(prop.name for prop in self.monitors.lasting if prop.flag(state))
         self.monitors.note_settled()
         self.running.end(Ending.HELD)
 

@@ -182,6 +182,38 @@ def test_a_late_relapse_is_found_and_shrunk():
     assert (result.exit_code, len(result.findings[0].graph)) == (1, 2)
 
 
+class Doubter(Node):
+    """Doubts from each of its first timeouts until the answer. Its count prevents a cycle."""
+
+    def __init__(self, doubts):
+        self.doubts = doubts
+        self.is_sure = True
+
+    def timers(self):
+        return {"ask": 1}
+
+    def timeout(self, name):
+        self.doubts -= 1
+        self.is_sure = self.doubts < 0
+        self.send(self.name, "answer")
+
+    def receive(self, sender, message):
+        self.is_sure = True
+
+
+@pytest.mark.in_ci
+@pytest.mark.parametrize(("doubts", "passes"), [(10, True), (10**9, False)])
+def test_a_lapse_that_each_round_repairs_fails_a_strict_hunt(doubts, passes):
+    def is_sure(node: Doubter):
+        return node.is_sure
+
+    def model(graph):
+        return Network({n: Doubter(doubts) for n in graph}, graph, eventually_always=[is_sure])
+
+    result = api.hunt(model, nodes=2, examples=1, seed=SEEDS[MORE_ROUNDS], strategy="swarm")
+    assert (result.exit_code, result.passes_strict) == (0, passes)
+
+
 def test_a_property_that_was_never_judged_fails_a_strict_test(roamcheck):
     with pytest.warns(api.RoamcheckWarning, match="never judged"):
         roamcheck(beacons, nodes=2, examples=1).holds()

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import Network, Program, check, hunt, replay, search
+from roamcheck.checker.hunts.networks.runs import Shortfall
 from roamcheck.checker.scopes import ladder
 from roamcheck.checker.scopes.networks import rungs
 from roamcheck.checker.scopes.networks.groups import Grouping, content, every_graph
@@ -146,7 +147,8 @@ def one_rung(monkeypatch):
 @pytest.mark.usefixtures("one_rung")
 def test_the_scopes_of_a_hunt_start_connected():
     result = hunt(f"{MODELS}:sociable", nodes=2, seconds=600, strategy="random")
-    assert result.passes_strict
+    assert result.ok
+    assert result.warnings == (Shortfall.NO_STEP,)  # its nodes are silent
     assert [(each.graphs, each.is_closed) for each in result.scopes] == [(1, True)]
 
 

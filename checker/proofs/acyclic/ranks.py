@@ -372,7 +372,8 @@ class Evidence:
         varies = self.rising[1, first] or self.rising[-1, first]
         if first in self.labels or not varies:
             return inf
-        wrong, tied = 0, -1
+        wrong = 0
+        tied = -1
         for key in rank:
             wrong |= tied & self.rising[key]
             tied &= self.equal[key]

@@ -221,7 +221,8 @@ class FieldWatch:
         """Compare a node with what it was at the previous call."""
         key: Hashable
         if type(node) is not LiveState:
-            key, is_partial = node_identity(node), False
+            key = node_identity(node)
+            is_partial = False
         elif (getter := self.fields[node.kind]) is None:
             key, is_partial = self.fields.fingerprint(node)
         else:

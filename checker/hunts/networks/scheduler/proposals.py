@@ -81,7 +81,8 @@ class Proposer:
 
     def propose(self, action: str) -> Key | None:
         """Return a step of the environment that is likely to be enabled."""
-        running, rng = self.running, self.rng
+        running = self.running
+        rng = self.rng
         if action in MESSAGE_FAULTS:
             channels = [*filter(is_channel, running.pending())]
             return (action, rng.choice(channels), "") if channels else None
@@ -117,7 +118,8 @@ class Proposer:
         return tuple(name for name in everyone if (name in side) == is_inside)
 
     def nodes_for(self, action: str, who: str) -> tuple[str, ...]:
-        rng, state = self.rng, self.running.state
+        rng = self.rng
+        state = self.running.state
         if action in ("up", "down") and self.latest[0] in ("up", "down") and rng.random() < 0.2:
             return tuple(rng.sample(self.latest[1], 2))  # a link flaps
         if action == "up":

@@ -111,7 +111,11 @@ class Check(Exhaustive, StoresStates, OfModel):
         64, (64, 128), "Size of the state fingerprints; more bits make a collision less likely."
     )
     audit: int | None = option(
-        None, "N", "Test a `holds` with this many steps on live objects.", shown="by size", least=0
+        None,
+        "N",
+        "Test a `holds` with this many steps on live objects.",
+        shown="by model size",
+        least=0,
     )
     master: str | None = option(
         None, "URL", "Spark's master URL.", shown="that of spark-submit, else local[*]"
@@ -209,7 +213,10 @@ class Scopes(ScopeSizes, Exhaustive, StoresStates, OfProtocol):
     advice: ClassVar = {"moves": "it allows any number of moves"}
 
     concurrent_moves: int | None = like(
-        ScopeSizes, "concurrent_moves", None, shown="2, unless pending is given"
+        ScopeSizes,
+        "concurrent_moves",
+        None,
+        shown="the model's, else 2 unless `moves` or `pending` is given",
     )
     max_memory: int | None = like(Check, "max_memory", None)
     debug: bool = like(Exhaustive, "debug", False, doors=(COMMAND,))
@@ -248,9 +255,7 @@ class GraphScopes(Exhaustive, StoresStates, OfNetwork):
     advice: ClassVar = {"pending": "bound the concurrent moves instead"}
 
     nodes: Sizes | None = option(None, "N|A-B", "Check the model on every `graph` of these sizes.")
-    concurrent_moves: int | None = like(
-        ScopeSizes, "concurrent_moves", None, shown="the model's, else 2 unless moves is given"
-    )
+    concurrent_moves: int | None = like(Scopes, "concurrent_moves", None)
     moves: Sizes | None = option(
         None, "N|A-B", "Check every graph with at most N optional moves in all.", shown="any number"
     )

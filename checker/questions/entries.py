@@ -60,7 +60,7 @@ class Entry(NamedTuple):
         texts = {}
         for name, kinds in self.owners().items():
             if taught := {
-                self.worded(k.noun): about
+                self.worded(k.noun_in_help or k.noun): about
                 for k, about in kinds.items()
                 if k.__name__ not in untaught
             }:

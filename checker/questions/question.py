@@ -80,6 +80,7 @@ class Asked(NamedTuple):
 @record(frozen=True)
 class Question:
     noun: ClassVar[str]  # names the kind in messages and in the help
+    noun_in_help: ClassVar[str] = ""  # a wider noun, for kinds whose common options are alike
     chosen_by: ClassVar[str] = ""
     advice: ClassVar[Mapping[str, str]] = {}  # what to do instead of an option that it lacks
     doors: ClassVar[tuple[str, ...]] = DOORS

@@ -59,7 +59,7 @@ class Runs(LocalQuestion):
         None,
         "N",
         "Number of runs.",
-        shown=f"{DEFAULT_RUNS:,}, or any within a time limit",
+        shown=f"{DEFAULT_RUNS:,}, or as many as fit in `seconds`",
         most=10_000_000,
         for_suite=True,
     )
@@ -177,7 +177,10 @@ class HuntedGraphs(Question):
 class GraphHunt(HuntedGraphs, AnyHunt, OfNetwork):
     noun = "a hunt of a model"
     chosen_by = "a Python model and --nodes"
+    section = Runs.section
     advice: ClassVar = dict.fromkeys(("moves", "kinds"), "use Network(may=, at_most=)")
+
+    steps: int | None = like(Runs, "steps", None, shown="usually 20,000 or more")
 
     def load(self) -> GraphSystem:
         from roamcheck.checker.hunts.networks.system import load_network_hunt
@@ -236,6 +239,7 @@ class Costs(ProtocolRuns):
     noun = "a comparison of costs"
     chosen_by = "--cost, --brokers and no model"
 
+    examples: int | None = like(Runs, "examples", None, help="Pairs of runs.")
     cost: bool = option(
         False, SWITCH, "Compare the messages and bytes of a variant with those of its base."
     )

@@ -34,11 +34,14 @@ class ScopeSizes(Question):
     concurrent_moves: int | None = option(
         None,
         "K",
-        "Check every network of the sizes under any number of moves, this many between two"
-        " moments of rest.",
+        "Check every network of the given sizes. Allow any number of moves, but only this many"
+        " between two moments of rest.",
     )
     pending: int | None = option(
-        None, "K", "Likewise, but allow any move while fewer messages or detections are pending."
+        None,
+        "K",
+        "Check every network of brokers, allowing a move while fewer than this many messages or"
+        " disconnects await handling.",
     )
 
 

@@ -83,7 +83,7 @@ class ProtocolAxes(Sweep):
     client_links: Axis = like(OfProtocol, "client_links", ())
     radio: Axis = like(OfProtocol, "radio", ())
     losses: int | None = option(
-        None, "N", "The N of each unreliable radio. A scenario keeps its own losses.", most=1000
+        None, "N", "How many messages `radio` may lose. A scenario keeps its own limit.", most=1000
     )
 
     def conflicts(self) -> Iterator[Conflict]:
@@ -98,7 +98,7 @@ class SeededSweep(Sweep):
     seeds: int | Iterable[int] | None = option(10_000, "N", "Seeds per configuration.", least=0)
     seed: int = option(0, "N", "The first seed.", least=0, most=2**62)
     strategy: str | None = like(Runs, "strategy", Runs.strategy)
-    steps: int | None = like(Runs, "steps", None)
+    steps: int | None = like(Runs, "steps", None, shown="that of `hunt`")
 
     def conflicts(self) -> Iterator[Conflict]:
         yield from super().conflicts()
@@ -167,6 +167,7 @@ class ScenarioSweep(GeneratedSizes, ProtocolAxes, GridSweep):
 @record(frozen=True, kw_only=True)
 class HuntSweep(HuntSizes, ProtocolAxes, SeededSweep):
     noun = "a hunt with --brokers"
+    noun_in_help = "a hunt"
     chosen_by = "no model"
     advice: ClassVar = ONE_RUN | {
         "loss": "lose messages with --radio silent:N",
@@ -180,6 +181,7 @@ class HuntSweep(HuntSizes, ProtocolAxes, SeededSweep):
 @record(frozen=True, kw_only=True)
 class GraphHuntSweep(HuntedGraphs, SeededSweep):
     noun = "a hunt with --nodes or --graph"
+    noun_in_help = "a hunt"
     advice: ClassVar = ONE_RUN | {"loss": "lose messages with Network(losses=N)"}
 
     nodes: Sizes | None = like(HuntedGraphs, "nodes", None)
@@ -191,7 +193,7 @@ class ScopeSweep(ScopeSizes, ProtocolAxes):
     chosen_by = "--brokers, --concurrent-moves or --pending, and no model"
     advice: ClassVar = {**Scopes.advice, "loss": "a loss is a move there; use --radio silent"}
 
-    max_states: int | None = like(GridSweep, "max_states", None)
+    max_states: int | None = like(GridSweep, "max_states", None, shown="that of `check`")
     mutant: Axis = like(OfProtocol, "mutant", ())
 
     def conflicts(self) -> Iterator[Conflict]:
@@ -202,13 +204,14 @@ class ScopeSweep(ScopeSizes, ProtocolAxes):
 @record(frozen=True, kw_only=True)
 class GraphScopeSweep(Sweep):
     noun = "a model's scopes"
+    noun_in_help = "scopes"
     chosen_by = "--nodes, and --moves or --concurrent-moves"
     section = "Search"
 
     nodes: Sizes | None = like(GraphScopes, "nodes", None)
     moves: Sizes | None = like(GraphScopes, "moves", None)
     concurrent_moves: int | None = like(ScopeSizes, "concurrent_moves", None)
-    max_states: int | None = like(GridSweep, "max_states", None)
+    max_states: int | None = like(ScopeSweep, "max_states", None)
 
 
 @record(frozen=True, kw_only=True)

@@ -10,6 +10,7 @@ from __future__ import annotations
 import csv
 import re
 import unicodedata
+from collections import Counter
 from typing import NamedTuple
 
 import networkx as nx
@@ -23,6 +24,8 @@ ARROW = r"\s*(?:<?-+>|--|–)\s*|\s+-\s+"
 SEPARATORS = ("\t", ";", ",", "|", ARROW, " ")  # a name or a weight may contain a later one
 # Comments, Excel's hint, and the attributes that networkx writes.
 IGNORED = re.compile(r"""^\s*"?(#|%|//|sep=).*|\s(#|//)(?!\d)[^"]*$|\{('.*)?\}\s*$""")
+# What may be the rest of a name, as in `Rack #A` or `Rack # 2`. Words after a space are a comment.
+NAME_SUFFIX = r" +(#|//)([^\s\d#/][^\s,;|]*| (\w|\d+)(?= *($|[,;|\t])))"
 WEIGHT = re.compile(r"[-+]?[.,]?\d[\d.,]*(e[-+]?\d+)? ?[a-zµ%/]*|inf|nan|n/?a|null|-|", re.I)
 CONTACT_PLAN = re.compile(r"^ *a\s+(contact|range)(\s+[+\d]\S*){4}", re.MULTILINE)  # as ION has it
 NODE_TABLE = re.compile(r"(id|node|name),(label|name|lat|latitude|lon|longitude)", re.I)
@@ -49,6 +52,7 @@ def parse_edge_list(text: str) -> tuple[nx.Graph[str], str | None]:
     """Return the graph, and a warning if it is a guess."""
     if CONTACT_PLAN.search(text):
         raise ValueError("looks like a contact plan; write only the two nodes of each contact")
+    text = text.replace("\xa0", " ")
     lines = split_lines(text)
     if is_matrix([line.cells for line in lines]):
         raise ValueError("looks like an adjacency matrix; write one link in each line")
@@ -64,15 +68,34 @@ def parse_edge_list(text: str) -> tuple[nx.Graph[str], str | None]:
     if several := list_among_names(pairs):
         doubt = f"{show(several)} may be several nodes"
         advice = "write one link in each line under the header source,target, or rename that node"
+    if whole_name := name_cut_by_comment(text, links):
+        doubt = f"{show(whole_name)} may be one name, but its end was read as a comment"
+        advice = "put such names in double quotes, and comments on lines of their own"
     if doubt is None or not pairs:
         return nx.Graph(pairs), None
     first = "–".join(map(show, pairs[0]))
     return nx.Graph(pairs), f"{doubt}; took {first} as the first link; {advice}"
 
 
+def name_cut_by_comment(text: str, links: list[Line]) -> str | None:
+    """Return a text such as `Rack #A`, if dropping its "comment" may have merged two nodes."""
+    originals = text.splitlines()
+    uses = Counter(name for line in links for name in ends(line))
+    for line in links:
+        original = originals[line.number - 1]
+        if not IGNORED.search(original):
+            continue
+        for name in ends(line):
+            # If only spaces separate the names, then no name contains one.
+            found = re.search(rf"[,;|\t>–-] *({re.escape(name)}{NAME_SUFFIX})", original)
+            if found and uses[name] > 1:
+                return found[1]
+    return None
+
+
 def split_lines(text: str) -> list[Line]:
     """Split at the separator that suits the most lines, and leave out empty rows and columns."""
-    texts = [IGNORED.sub("", line) for line in text.replace("\xa0", " ").splitlines()]
+    texts = [IGNORED.sub("", line) for line in text.splitlines()]
     for number, content in enumerate(texts, 1):
         if content.count('"') % 2:
             raise ValueError(f"line {number} has an unclosed quote; keep each link in one line")

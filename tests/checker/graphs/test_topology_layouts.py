@@ -104,6 +104,21 @@ def test_no_other_layout_is_taken_for_links_in_silence():
             assert_not_misread(written(rows, rng), graph)
 
 
+@pytest.mark.in_ci
+@pytest.mark.parametrize("separator", [",", "; ", "\t", " -> "])
+def test_a_comment_that_may_be_part_of_a_name_is_doubted(separator):
+    for first, second in ("Rack #A", "Rack #B"), ("Rack # 1", "Rack # 2"), ("Rack //old", "Rack"):
+        _, guess = parse(f"hub{separator}{first}\nhub{separator}{second}")
+        assert guess.startswith(f'"{first}" may be one name')
+        found, guess = parse(f'hub{separator}"{first}"\nhub{separator}"{second}"')
+        assert ({*literal(found)}, guess) == ({"hub", first, second}, None)
+
+
+def test_a_clear_comment_gets_no_warning():
+    for text in "a,b # a slow one\nb,c", "a b #slow\nb c", "a,b,5 #slow\nb,c,1", "a,b\nb,c #slow":
+        assert_read(text, {"a": ["b"], "b": ["a", "c"], "c": ["b"]})
+
+
 def test_plain_pairs_get_no_warning():
     for graph, rng in graphs():
         links = links_of(graph)

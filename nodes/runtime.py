@@ -58,6 +58,12 @@ class Runtime:
     sealed: Collection[str] = ()  # as `Network.sealed`, but for every network
     patient_timers: Collection[str] = ()  # without time, they wait until no message is in flight
     run_cut: CutRunner | None = None  # if a call's sends do not show where a crash can cut it
+    reports_disconnects: bool = False  # to a node that has no `link_down`, as a socket does
+    supports_counters: bool = True  # whether a check can renumber a `counter` in such a node
+    reruns_handlers: bool = True  # in each order of the sets that they build; see `built_sets.py`
+    has_cheap_states: bool = True  # so that a warning is worth a second search
+    serves_clocks: bool = False  # by itself, with or without a `latency`
+    isolates_globals: bool = False  # each node has its own
 
     def why_not_handlers_alone(self) -> str | None:
         """Return why a run of the network needs more than calls of its nodes' handlers, or None."""
@@ -149,11 +155,6 @@ def runtime_of(kind: object) -> Runtime:
     """Return the runtime of a node class, which may be a frozen one."""
     runtime: Runtime = stored_attribute(kind, "__runtime__", PLAIN_RUNTIME)
     return runtime
-
-
-def reruns_handlers(runtime: Runtime) -> bool:
-    """Return whether calls are repeated in the orders of their built sets; see `built_sets.py`."""
-    return runtime.why_not_handlers_alone() is None
 
 
 def shared_runtime(runtimes: Iterable[Runtime]) -> Runtime:

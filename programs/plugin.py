@@ -80,6 +80,12 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
             sealed=ALWAYS_SEALED,
             patient_timers=(PATIENT_CLOCK,),
             run_cut=run_cut_step,
+            reports_disconnects=True,
+            supports_counters=False,
+            reruns_handlers=False,
+            has_cheap_states=False,
+            serves_clocks=True,
+            isolates_globals=True,
         )
 
     @override

@@ -10,7 +10,7 @@ from roamcheck.model.network import Network, kind_of, network_runtime, sealed_pa
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.nodes.guards.purity import Guards
-from roamcheck.nodes.runtime import Hooks, reruns_handlers
+from roamcheck.nodes.runtime import Hooks
 from roamcheck.nodes.snapshot import is_snapshot
 
 from .user_code import function_moves, property_functions
@@ -46,7 +46,7 @@ class NetworkGuards:
         nodes = (node for nodes in self.network.initial_nodes() for node in nodes.values())
         frozen = [type(n) for n in nodes if not isinstance(n, Blueprint) and not is_snapshot(n)]
         guards = FunctionGuards([*frozen, *function_moves(self.network)], self.network.harmless)
-        guards.explores_built_sets = reruns_handlers(network_runtime(self.network))
+        guards.explores_built_sets = network_runtime(self.network).reruns_handlers
         return guards
 
     @cached_property

@@ -13,7 +13,6 @@ from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards.explored_sets import ExploredScope
 from roamcheck.nodes.guards.holes import FULL_SCOPE, Scope, Wording, find_order_holes
 from roamcheck.nodes.guards.reachability import Scan
-from roamcheck.nodes.runtime import reruns_handlers
 from roamcheck.nodes.values.all_orders import node_view
 from roamcheck.nodes.values.set_order import convert_sets
 from roamcheck.nodes.values.sets import CHOICE_SETS
@@ -65,7 +64,7 @@ def set_warnings(
     if class_scan is None:  # else they are copied for each delivery
         inputs += [convert_sets(message, CHOICE_SETS) for message in messages]
     functions = [unwrap(getattr(function, "func", function)) for function in properties]
-    if unsettled is not None and reruns_handlers(network_runtime(network)):
+    if unsettled is not None and network_runtime(network).reruns_handlers:
         kinds = [node.kind if isinstance(node, Blueprint) else type(node) for node in nodes]
         outside = [*properties, *function_moves(network)]
         scope = ExploredScope(scan, kinds, outside, unsettled, executed)

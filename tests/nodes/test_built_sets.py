@@ -190,7 +190,7 @@ def test_a_trace_replays_under_any_hash_seed(kind, write, tmp_path):
 def test_a_trace_of_a_release_has_the_interpreters_order(kind, write, tmp_path, monkeypatch):
     path = write(kind, ORDER.format("set('abcdefgh')"), "n.out is None")
     with monkeypatch.context() as patch:
-        patch.setattr(type(PLAIN_RUNTIME), "why_not_handlers_alone", lambda _: "it is of 0.5")
+        patch.setitem(vars(PLAIN_RUNTIME), "reruns_handlers", False)  # as up to 0.5
         check(path)["ok"].trace.save(tmp_path / "old.jsonl")
     assert "built_sets" not in (tmp_path / "old.jsonl").read_text()
     assert replay(tmp_path / "old.jsonl", path).length == 1

@@ -347,7 +347,7 @@ class CycleSearch:
         """Name the lines to mark, if only numbers grow and a check could renumber them."""
         network = self.network
         has_overlap = network.concurrent_moves != ALL
-        if network_runtime(network).why_not_handlers_alone() or not (has_overlap or network.may):
+        if not network_runtime(network).supports_counters or not (has_overlap or network.may):
             return found
         rising = dict.fromkeys(self.parts.rising_numbers(states[len(states) // 2], states[-1]))
         if not any(found.part.startswith(f"attribute {name} ") for _, name in rising):

@@ -23,7 +23,6 @@ from roamcheck.model.network import ALL, Network
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 from roamcheck.nodes.learned import FORMER_SETS, NOTHING_LEARNED, Learned
-from roamcheck.nodes.runtime import reruns_handlers
 
 from .loading import load_network, without_unset
 from .system import UNNAMED, NetworkSystem
@@ -84,7 +83,7 @@ def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSyst
         system = replace(system, merges_dicts=ordered_classes is not None, excluded_failures=())
     if inputs.get("version") == "0.3.0":  # which checked `leads_to` in both ways
         system = replace(system, pairing=Pairing.DISTINCT | Pairing.SAME)
-    if reruns_handlers(system.runtime) and "built_sets" not in inputs:  # up to release 0.5
+    if system.runtime.reruns_handlers and "built_sets" not in inputs:  # up to release 0.5
         learned |= Learned(runtime_settings={FORMER_SETS: 1})
     if inputs["format"] != NETWORK_TRACE_3:
         learned = system.runtime.as_released(inputs.get("version"), learned)

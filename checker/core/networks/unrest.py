@@ -29,7 +29,6 @@ from roamcheck.checker.core.verdicts.verdict import (
 from roamcheck.model.compiler.predicates.properties import declared_properties
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import RoamcheckError
-from roamcheck.nodes.runtime import reruns_handlers
 
 from .buildable import BuildableNetwork
 
@@ -57,7 +56,7 @@ def with_unrest_warnings(result: Result, options: EngineOptions, search: Search)
     # Whoever has stopped the search, or asked for its first failure, is waiting for the result.
     if stats.interrupted or result.failure or (result.traces and not stats.complete):
         return result
-    if not reruns_handlers(system.runtime) or not (names := open_to_doubt(result, system)):
+    if not system.runtime.has_cheap_states or not (names := open_to_doubt(result, system)):
         return result
     is_likely = stats.complete and bool(stats.transitions_by_action.get("timeout"))
     most = MAX_STATES if is_likely else GLANCED_STATES

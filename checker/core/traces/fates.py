@@ -89,9 +89,8 @@ def is_detected(executed: ExecutedStep, node: str) -> bool:
     labels = [spec.name for spec in executed.model.layout.slots]
     state: Any = executed.before[labels.index(node)]
     has_handler = method_of(state.node, "link_down") is not None
-    # A runtime with sockets reports the end through those.
-    has_runtime = runtime_of(node_class(state.node)).why_not_handlers_alone() is not None
-    return bool(state.up) and (has_handler or has_runtime)
+    has_sockets = runtime_of(node_class(state.node)).reports_disconnects
+    return bool(state.up) and (has_handler or has_sockets)
 
 
 def is_delivery_to_crashed_node(step: Step, before: State) -> bool:

@@ -19,7 +19,10 @@ def has_few_nodes(seed: int) -> bool:
 
 
 def is_patient(seed: int) -> bool:
-    """Return whether a run waits for a flood to end, and for `time_limit`, even at a high cost."""
+    """Return whether a run waits for a flood to end, and for `time_limit`, even at a high cost.
+
+    Most bugs need neither wait, so only one seed in four pays. Seed 0 does, for the shortest hunt.
+    """
     return seed % 4 == 0
 
 

@@ -24,8 +24,10 @@ from .limits import Limits
 SPAN_ROUNDS = 8  # expiries usually take three or four periods; this leaves as many again
 NODES_PER_ROUND = 4  # a span has one more round for so many nodes
 SUSPECT_SPANS = 16  # a distance vector that counts to 64, by one in each round, stays below this
-SUSPECT_STEPS = 25_000  # a costly run may be suspected sooner
-HOLD_STEPS = 300  # for each node and each of a run's `rounds`; a lease may last for an hour
+# In a busy network, so many spans exceed the limit of steps, and the run would end with no finding.
+SUSPECT_STEPS = 25_000  # after these, fewer rounds suffice; a quarter of the usual limit
+# If a beacon of a second runs beside a lease of an hour, a span has 28,800 beacons of each node.
+HOLD_STEPS = 300  # so a run also passes after these, for each node and each of its `rounds`
 # After so many different states, a number probably grows. Only one in so many is then compared.
 EAGER_COMPARISONS = 24
 LAZY_COMPARISONS = 8
@@ -159,7 +161,7 @@ class TimedEnding:
         return time >= self.timeline.unseen_wait() + self.round_time()
 
     def owes_time(self) -> bool:
-        """The default `time_limit` gives way if it takes too many steps; the user's does not."""
+        """Return whether the user has set a `time_limit` that has yet to pass."""
         if not self.timeline.has_stated_limit():
             return False
         return self.layout.now - self.lapses.good_time < self.timeline.unseen_wait()

@@ -19,7 +19,7 @@ from roamcheck.checker.hunts.networks.pauses import LONGEST_PAUSE, any_scale
 from roamcheck.checker.hunts.networks.runs import WAIT, Ending, GraphStep
 from roamcheck.model.compiler.durations import MICROSECONDS, parse_time_limit
 from roamcheck.model.compiler.faults.common_clock import MARGIN
-from roamcheck.model.network import TIME_LIMIT
+from roamcheck.model.network import DefaultBudget
 from roamcheck.nodes.moments import PROPERTIES
 
 from .agenda import Agenda
@@ -64,7 +64,7 @@ class Timeline:
         return self.time_limit if self.layout.reads_clock() else 0
 
     def has_stated_limit(self) -> bool:
-        return self.layout.net.time_limit != TIME_LIMIT
+        return not isinstance(self.layout.net.time_limit, DefaultBudget)
 
     def may_idle(self) -> bool:
         """Return whether days can pass without a step, and the model sets no limit to that."""

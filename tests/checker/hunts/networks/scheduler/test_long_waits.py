@@ -71,10 +71,11 @@ def has_no_stale_binding(agent: Agent):
     return not agent.is_stale()
 
 
-def agents(graph, life, tick=0, limit=60, prop=uses_no_stale_binding):
+def agents(graph, life, tick=0, limit=None, prop=uses_no_stale_binding):
     nodes = {name: Agent(life, tick) for name in graph}
     moves = [Inject("n00", "packet")]
-    return Network(nodes, graph, may=moves, at_most=1, latency=1, time_limit=limit, always=[prop])
+    stated = {"time_limit": limit} if limit else {}
+    return Network(nodes, graph, may=moves, at_most=1, latency=1, always=[prop], **stated)
 
 
 @pytest.mark.parametrize("prop", [uses_no_stale_binding, has_no_stale_binding])
@@ -95,6 +96,11 @@ def test_a_limit_that_no_run_can_reach_fails_a_strict_hunt():
     assert result.ok
     assert not result.strict().ok
     assert hunt(agents, 2, steps=1_600, life=DAY, tick=1, limit=200).strict().ok
+
+
+def test_a_stated_limit_counts_even_if_it_equals_the_default():
+    assert Shortfall.EXPIRY in hunt(agents, 2, steps=100, life=DAY, tick=1, limit=60).warnings
+    assert Shortfall.EXPIRY not in hunt(agents, 2, steps=100, life=DAY, tick=1).warnings
 
 
 class Head(Node):

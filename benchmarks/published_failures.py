@@ -94,7 +94,7 @@ def cell(failure: Failure, command: str) -> str:
     seconds = children_cpu_seconds() - start
     if finding is None:
         return f"missed in {seconds:.0f} s"
-    return f"{finding['nodes']}/{finding['moves']}/{finding['length']}, {seconds:.1f} s"
+    return "{nodes} nodes, {moves} moves, {length} steps".format(**finding) + f", {seconds:.1f} s"
 
 
 def main() -> None:
@@ -102,10 +102,10 @@ def main() -> None:
     parser.add_argument("--rows", nargs="+", choices=FAILURES, default=list(FAILURES))
     parser.add_argument("--commands", nargs="+", choices=COMMANDS, default=COMMANDS)
     args = parser.parse_args()
-    print("Each finding: nodes/moves/steps, CPU time")
-    print("failure".ljust(16), *(command.ljust(18) for command in args.commands))
+    print("Times are CPU seconds.")
+    print("failure".ljust(16), *(command.ljust(35) for command in args.commands))
     for name in args.rows:
-        cells = [cell(FAILURES[name], command).ljust(18) for command in args.commands]
+        cells = [cell(FAILURES[name], command).ljust(35) for command in args.commands]
         print(name.ljust(16), *cells, flush=True)
 
 

@@ -63,7 +63,7 @@ def cluster():
 
 
 def run_detangle():
-    """Print the number of steps. detangle has no disk, so the files are replaced by hand."""
+    """Print the number of steps. detangle has no disk, so its files get a stand-in."""
     import detangle
 
     files = {}

@@ -163,10 +163,10 @@ def headlines() -> str:
     for name, (model, style) in HEADLINES.items():
         row = stored[name]
         runs = [row["runs"].get(tool) for tool in ("roamcheck", "spin", "naive")]
-        seconds = [f"{median(map(cost, each)):.1f} s" if each else MISSING for each in runs]
+        seconds = [f"{median(map(cost, each)):.1f} s" if each else "not run" for each in runs]
         rows.append(
             [
-                f"{model} (`{name}`)",
+                model,
                 style,
                 f"{median_of(row, 'roamcheck', 'states'):,.0f}",
                 *seconds,

@@ -47,7 +47,7 @@ def verdict_table() -> str:
 
     def cell(protocol: str, prop: str) -> str:
         if not_applicable(PROPERTIES[prop], PROTOCOLS[protocol]):
-            return "–"
+            return "n/a"
         if (protocol, prop) not in shortest:
             return "holds"
         length, scenario = shortest[protocol, prop]

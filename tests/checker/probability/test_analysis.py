@@ -1,4 +1,4 @@
-"""Probabilities of small networks and scenarios, against values that are derived by hand."""
+"""Probabilities of small networks and scenarios, against values that are derived in closed form."""
 
 import asyncio
 from dataclasses import dataclass, replace

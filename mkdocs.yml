@@ -26,12 +26,9 @@ plugins:
             docstring_section_style: list
 markdown_extensions:
   - toc: { permalink: true }
-  - pymdownx.superfences:
-      custom_fences:
-        - { name: mermaid, class: mermaid, format: !!python/name:pymdownx.superfences.fence_div_format }
+  - pymdownx.highlight # Pygments marks the tokens during the build, and site.css colours them
+  - pymdownx.superfences
 extra_css: [docs/site.css]
-extra_javascript: # draws the charts; without a network they stay text
-  - https://cdn.jsdelivr.net/npm/mermaid@11/dist/mermaid.min.js
 validation:
   omitted_files: ignore # pages that are linked and not in the menu
   absolute_links: warn

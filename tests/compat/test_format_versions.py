@@ -1,0 +1,231 @@
+"""Every version of every format has a stored sample, which today's code understands.
+
+A sample's folder names the release or commit that wrote it, or for a scenario, that accepted it.
+Of `0.4.0/many`, most files of jobs are left out: version 3 takes over 5,000 searches.
+The samples that are only listed here are opened by the other tests of this folder.
+"""
+
+import asyncio
+import json
+import re
+import socket
+import tomllib
+
+import pyarrow.parquet as pq
+import pytest
+
+from roamcheck.programs.searches.deviations.stored import Subtree
+from roamcheck.server.broker.peers import parse_tree
+from roamcheck.server.broker.service import BrokerService
+from support.commands import roamcheck
+from support.stored import RESUMABLE, SAMPLES, copy_sample, json_lines, snapshot
+
+pytestmark = pytest.mark.in_ci
+
+ROOT = SAMPLES.parents[2]
+# The file that bears each marker.
+FILES = {
+    "scenario/1": "c5a61bd/scenario.toml",
+    "scenario/2": "0.2.0/two-way-chat.toml",
+    "scenario/3": "0.5.0/free-filters.toml",
+    "scenario/4": "0.6.0/twice.toml",
+    "trace/1": "c5a61bd/traces/turn.jsonl",
+    "trace/2": "0.2.0/two-way-chat.phoenix.delivered.jsonl",
+    "trace/3": "0.5.0/free-filters.mft-pubsub.delivered.jsonl",
+    "trace/4": "0.6.0/twice.mft-pubsub-r+untidy.only_neighbours.jsonl",
+    "network-trace/1": "c5a61bd/network-trace.jsonl",
+    "network-trace/2": "0.4.0/tally.is_small.jsonl",
+    "network-trace/3": "0.6.0/deviations/traces/shop.sold_once.jsonl",
+    "network-trace/4": "0.7.0/auction.rests.jsonl",
+    "network-trace/5": "clocks/old-old.jsonl",
+    "network-trace/6": "clocks/fresh-old.jsonl",
+    "log/1": "0.2.0/logs/store.ndjson",
+    "log/2": "0.2.0/logs/writer.ndjson",
+    "log/3": "0.8.0/logs/n00.ndjson",
+    "network/1": "0.2.0/logs/network.json",
+    "sweep/1": "c5a61bd/sweep/sweep.json",
+    "sweep/2": "0.3.0/odds/sweep.json",
+    "sweep/3": "0.4.0/many/sweep.json",
+    "sweep/4": "0.5.0/hunt/sweep.json",
+    "sweep/5": "0.6.0/deviations/sweep.json",
+    "sweep/6": "0.7.0/scopes/sweep.json",
+    "outcomes/1": "0.6.0/deviations/jobs/part-dcd90fea-f3ea-4995-a6df-343599f9d4ec.parquet",
+    "outcomes/2": "0.7.0/outcomes.parquet",
+    "grid/1": "b2185363/grid/grid.json",
+    "probability/1": "0.3.0/odds/grid.jsonl",
+    "costs/1": "87839d24/costs.json",
+    "evaluation/1": "0.2.0/evaluation/runs.parquet",
+    "database/1": "0.2.0/database/roamcheck-database.json",
+    "checkpoint 1": "c5a61bd/checkpoint/checkpoint.json",
+    "frontier 1": "e5db5db/frontier/checkpoint.json",
+    "frontier 2": "c5a61bd/frontier/checkpoint.json",
+    "broker/1": "633964c/connection.txt",
+}
+
+
+def sample(version):
+    return SAMPLES / FILES[version]
+
+
+def copy_folder(version, tmp_path):
+    release, folder, _ = FILES[version].split("/")
+    return copy_sample(release, folder, tmp_path)
+
+
+def output_of(*command):
+    """Return what a successful command prints, with single spaces between the words."""
+    result = roamcheck(*command)
+    assert (result.returncode, result.stderr) == (0, "")
+    return " ".join(result.stdout.split())
+
+
+def versions_in_source():
+    """Return each version up to the newest. Not every marker is in `model/formats.py`."""
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
+    versions = set()
+    for folder in project["tool"]["setuptools"]["package-dir"].values():
+        for path in (ROOT / folder).rglob("*.py"):
+            source = path.read_text(encoding="utf-8")
+            for name, newest in re.findall(r'"roamcheck-([a-z-]+[/ ])(\d+)"', source):
+                versions.update(f"{name}{number}" for number in range(1, int(newest) + 1))
+    return versions
+
+
+def test_every_version_that_the_source_knows_has_a_sample():
+    assert versions_in_source() == set(FILES)
+    for version in FILES:
+        assert f"roamcheck-{version}".encode() in sample(version).read_bytes(), version
+
+
+@pytest.mark.parametrize(
+    ("version", "table"),
+    [("scenario/2", "events"), ("scenario/3", "free"), ("scenario/4", "expect")],
+)
+def test_scenario_keeps_what_its_version_added(version, table):
+    shown = json.loads(output_of("scenarios", "show", sample(version), "--json=-"))
+    stored = tomllib.loads(sample(version).read_text(encoding="utf-8"))
+    assert shown["format"] == stored["format"]
+    assert shown[table] == stored[table]
+
+
+@pytest.mark.parametrize(
+    ("version", "options"),
+    [
+        ("trace/2", ()),
+        ("trace/3", ()),
+        ("trace/4", ("--protocol", SAMPLES / "0.6.0/greeter.py:untidy")),
+        ("network-trace/3", ("--model", SAMPLES / "0.6.0/till.py:shop")),
+        ("network-trace/4", ("--model", SAMPLES / "0.7.0/radio.py:auction")),
+    ],
+)
+def test_trace_replays_to_its_violation(version, options):
+    header, *steps = json_lines(sample(version).read_text(encoding="utf-8"))
+    result = roamcheck("replay", sample(version), *options)
+    assert result.returncode == 0, result.stderr
+    assert f"{header['property']}, {len(steps)} steps" in result.stdout
+    assert "every step has been replayed" in " ".join(result.stdout.split())
+
+
+@pytest.mark.parametrize(
+    ("release", "model", "steps"), [("0.2.0", "models.py:store", 4), ("0.8.0", "clocks.py", 7)]
+)
+def test_logs_are_a_run_of_their_model(release, model, steps):
+    output = output_of("validate", SAMPLES / release / "logs", "--of", SAMPLES / release / model)
+    assert output.startswith(f"a run of the model: 4 lines, {steps} steps")
+
+
+REPORTED = {
+    "grid/1": "losses=1 35 violated in 4 steps violated in 5 steps",
+    "sweep/2": "copies=1 0.1 0.19 0.19 copies=2 0.1 0.0361 0.0361",  # records of probability/1
+    "sweep/3": "searched undecided 327 3,128",
+    "sweep/4": "mft-pubsub 77 of 93",  # the lines of pseudocode that the hunt reached
+    "sweep/5": "sold_once violated 11",
+    "sweep/6": "neighbours_agree in n2-concurrent1. Shrunk to 2 nodes, 2 moves, 3 steps",
+}
+
+
+@pytest.mark.parametrize("version", REPORTED)
+def test_report_shows_the_stored_results(version, tmp_path):
+    assert REPORTED[version] in output_of("report", copy_folder(version, tmp_path), "--master=none")
+
+
+@pytest.mark.parametrize("version", ["outcomes/1", "outcomes/2"])
+def test_outcomes_of_a_job_are_decoded(version):
+    jobs = [Subtree.from_text(row["result"]) for row in pq.read_table(sample(version)).to_pylist()]
+    largest = max((job.outcomes for job in jobs), key=len)
+    ends = [(outcome.end.value, outcome.steps) for outcome in largest.values()]
+    assert ends == [("rest", 8), ("rest", 7), ("rest", 9)]
+
+
+@pytest.mark.parametrize("version", ["checkpoint 1", "frontier 1", "frontier 2"])
+def test_checkpoint_is_recognized_and_archived(version, tmp_path):
+    folder = copy_folder(version, tmp_path)
+    result = roamcheck("check", "two-brokers-subscribe", "--checkpoint", folder, "--resume")
+    assert result.returncode == 0
+    assert snapshot(folder / "previous-1") == snapshot(sample(version).parent)
+
+
+def test_database_supplies_the_violation_that_one_run_misses(tmp_path):
+    model = SAMPLES / "0.2.0/models.py:store"
+    search = ("search", model, "--property=kept", "--examples=1", "--seed=3", "--json=-")
+    assert roamcheck(*search).returncode == 3
+    assert roamcheck(*search, "--database", copy_folder("database/1", tmp_path)).returncode == 1
+
+
+def test_evaluation_keeps_its_marker_and_columns(tmp_path):
+    """Only the tools of users read this table, so it is the writer that must not change."""
+    assert roamcheck(*RESUMABLE["evaluation"], tmp_path).returncode == 0
+    new = pq.read_schema(tmp_path / "runs.parquet")
+    old = pq.read_schema(sample("evaluation/1"))
+    assert new.metadata[b"format"] == old.metadata[b"format"]
+    assert set(new) >= set(old)
+
+
+def key_paths(data):
+    if isinstance(data, list):
+        return {path for item in data for path in key_paths(item)}
+    if isinstance(data, dict):
+        return {(key, *path) for key, value in data.items() for path in {(), *key_paths(value)}}
+    return set()
+
+
+def test_paired_costs_keep_their_marker_and_keys():
+    """Only the tools of users read this record, so it is the writer that must not change."""
+    options = ("--cost", "--brokers=2-3", "--examples=5", "--seed=1", "--json=-")
+    new = json.loads(
+        roamcheck("search", "--protocol", SAMPLES / "87839d24/mine.py", *options).stdout
+    )
+    old = json.loads(sample("costs/1").read_bytes())
+    assert new["format"] == old["format"]
+    # The keys under "dropped" depend on the runs that were drawn.
+    assert {path for path in key_paths(old) if "dropped" not in path[:-1]} <= key_paths(new)
+
+
+def test_broker_answers_a_recorded_client_as_the_first_broker_did():
+    """The client subscribes, publishes an event, and receives it."""
+    lines = [line.split(b" ", 1) for line in sample("broker/1").read_bytes().splitlines(True)]
+    requests = [line for sender, line in lines if sender == b"client"]
+    recorded = [line for sender, line in lines if sender == b"broker" and b'"ack"' not in line]
+
+    async def converse(listener):
+        host, port = listener.getsockname()
+        broker = BrokerService("b1", parse_tree({"b1": f"{host}:{port}"}), None, print)
+        serving = asyncio.create_task(broker.serve(listener))
+        reader, writer = await asyncio.open_connection(host, port)
+        # How many acknowledgements are sent, and when, depends on timing.
+        answers = (json.loads(line) async for line in reader if b'"ack"' not in line)
+        try:
+            for line in requests:
+                writer.write(line)
+                # Wait for each answer, or the broker may put two into one frame.
+                if b'"ack"' not in line:
+                    expected = json.loads(recorded.pop(0))
+                    answer = await anext(answers)
+                    assert {key: answer.get(key) for key in expected} == expected
+        finally:
+            writer.close()
+            serving.cancel()
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        asyncio.run(asyncio.wait_for(converse(listener), timeout=30))
+    assert not recorded

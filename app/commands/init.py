@@ -181,7 +181,7 @@ def init_variant(file: str, algorithm: str) -> None:
     option = f"--protocol {shlex.quote(file)}"
     report.say(f"wrote {file}, a variant of {starter_base(module)}; edit, check and hunt it:")
     report.say(f"  roamcheck check {SCENARIO} {option} --strict")
-    report.say(f"  roamcheck hunt {option} --seconds 60")
+    report.say(f"  roamcheck hunt {option} --regressions --seconds 60")
 
 
 def write_new_file(file: str, text: str) -> None:

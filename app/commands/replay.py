@@ -131,7 +131,8 @@ def replay_command(
         report.warn(f"error: {printable(path)}: does not replay: {error}")
         if change := recordings.protocol_change(system, recording):
             report.warn(f"note: {change}")
-        is_users_code = system.trace_files.required_target is not None
+        files = system.trace_files
+        is_users_code = files.required_target is not None or files.required_protocol is not None
         if is_users_code and "--steps-only" not in str(error):
             report.warn("note: --steps-only runs the same schedule against changed code")
         sys.exit(ExitCode.DISAGREES)

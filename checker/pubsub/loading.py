@@ -7,6 +7,7 @@ from typing import Any
 
 from roamcheck.checker.core.support.options import require_integer
 from roamcheck.checker.core.system.system import System
+from roamcheck.model.formats import VARIANT_SOURCE
 from roamcheck.model.scenario import Scenario
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.readings import NAMED_SETS
@@ -43,4 +44,6 @@ def configure_scenario(
             f"readings takes the name of a set ({sets}); single values go into reading"
         )
     mutant = options.pop("mutant", None)
-    return ScenarioSystem(make_config(scenario, **options), mutant, file=file)
+    lacks_variant = scenario.source.startswith(VARIANT_SOURCE) and options.get("protocol") is None
+    config = make_config(scenario, **options)
+    return ScenarioSystem(config, mutant, file=file, lacks_variant=lacks_variant)

@@ -38,6 +38,7 @@ from roamcheck.model.scenario import as_data, to_toml
 from roamcheck.model.scenario import warnings as scenario_warnings
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.guards.functions import FunctionGuards
+from roamcheck.nodes.quoting import printable
 from roamcheck.spec.properties import is_required
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
 
@@ -68,6 +69,7 @@ class ScenarioSystem(System):
     mutant: str | None = None
     algorithms: Mapping[str, ModuleType] | None = None  # instrumented copies
     random_losses: frozenset[Channel] | None = None  # if set, these lose without a budget
+    lacks_variant: bool = False  # the scenario shows a variant's bug, but no protocol was named
 
     @property
     def name(self) -> str:
@@ -309,8 +311,17 @@ class ScenarioBuilder(ModelBuilder):
         scenario = self.system.config.effective_scenario()
         if self.system.random_losses is not None:  # then a budget of 0 does not rule losses out
             scenario = replace(scenario, assume=replace(scenario.assume, radio="reliable"))
-        problem = assignment_problem()
-        return [*scenario_warnings(scenario), *([Caveat(problem)] if problem else [])]
+        warnings = [*scenario_warnings(scenario)]
+        if problem := assignment_problem():
+            warnings.append(Caveat(problem))
+        if self.system.lacks_variant:
+            warnings.append(
+                Caveat(
+                    f"this scenario was {printable(scenario.source)}, but only its base has been"
+                    " checked; name the one that you mean with --protocol, or protocol="
+                )
+            )
+        return warnings
 
     def review(self) -> ScenarioReview:
         return ScenarioReview(self.system, self.guards, self.coverage, self.input_warnings)

@@ -17,6 +17,7 @@ from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.checker.core.verdicts.verdict import Unknown, Violated
 from roamcheck.checker.hunts.interface import Finding, FindingFiles, SeedHunter, SiftedRun
 from roamcheck.checker.pubsub.system import ScenarioSystem
+from roamcheck.model.formats import VARIANT_SOURCE
 from roamcheck.model.interface import Model
 from roamcheck.model.scenario import Scenario, to_toml
 from roamcheck.nodes.errors import ReplayMismatch
@@ -148,6 +149,9 @@ class ScenarioHunter(SeedHunter[Run, SeedFinding]):
             run = replace(run, failures=(run.failure, *others))
         title = f"{hunt.config.scenario.name}-{name.replace('_', '-')}"
         config = config_of(hunt.config, run, title, run.at_rest)
+        if config.variant is not None:  # a scenario cannot name code, so its `protocol` is the base
+            source = VARIANT_SOURCE + config.variant.name
+            config = replace(config, scenario=replace(config.scenario, source=source))
         system = ScenarioSystem(config, mutant=hunt.mutant, selected=hunt.selected)
         builder = system.builder()
         result = builder.with_layout(partial(confirmed, builder, run, hunt.strategy))

@@ -207,6 +207,25 @@ def test_the_gate_fails_unless_the_base_fails_too(
         getattr(answer, assertion)()
 
 
+@pytest.mark.in_ci
+def test_a_variants_saved_scenario_does_not_pass_in_silence_without_it():
+    _, record = run(
+        "hunt --protocol mine.py:dropping --brokers 2-8 --property delivered --seed 4 --examples 1"
+        " --regressions --traces saved --json -"
+    )
+    [finding] = record["findings"]
+    check = "check", finding["scenario"], "--property", "delivered"
+    unnamed = command(*check)
+    assert unnamed.returncode == 0
+    assert "only its base" in " ".join((unnamed.stdout + unnamed.stderr).split())
+    assert command(*check, "--strict").returncode == 3
+    assert command(*check, "--strict", "--protocol", "mft-pubsub").returncode == 0
+    assert command(*check, "--protocol", "mine.py:dropping").returncode == 1
+
+    replay = "replay", finding["trace"], "--protocol", "mine.py:same"
+    assert "--steps-only" in command(*replay).stderr
+
+
 def test_the_gate_passes_an_inherited_failure(roamcheck):
     answer = roamcheck(**LOST, seed=5, examples=1, regressions=True).no_regressions()
     assert answer.result.inherited_runs == 1

@@ -58,9 +58,9 @@ class Topology:
         text = f"{owner} graph of {size}"
         if count > 1:
             largest = plural(len(self.largest_group), "node")
-            text += f", in {count:,} separate groups; the largest has {largest}"
+            text += f", in {count:,} disconnected groups; the largest has {largest}"
             if (lowest := min(self.graph)) not in self.largest_group:
-                text += f", and the lowest name, {lowest}, lies outside it"
+                text += f", and min(graph), {lowest}, lies outside it"
         return text
 
     def has_part(self, graph: Graph) -> bool:

@@ -62,7 +62,7 @@ class HuntVerdict(SeedResult[Any]):
             return f"strict: {name} is {'suspected' if prop.suspected else 'unknown'}"
         if self.stats.time_limit is not None:
             return "strict: a run had to be stopped by force"
-        return "strict: there is a warning" if self.warnings else None
+        return "strict: the hunt has given a warning" if self.warnings else None
 
     def first_objection(self) -> str | None:
         required = [name for name in self if self[name].required]

@@ -231,7 +231,9 @@ def has_titles_above_numbers(lines: list[Line]) -> bool:
 def ends(line: Line) -> tuple[str, str]:
     names = [*filter(None, line.cells[:2])]
     if len(names) < 2:
-        raise line.error("does not have two names; write one link in each line")
+        raise line.error(
+            "does not have two names; write one link in each line, and a lone node twice"
+        )
     for name in names:
         if not re.search(r"\w", name) or re.search(r"[{};\t]|^[\[(]|[^:]:( |$)|,$", name):
             raise line.error(f"has {show(name)} for a name; write two names and one separator")

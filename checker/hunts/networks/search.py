@@ -27,6 +27,7 @@ from .coverage.exercise import count_moves
 from .coverage.totals import Absences, Exercised, distinct, young_note
 from .findings import GraphFinding
 from .graph_hunter import GraphHunter, GraphRun
+from .monitors.run_monitors import MAX_EXACT_NODES
 from .runs import PASSING, Ending, FastRun
 from .slow_path import SearchedRun
 from .system import GraphSystem
@@ -169,7 +170,10 @@ def brief_note(runs: str, timer: int) -> str:
 
 
 def thinned_note(name: str) -> str:
-    return f"in large networks, {name} is not called after every step; a brief violation can hide"
+    return (
+        f"with more than {MAX_EXACT_NODES} nodes, {name} is not checked after every step, so a"
+        " brief violation can hide"
+    )
 
 
 def rank(run: GraphRun) -> tuple[bool, int]:

@@ -96,9 +96,11 @@ def fitted(hunt: NetworkHunt, sample: NetworkSystem) -> NetworkHunt:
 def graph_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> Iterator[str]:
     """`hunt` is `fitted`, and `largest` is its system for a graph of its greatest size."""
     topology = hunt.topology
-    built = len(largest.network.initial_nodes()[0])
-    if built < (size := len(hunt.sample(hunt.nodes[-1]))):
-        yield f"the network for a graph of {size} nodes has only {plural(built, 'node')}"
+    built = largest.network.initial_nodes()[0].keys()
+    # To leave out a map's islands is what the guide advises. The heading states it.
+    omits_only_islands = topology is not None and topology.largest_group <= built
+    if len(built) < (size := len(hunt.sample(hunt.nodes[-1]))) and not omits_only_islands:
+        yield f"the network for a graph of {size} nodes has only {plural(len(built), 'node')}"
     if topology is None:
         return
     yield from map(Caveat, NetworkHooks.of(largest.network).graph_caveats())

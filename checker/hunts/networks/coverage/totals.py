@@ -86,7 +86,8 @@ class Exercised:
     def line(self) -> str:
         parts = []
         if self.moves:
-            parts.append(f"{plural(self.moves.total(), 'move')} ({', '.join(sorted(self.moves))})")
+            kinds = ", ".join(f"{kind}: {count:,}" for kind, count in sorted(self.moves.items()))
+            parts.append(f"{plural(self.moves.total(), 'move')} ({kinds})")
         if self.budgets:
             uses = ", ".join(map(self.use_of, sorted(self.budgets)))
             parts.append(f"{plural(self.faults.total(), 'fault')} (in one run, {uses})")
@@ -97,7 +98,7 @@ class Exercised:
             pause = format_seconds(self.longest_pause / MICROSECONDS)
         else:
             pause = f"{plural(self.longest_pause, 'round')} of timers"
-        return f"{text}; longest pause before one: {pause}"
+        return f"{text}; longest wait before a move or fault: {pause}"
 
     def to_json(self) -> dict[str, Any]:
         return {

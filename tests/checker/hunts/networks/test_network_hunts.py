@@ -214,7 +214,7 @@ def test_the_smallest_graphs_show_a_starved_timer():
 def test_the_result_says_what_was_not_checked():
     result = hunt(network_of(Counter, always=[all_counted]), nodes=32, examples=2, steps=10)
     assert (result.thinned, result.unfinished_runs) == (("all_counted",), 2)
-    assert "all_counted is not called after every step" in " ".join(result.footer())
+    assert "all_counted is not checked after every step" in " ".join(result.footer())
 
 
 def test_a_run_that_never_rests_is_warned_of_with_its_seed_and_trace():

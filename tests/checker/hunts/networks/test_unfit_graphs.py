@@ -2,6 +2,7 @@
 
 import json
 
+import networkx as nx
 import pytest
 
 import roamcheck
@@ -88,8 +89,21 @@ def test_an_offline_root_fails_a_strict_hunt(offline, expected):
     result = hunt({}, graph=offline | TOWN, examples=2)
     assert {*result.warnings} == expected
     assert not result.passes_strict
-    assert "the largest has 3 nodes, and the lowest name, a, lies outside" in result.system.bounds()
+    assert "the largest has 3 nodes, and min(graph), a, lies outside" in result.system.bounds()
     assert hunt({"root": "x"}, graph=offline | TOWN, examples=2).passes_strict
+
+
+def test_only_islands_may_be_left_out_without_a_warning():
+    def part(graph, root):
+        group = nx.node_connected_component(nx.Graph(graph), root)
+        return flood({name: graph[name] for name in graph if name in group})
+
+    options = {"graph": {"a": ["b"], "b": ["a"]} | TOWN, "examples": 2}
+    town = roamcheck.hunt(part, params={"root": "x"}, **options)
+    assert town.passes_strict
+    assert town.system.bounds().endswith("the model uses only 3 nodes")
+    island = roamcheck.hunt(part, params={"root": "a"}, **options)
+    assert "the network for a graph of 5 nodes has only 2 nodes" in island.warnings
 
 
 def test_a_netjson_collection_may_have_one_graph(tmp_path):

@@ -70,6 +70,12 @@ def spark_session(
 
     Raises EngineSetupError, UsageError. Pass exceptions from inside the block to `summarize_error`.
     """
+    # PySpark warns even where only Arrow tables are passed. A user's `toPandas` still warns.
+    warnings.filterwarnings(
+        "ignore",
+        message="PySpark does not yet fully support pandas",
+        module=r"pyspark\.(?!sql\.pandas\.conversion)",
+    )
     overrides = dict(properties or {})
     named = [master, overrides.pop("spark.master", None), overrides.pop("spark.remote", None)]
     master = next(filter(None, named), "")

@@ -86,4 +86,14 @@ def requirements(distribution: Distribution, extra: Extra) -> list[str]:
     """Return the packages of an extra, with their version bounds."""
     entries = (line.partition(";") for line in distribution.requires or ())
     is_in_extra = re.compile(rf"""extra *== *['"]{extra}['"]""").search
-    return [package.strip() for package, _, marker in entries if is_in_extra(marker)]
+    return [
+        package.strip()
+        for package, _, marker in entries
+        if is_in_extra(marker) and admits_this_python(marker)
+    ]
+
+
+def admits_this_python(marker: str) -> bool:
+    """Evaluate `python_version < "3.N"`, the only condition that pyproject.toml uses."""
+    bound = re.search(r"""python_version *< *['"]3\.(\d+)""", marker)
+    return bound is None or sys.version_info < (3, int(bound[1]))

@@ -18,6 +18,7 @@ def command(tmp_path):
     def command(origin, *, installer="pip", marker="none"):
         (tmp_path / "METADATA").write_text(
             'Name: roamcheck\nRequires-Dist: click\nRequires-Dist: z3>=4; extra == "guides"\n'
+            'Requires-Dist: old; python_version < "3.11" and extra == "guides"\n'
         )
         (tmp_path / "INSTALLER").write_text(installer)
         (tmp_path / marker).touch()

@@ -123,8 +123,7 @@ def sweep_report(
         of_cells = summary["table"]["traces"] if "table" in summary else ()
         traced = [*summary["causes"], *summary.get("changes", ()), *of_cells]
         texts = save_traces(traced, trace_folder)
-        if html is not None:
-            write_page(Path(html), folder, summary, texts, model)
+        obstacle = None if html is None else write_page(Path(html), folder, summary, texts, model)
         paths = [] if figure_folder is None else draw_sweep_figures(figure_folder, summary)
         summary["figures"] = [*map(str, paths)]
         summary["html"] = html
@@ -139,6 +138,8 @@ def sweep_report(
         from .sweep_tables import print_report  # needs pyarrow
 
         print_report(folder, summary)
+    if obstacle:
+        report.warn(f"note: the page lists a trace instead of drawing it: {obstacle}")
     for row in summary["errors"]:
         # Name a failed job by its parameters or else its origin, without repeating that prefix.
         place = row.get("label") or row["place"]
@@ -202,8 +203,8 @@ def known_lines(protocol: str) -> Collection[str]:
 
 def write_page(
     path: Path, folder: str, summary: dict[str, Any], texts: dict[str, str], models: Sequence[str]
-) -> None:
-    """Write the page of the sweep in `folder`. `texts` has each trace by its name."""
+) -> str | None:
+    """Write the page, given each trace's text by its name. Return why one did not replay, if so."""
     from roamcheck.app.pages.hunt_page import render_hunt
     from roamcheck.app.pages.sweep_causes import Traces
     from roamcheck.app.pages.sweep_matrix import render_matrix
@@ -227,7 +228,9 @@ def write_page(
     elif len(models) > 1:
         report.warn(f"warning: --model {models[0]} has no effect: only the last one applies here")
     with report.status() as set_status, report.redirect_model_output():
-        write_text(path, render(folder, summary, Traces(texts, model, set_status, targets)))
+        traces = Traces(texts, model, set_status, targets)
+        write_text(path, render(folder, summary, traces))
+    return next(iter(traces.obstacles), None)
 
 
 def targets_by_place(places: Collection[str], models: Sequence[str]) -> dict[str, str]:

@@ -14,7 +14,7 @@ from roamcheck.spec.readings import READINGS
 
 from .chart import Box, draw_text
 from .probability_plot import LogAxis, coordinates
-from .sweep_causes import MAX_DRAWN_CAUSES, Traces
+from .sweep_causes import MAX_DRAWN_CAUSES, Traces, failure_text
 from .sweep_costs import cost_section
 from .sweep_headline import sweep_headline, with_headline
 from .sweep_page import document, errors, note, text_table
@@ -135,7 +135,7 @@ def example(cause: Row, traces: Traces) -> Iterator[str]:
     elif cause["suspected"]:
         yield "<p>The network did not come to rest, but no fair cycle was found.</p>"
     elif cause["mutant"]:
-        yield f"<p>Fails: {escape(cause['conjunct'])}. A mutant's trace is not stored.</p>"
+        yield f"<p>{escape(failure_text(cause))}. A mutant's trace is not stored.</p>"
     elif traces.drawn >= MAX_DRAWN_CAUSES:
         yield "<p>The page has no room to draw it.</p>"
     else:

@@ -53,12 +53,13 @@ class Traces:
     on_progress: Callable[[str], None] = lambda _: None
     targets: Mapping[str, str] = field(default_factory=dict)  # of several models, by their place
     drawn: int = 0
+    obstacles: list[str] = field(default_factory=list)  # why traces were not replayed
 
     def draw(self, cause: Row) -> tuple[str, str]:
         self.drawn += 1
         self.on_progress(f"drawing trace {self.drawn:,}")
         model = self.targets.get(cause.get("place", ""), self.model)
-        return drawing(cause, self.texts[trace_name(dict(cause))], model)
+        return drawing(cause, self.texts[trace_name(dict(cause))], model, self.obstacles)
 
 
 def render_causes(causes: Sequence[Row], traces: Traces) -> str:
@@ -108,11 +109,16 @@ def replay_hint(cause: Row) -> str:
     return f"<code>{escape(overview.replay_command(cause))}</code>"
 
 
+def failure_text(cause: Row) -> str:
+    """The stored text may state what should hold or what went wrong, so it is only quoted."""
+    return f'Violates the property "{cause["property"]}" (label: "{cause["conjunct"]}")'
+
+
 def listed_cause(cause: Row) -> str:
     """Return a cause for whose trace the page has no room."""
     lines = describe(parse_citations(cause["cause_lines"] or ()))
     facts = extent(cause) + (f" It runs {lines}." if lines else "")
-    heading = f"<b>Fails: {escape(cause['conjunct'])}</b><small>{escape(facts)}</small>"
+    heading = f"<b>{escape(failure_text(cause))}</b><small>{escape(facts)}</small>"
     return f'<div class="cause listed">{heading}{replay_hint(cause)}</div>'
 
 
@@ -125,11 +131,11 @@ def drawn_cause(cause: Row, traces: Traces, is_open: bool) -> str:
     )
 
 
-def drawing(cause: Row, text: str, model: str | None) -> tuple[str, str]:
+def drawing(cause: Row, text: str, model: str | None, obstacles: list[str]) -> tuple[str, str]:
     """Return a violation in one sentence, and as HTML its trace, pseudocode and command."""
-    view = replayed(cause, text, model)
+    view = replayed(cause, text, model, obstacles)
     if isinstance(view, str):
-        sentence = f"Fails: {cause['conjunct']}"
+        sentence = failure_text(cause)
         trace = f'<p class="over">{escape(view)}</p>{recorded_steps(cause, text)}'
     else:
         sentence = view.sentence or cause["conjunct"]
@@ -141,8 +147,8 @@ def drawing(cause: Row, text: str, model: str | None) -> tuple[str, str]:
 # ---- the trace -----------------------------------------------------------------------------------
 
 
-def replayed(cause: Row, text: str, model: str | None) -> TraceView | str:
-    """Return the view of a cause's trace, or why there is none.
+def replayed(cause: Row, text: str, model: str | None, obstacles: list[str]) -> TraceView | str:
+    """Return the view of a cause's trace, or why there is none. A failure adds to `obstacles`.
 
     Reading a sweep never runs a user's code, unless the user names it. A `model` that cannot be
     loaded raises RoamcheckError.
@@ -158,12 +164,12 @@ def replayed(cause: Row, text: str, model: str | None) -> TraceView | str:
             system, recording = recordings.load_recording(
                 str(path), target, protocol=model if is_variant else None
             )
-            if change := recordings.protocol_change(system, recording):
-                return f"These are the recorded steps. They were not replayed: {change}."
-            return view_of(recordings.replay_loaded(system, recording))
+            if not (reason := recordings.protocol_change(system, recording)):
+                return view_of(recordings.replay_loaded(system, recording))
         except RoamcheckError as error:
             reason = str(error).replace(f"{path}: ", "")
-            return f"These are the recorded steps. They could not be replayed: {reason}"
+    obstacles.append(reason)
+    return f"These are the recorded steps. They could not be replayed: {reason}"
 
 
 def critical_step(view: TraceView) -> str:

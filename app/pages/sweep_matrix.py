@@ -12,7 +12,7 @@ from roamcheck.checker.sweeps.report.overview import Row
 
 from .hunt_page import BOTTOM, HEIGHT, LEFT, RIGHT, TOP, WIDTH, grid
 from .probability_plot import coordinates
-from .sweep_causes import MAX_DRAWN_CAUSES, Traces, replay_hint
+from .sweep_causes import MAX_DRAWN_CAUSES, Traces, failure_text, replay_hint
 from .sweep_page import combinations, document, errors, note, text_table
 
 # Okabe and Ito's colours. Curves often coincide, so each also has dashes of its own.
@@ -72,7 +72,7 @@ def cell_item(cell: Row | None, anchors: dict[tuple[int, str], int]) -> str:
 def trace_items(table: Row, traces: Traces) -> Iterator[str]:
     """A link's target is inside the fold, which makes a browser open it."""
     for anchor, row in enumerate(table["traces"]):
-        sentence = row["conjunct"]
+        sentence = failure_text(row)
         body = replay_hint(row)
         if traces.drawn < MAX_DRAWN_CAUSES:
             sentence, body = traces.draw(row)

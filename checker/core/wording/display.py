@@ -40,6 +40,7 @@ _HEADING_PHRASES = {
     "), readings printed but ": "), the pseudocode as printed, except for ",
     "), readings printed": "), the pseudocode as printed",
     "), readings amended": "), the pseudocode with amended readings",
+    "up to as many subscribers": "no more subscribers than brokers",
     "events on a failed link return ": "events on a failed link go back to their sender ",
     "named after a neighbour never fires early": (
         "named after a neighbour waits until no message is in flight between the two"

@@ -73,9 +73,9 @@ def with_margin(value: float, margin: float | None, form: str) -> str:
 def cost_sentence(costs: Record, variant: str, base: str) -> str:
     if not costs["pairs"]:
         return f"No pair of runs is left to compare the costs of {variant} and {base}."
-    where = f"In {plural(costs['pairs'], 'pair')} of runs with the same moves"
+    where = f"In {plural(costs['pairs'], 'pair')} of runs made only to compare costs"
     if costs["dropped"]:
-        where += f" ({costs['seeds'] - costs['pairs']:,} more dropped out)"
+        where += f" (leaving out {costs['seeds'] - costs['pairs']:,} where a run failed or stopped)"
     if not any(costs[unit]["differing_pairs"] for unit in UNITS):
         return f"{where}, {variant} sends exactly as many messages and bytes as {base}."
     changes = (

@@ -33,11 +33,11 @@ from .scenarios import config_of
 from .shrinking import shrink
 
 BASE_OUTCOMES = {
-    "holds": "holds",
+    "holds": "satisfies this property",
     "lacks": "has no such property",
-    "survives": "holds under this schedule, though not under all",
+    "survives": "satisfies this property under this schedule, though not under all",
     "fails": "fails too",
-    "undecided": "is undecided",
+    "undecided": "may fail too: its search hit a limit, or it could not finish this schedule",
 }
 
 

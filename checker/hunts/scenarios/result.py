@@ -56,6 +56,8 @@ class HuntResult(SeedResult[SeedFinding]):
             return None
         lines = [f"{name} is violated, and may be a regression", str(finding.trace or "")]
         lines.append(f"{finding.origin()}:\n\n{to_toml(finding.scenario)}")
+        command = f"roamcheck check FILE --protocol {finding.scenario.protocol} --property {name}"
+        lines.append(f"to check the base, save this scenario and run: {command}")
         return "\n".join(filter(None, lines))
 
     def blame_lines(self) -> list[str]:

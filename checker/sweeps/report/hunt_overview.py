@@ -6,6 +6,7 @@ import json
 import shlex
 from collections import Counter
 from collections.abc import Iterator
+from textwrap import shorten
 from typing import NamedTuple
 
 from roamcheck.checker.core.support.text import plural
@@ -14,15 +15,17 @@ from roamcheck.checker.core.wording.display import display_heading
 from roamcheck.checker.hunts.cause_wording import cause_sentence
 from roamcheck.checker.hunts.scenarios.cost_wording import cost_sentence
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
+from roamcheck.checker.pubsub.presenter.labels import IN_FLIGHT, NOTICES
+from roamcheck.model.worlds import WORLDS
 
 from .hunt_comparison import property_sentences, rate_phrase
-from .overview import SETTINGS, Row, replay_command, setting_text, variant_options
+from .overview import Row, replay_command, variant_options
 
 SHRUNK_NOTE = (
-    "A kind of failure is a property and the condition that fails. Only the lowest seeds of each"
-    " kind were shrunk and given a cause; the others were only counted. So a rare cause can hide"
-    " behind a common one of its kind, however many seeds run. Fix the common one and hunt again,"
-    " or start from another --seed."
+    "Failures are of one kind if they break the same part of the same property. Only the lowest"
+    " seeds of each kind were shrunk and given a cause; the others were only counted. So a rare"
+    " cause can hide behind a common one of its kind, however many seeds run. Fix the common one"
+    " and hunt again, or start from another --seed."
 )
 # By `BaseOutcome`: why an example is not filed as inherited.
 BASE_EVIDENCE = {
@@ -104,7 +107,7 @@ def comparison_sentences(summary: Row) -> Iterator[str]:
         if hunt["protocol"] == hunt["base"] and not hunt["mutant"]:
             continue
         if hunt["comparison"] or hunt["inherited"] or any(cause["blame"] for cause in causes):
-            yield comparison_sentence(hunt, causes)
+            yield from verdict_sentences(hunt, causes)
         if hunt["comparison"]:
             yield from property_sentences(hunt["comparison"])
         if hunt["cost"]:
@@ -128,8 +131,8 @@ def outcome_sentences(summary: Row) -> list[str]:
             )
         if hunt["cut_short"] and (others := hunt["not_violated"]):
             outcomes.append(
-                f"No seed of {hunt['label']} violates {', '.join(others)}, but a failure cut short"
-                f" {hunt['cut_short']:,} of them."
+                f"{hunt['label']} was not seen to violate {', '.join(others)}. But another failure"
+                f" ended {hunt['cut_short']:,} of its runs early, which can hide a violation."
             )
     if summary["errors"]:
         outcomes.append("Some jobs ended in an error, so the results are incomplete.")
@@ -154,32 +157,30 @@ def outcome_sentence(hunt: Row, causes: list[Row]) -> str:
     if not parts:
         return f"{hunt['label']} has no violation in {seeds}, which is not a proof."
     parts[0] += f" of {seeds}"
-    sentence = f"{hunt['label']} {' and '.join(parts)}"
-    if hunt["inherited"]:
-        sentence += f" (--regressions has set {hunt['inherited']:,} of these failures aside)"
-    if not causes:
-        return f"{sentence}."
-    found = plural(len(causes), "cause")
-    return f"{sentence}; shrinking {hunt['shrunk_seeds']:,} of them gave {found}."
+    text = f"{hunt['label']} {' and '.join(parts)}."
+    if shared := hunt["inherited"]:
+        if hunt["protocol"] == hunt["base"] and not hunt["mutant"]:
+            return f"{text} As it is no variant, --regressions shrinks none of these."
+        text += f" {hunt['base']} shares {shared:,} of these failures."
+    chosen = f"{hunt['shrunk_seeds']:,} of {'the others' if shared else 'them'}"
+    return f"{text} Shrinking {chosen} gave {plural(len(causes), 'cause')}." if causes else text
 
 
-def comparison_sentence(hunt: Row, causes: list[Row]) -> str:
-    """Return the headline of a variant or mutant: how often it fails, and what it breaks."""
-    comparison = hunt["comparison"]
-    own = blamed(causes, "own")
-    if own:
-        *others, last = dict.fromkeys(cause["property"] for cause in own)
+def verdict_sentences(hunt: Row, causes: list[Row]) -> Iterator[str]:
+    """Yield the headline of a variant or mutant: what it breaks, and how often it fails."""
+    label, base = hunt["label"], hunt["base_label"]
+    runs = shrunk(blamed(causes, "undecided"))
+    doubt = f" Whether {base} fails too is undecided in {plural(runs, 'run')}." if runs else ""
+    rates = [rate_phrase(hunt["comparison"])] if hunt["comparison"] else []
+    if own := blamed(causes, "own"):
+        *others, last = dict.fromkeys(f'"{cause["property"]}"' for cause in own)
         properties = f"properties {', '.join(others)} and {last}" if others else f"property {last}"
-        findings = f"{shrunk(own):,} of {plural(hunt['shrunk'], 'shrunk scenario')}"
-        verdict = f"breaks the {properties} in {findings}"
+        has = "may have" if all(cause["suspected"] for cause in own) else "has"
+        yield f"{label} {has} a regression in the {properties}.{doubt}"
+        yield from (f"Compared with {base}, it {rate}." for rate in rates)
     else:
-        verdict = "is not shown to break anything"
-    if comparison:
-        is_contrast = comparison["failing"]["trend"] in (("fewer", "unclear") if own else ("more",))
-        verdict = f"{rate_phrase(comparison)}, {'but' if is_contrast else 'and'} {verdict}"
-    if undecided := shrunk(blamed(causes, "undecided")):
-        verdict += f"; its base is undecided in {plural(undecided, 'shrunk scenario')}"
-    return f"Compared with {hunt['base_label']}, {hunt['label']} {verdict}."
+        verdict = ". It ".join([*rates, "is not shown to break anything"])
+        yield f"Compared with {base}, {label} {verdict}.{doubt}"
 
 
 def blamed(causes: list[Row], blame: str | None) -> list[Row]:
@@ -197,9 +198,8 @@ def bounds(summary: Row) -> list[str]:
     for entry in entries:
         lines = [*map(display_heading, entry["bounds"])]
         if "network" not in entry:  # whose bounds have its assumptions
-            settings = [setting_text(name, entry[name]) for name in SETTINGS]
-            settings += [f"{name}={value}" for name, value in summary["asked"]["reading"].items()]
-            lines.append(f"assumes: {', '.join(settings)}")
+            phrases = assumptions(entry, summary["asked"]["reading"])
+            lines.append(display_heading(f"assumes: {'; '.join(phrases)}"))
         for line in (*lines, f"checks: {', '.join(entry['properties']) or 'no_exception'}"):
             owners.setdefault(line, []).append(entry["label"])
     return [
@@ -208,30 +208,41 @@ def bounds(summary: Row) -> list[str]:
     ]
 
 
+def assumptions(entry: Row, readings: Row) -> Iterator[str]:
+    """Yield a configuration's settings in the words of `check`. A sweep stores only their names."""
+    preset = "with amended readings" if entry["readings"] == "amended" else "as printed"
+    changed = ", ".join(f"{name}={value}" for name, value in readings.items())
+    yield f"the pseudocode {preset}{changed and f', except for {changed}'}"
+    world = entry["world"]  # one with overrides names them itself
+    yield f"world {world}" + (f" ({NOTICES[WORLDS[world]['notice']]})" if world in WORLDS else "")
+    when = "at once" if entry["bounce"] == "atomic" else "later"
+    yield IN_FLIGHT.get(entry["in_flight"], "").format(when=when) or entry["in_flight"]
+    yield f"client links {'are instant' if entry['client_links'] == 'instant' else 'take time'}"
+    radio, _, losses = entry["radio"].partition(":")
+    yield f"{radio} radio losses, at most {losses} in a run" if losses else f"{radio} radio"
+
+
 # ---- causes --------------------------------------------------------------------------------------
 
 
 def cause_groups(hunt: Row, causes: list[Row]) -> Iterator[CauseGroup]:
     """Yield a variant's own causes, the undecided and the inherited ones; or else all together."""
     titles: dict[str | None, tuple[str, str]] = {
-        "own": ("own cause", ""),
-        "undecided": ("cause", f" where {hunt['base']} is undecided"),
-        None: ("cause", ""),
-        "inherited": ("inherited cause", f", where {hunt['base']} fails too"),
+        "own": ("cause", f"regressions in {hunt['label']}"),
+        "undecided": ("cause", f"possible regressions in {hunt['label']}"),
+        None: ("cause", hunt["label"]),
+        "inherited": ("inherited cause", f"{hunt['label']}, where {hunt['base']} fails too"),
     }
-    for blame, (noun, remark) in titles.items():
+    for blame, (noun, subject) in titles.items():
         if chosen := blamed(causes, blame):
-            title = f"{plural(len(chosen), noun)} of {hunt['label']}{remark}"
-            yield CauseGroup(blame, title, chosen)
+            yield CauseGroup(blame, f"{plural(len(chosen), noun)} of {subject}", chosen)
 
 
 def cause_title(cause: Row) -> str:
     text = cause_sentence(str(cause["text"]), str(cause["property"]), cause["suspected"])
     if cause["suspected"]:
         return f"suspected: {text}"
-    if cause["blame"] == "own":
-        return f"{text}, unlike {cause['base']}"
-    return text
+    return f"{text} (a regression)" if cause["blame"] == "own" else text
 
 
 def cause_extent(cause: Row) -> str:
@@ -246,7 +257,11 @@ def cause_extent(cause: Row) -> str:
         text += f" {cause['property']}: {cause['why']}."
     if evidence := BASE_EVIDENCE.get(cause["base_outcome"]):
         text += f" {cause['base']} {evidence}."
-    return f"{text} {functions_sentence(cause)}".rstrip()
+    text = f"{text} {functions_sentence(cause)}".rstrip()
+    if cause["other_seeds"] and not cause["suspected"]:
+        text += " One cause can cover several bugs, so see its other seeds, which a local sweep"
+        text += f" saves in findings/: {shorten(', '.join(map(str, cause['other_seeds'])), 60)}."
+    return text
 
 
 def functions_sentence(cause: Row) -> str:
@@ -291,14 +306,16 @@ def discoveries(summary: Row) -> list[Discoveries]:
 def stopping_sentences(summary: Row) -> Iterator[str]:
     """Yield the evidence on whether more seeds would find more."""
     for label, causes, kinds in discoveries(summary):
-        sentence = (
-            f"{label}: the last new kind of failure came after {kinds.found[-1]:,} of"
-            f" {plural(kinds.seeds, 'seed')}"
-        )
-        if causes.found:
-            sentence += f", and the last new cause after {causes.found[-1]:,}"
         # As Good and Turing observed, what was seen once estimates what was never seen.
-        if once := sum(c["label"] == label and c["shrunk"] == 1 for c in summary["causes"]):
+        once = sum(c["label"] == label and c["shrunk"] == 1 for c in summary["causes"])
+        # A rule of thumb: go on until doubling the seeds has shown nothing new.
+        is_recent = 2 * max(kinds.found + causes.found) > kinds.seeds
+        advice = "keep hunting" if is_recent or once else "more seeds may add little"
+        sentence = f"{label}: {advice}. It took {kinds.found[-1]:,} of"
+        sentence += f" {plural(kinds.seeds, 'seed')} to find the latest kind of failure"
+        if causes.found:
+            sentence += f", and {causes.found[-1]:,} to find the latest cause"
+        if once:
             sentence += f". With {plural(once, 'cause')} seen only once, others are likely"
         yield f"{sentence}."
     for hunt in summary["hunts"]:
@@ -379,5 +396,5 @@ def coverage_table(summary: Row) -> Table:
             never = describe(parse_citations(coverage["never"])) or "none"
             rows.append([hunt["label"], f"{coverage['passed']} of {coverage['lines']}", never])
             if hunt["protocol"] != hunt["base"]:
-                note = "The lines of a function that a variant replaces count as not reached."
+                note = "A replaced function is reached only if the variant calls the original."
     return Table("pseudocode lines", ["protocol", "reached", "reached by no seed"], rows, note)

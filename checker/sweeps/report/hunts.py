@@ -184,6 +184,7 @@ def cause_row(findings: Sequence[JobRow]) -> Row:
         "properties": sorted(violated | {row["failed_property"] for row in findings}),
         "shrunk": len(findings),
         "first_seed": min(row["shrunk_seed"] for row in findings),
+        "other_seeds": sorted({row["shrunk_seed"] for row in findings} - {example["shrunk_seed"]}),
         "blame": example["blame"],
         "functions": example["cause_functions"],
         "base_outcome": example["base_outcome"],

@@ -9,7 +9,7 @@ from roamcheck.app.pages.sweep_topology import panel, place
 from roamcheck.app.pages.view import Topology
 from roamcheck.checker.sweeps.hunts.bases import SETTINGS, base_number
 from roamcheck.checker.sweeps.report.hunt_comparison import compare_failures, trend
-from roamcheck.checker.sweeps.report.hunt_overview import cause_groups, comparison_sentence
+from roamcheck.checker.sweeps.report.hunt_overview import cause_groups, verdict_sentences
 from support.commands import roamcheck
 from support.reports import report_json
 
@@ -38,24 +38,24 @@ def hunt_row(failing, seeds=2000):
     return {"seeds": seeds, "errors": 0, "cut_short": failing, "failures": failures}
 
 
-def variant_row(before, after, shrunk):
+def variant_row(before, after):
     comparison = compare_failures(hunt_row(after), hunt_row(before))
     names = {"label": "mine", "base": "old", "base_label": "old"}
-    return {**names, "shrunk": shrunk, "comparison": comparison}
+    return {**names, "comparison": comparison}
 
 
 def cause(blame, shrunk):
-    return {"blame": blame, "shrunk": shrunk, "property": "delivered"}
+    return {"blame": blame, "shrunk": shrunk, "property": "delivered", "suspected": False}
 
 
 def test_the_headline_says_what_got_better_and_what_broke():
     causes = [cause("own", 3), cause("inherited", 30), cause("undecided", 1)]
-    assert comparison_sentence(variant_row(919, 656, shrunk=34), causes) == (
-        "Compared with old, mine fails in fewer seeds (656 against 919 of 2,000), but breaks the"
-        " property delivered in 3 of 34 shrunk scenarios; its base is undecided in 1 shrunk"
-        " scenario."
-    )
-    groups = cause_groups(variant_row(919, 656, shrunk=34), causes)
+    assert [*verdict_sentences(variant_row(919, 656), causes)] == [
+        'mine has a regression in the property "delivered".'
+        " Whether old fails too is undecided in 1 run.",
+        "Compared with old, it fails in fewer seeds (656 against 919 of 2,000).",
+    ]
+    groups = cause_groups(variant_row(919, 656), causes)
     assert [group.blame for group in groups] == ["own", "undecided", "inherited"]
 
 
@@ -105,6 +105,9 @@ def test_a_sweep_stores_all_that_the_comparison_needs(tmp_path):
     search = ("search", *BOUNDS, protocols[1], "--cost", "--examples=20", "--json=-")
     searched = json.loads(roamcheck(*search, cwd=tmp_path).stdout)
     roamcheck("report", "d", "--model=mine.py", "--html=drawn.html", cwd=tmp_path)
+    mine.write_text(VARIANT.replace("Reaction(i)", "Reaction(i, ())"))
+    stale = roamcheck("report", "d", "--model=mine.py", "--html=stale.html", cwd=tmp_path)
+    assert " ".join(stale.stderr.split()).count("the variant has changed") == 1
     mine.write_text("raise SystemExit('the report has run the variant')")
 
     summary = report_json(tmp_path / "d", "--html", tmp_path / "listed.html")
@@ -117,6 +120,7 @@ def test_a_sweep_stores_all_that_the_comparison_needs(tmp_path):
     text = " ".join(roamcheck("report", tmp_path / "d").stdout.split())
     assert "The trace runs the variant's on_return." in text
     assert "bytes per run" in text
+    assert "go back to their sender later" in text
     for name in ("drawn.html", "listed.html"):
         page = (tmp_path / name).read_text()
         assert page.count('<div class="topology">') == len(summary["causes"])

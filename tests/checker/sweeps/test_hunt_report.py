@@ -70,6 +70,8 @@ def test_counts_and_causes_agree_with_the_rows(hunt):
     assert sum(kind["shrunk"] for kind in published["failures"]) == len(findings)
     causes = {cause["cause"]: cause["shrunk"] for cause in summary["causes"]}
     assert causes == Counter(row["cause_key"] for row in findings)
+    named = {(c["cause"], s) for c in summary["causes"] for s in (c["seed"], *c["other_seeds"])}
+    assert named == {(row["cause_key"], row["shrunk_seed"]) for row in findings}
     reached = {line for row in seeds for line in row["lines"]}
     assert published["coverage"]["passed"] == len(reached)
     assert published["coverage"]["never"]
@@ -89,7 +91,7 @@ def test_a_seed_counts_against_every_property_that_it_violates(hunt):
     assert counts["routing-converged"] >= counts["no-routing-loop"] > 0
     assert "well-formed" in published["not_violated"]
     assert counts.keys().isdisjoint(published["not_violated"])
-    assert f"a failure cut short {published['violated']} of them" in summary["result"][1]
+    assert f"failure ended {published['violated']} of its runs early" in summary["result"][1]
 
 
 def test_rows_that_name_only_the_leading_failure_clear_no_property(hunt, tmp_path):
@@ -137,7 +139,7 @@ def test_what_a_variant_breaks_comes_first_and_needs_none_of_its_code(tmp_path):
     folder = variant_hunt(tmp_path, "raise ValueError('<b>')")
     hidden = (tmp_path / "sub/mine.py").rename(tmp_path / "hidden")
     text = roamcheck("report", folder, "--html=page.html", cwd=tmp_path).stdout
-    assert text.startswith("Compared with mft-pubsub, mft-pubsub+mine breaks the property")
+    assert text.startswith("mft-pubsub+mine has a regression in the property")
     assert "pass --model" in (tmp_path / "page.html").read_text()
     hidden.rename(tmp_path / "sub/mine.py")
     assert run_first_command(text, tmp_path).returncode == 0
@@ -146,7 +148,7 @@ def test_what_a_variant_breaks_comes_first_and_needs_none_of_its_code(tmp_path):
 def test_a_mutant_has_a_scenario_instead_of_a_trace(tmp_path):
     folder = small_hunt(tmp_path / "out", "--protocol=mft-pubsub-r", "--mutant=mftr-2-l23-always")
     text = roamcheck("report", folder, "--html=page.html", cwd=tmp_path).stdout
-    assert "unlike mft-pubsub-r" in (tmp_path / "page.html").read_text()
+    assert "(a regression)" in (tmp_path / "page.html").read_text()
     assert run_first_command(text, tmp_path).returncode == 1
 
 

@@ -111,7 +111,7 @@ def test_the_printed_commands_reproduce_the_failure(options, body, codes):
 @pytest.mark.parametrize(
     ("options", "body", "base", "words"),
     [
-        ("--protocol mine.py", "return i", "holds", "moves, where mft-pubsub-r holds"),
+        ("--protocol mine.py", "return i", "holds", "moves, where mft-pubsub-r satisfies"),
         ("--protocol mine.py --radio silent", "", "fails", ", where mft-pubsub-r fails too"),
         ("--protocol mine.py --radio silent --readings amended", "", "fails", "can hide it\n"),
         ("--protocol mft-pubsub", "", None, " moves\n"),

@@ -192,11 +192,11 @@ def test_an_undecided_base_is_listed_but_decides_nothing():
     )
     assert (code, record["runs"]) == (3, 5)
     assert {finding["blame"] for finding in record["findings"]} == {"undecided"}
-    assert "where mft-pubsub is undecided" in record["properties"]["delivered"]["why"]
+    assert "where mft-pubsub may fail too" in record["properties"]["delivered"]["why"]
 
 
 @pytest.mark.parametrize("assertion", ["no_regressions", "holds"])
-@pytest.mark.parametrize(("max_states", "words"), [(5_000, "holds"), (2, "is undecided")])
+@pytest.mark.parametrize(("max_states", "words"), [(5_000, "satisfies"), (2, "may fail too")])
 def test_the_gate_fails_unless_the_base_fails_too(
     roamcheck, pytestconfig, monkeypatch, assertion, max_states, words
 ):

@@ -19,6 +19,8 @@ import numpy as np, pandas as pd, pyarrow as pa
 from pyarrow import csv, dataset, feather, fs, orc, parquet as pq
 if hasattr(pd.options.mode, "max_threads"):  # or `read_csv` looks for the CPU quota in /sys
     pd.options.mode.max_threads = 1
+def file(path):  # pandas 3 lets pyarrow open a path, which is refused
+    return path if pd.__version__ < '3' else io.BytesIO(Path(path).read_bytes())
 def table(): return pa.table({"x": [1]})
 def frame(): return pd.DataFrame({"x": [1]})
 """
@@ -104,8 +106,7 @@ def test_a_write_from_c_is_refused(kind, setup, code, run):
         "np.savez('a', x=[1]); assert np.load('a.npz')['x'] == 1",
         "np.savetxt('a', [1]); assert np.loadtxt('a') == 1",
         "frame().to_csv('a'); assert pd.read_csv('a').x[0] == 1",
-        "Path('a').write_bytes(frame().to_parquet());"
-        " assert pd.read_parquet(io.BytesIO(Path('a').read_bytes())).x[0] == 1",
+        "Path('a').write_bytes(frame().to_parquet()); assert pd.read_parquet(file('a')).x[0] == 1",
         "with open('a', 'w+b') as f: pq.write_table(table(), f); assert pq.read_table(f)",
         "open('a', 'w'); assert csv.read_csv('old') == table()",
         "assert pa.memory_map('old', 'r').read(1) == b'x'",

@@ -16,6 +16,16 @@ RULES = {  # a pattern, and the only files that may contain it
     "folder": (r'"programs["/.]', {"app/examples.py", "nodes/analysis/origins.py"}),
     "identity": (r"(is|is not|==|!=) PLAIN_RUNTIME", {"nodes/runtime.py"}),
     "name": (r'[=!]= "Program"', set()),
+    # It is true of programs alone. These two features do need plain handlers; the core does not.
+    "handlers": (
+        r"\.why_not_handlers_alone\(",
+        {"checker/hunts/networks/execution/launcher.py", "checker/proofs/acyclic/premises.py"},
+    ),
+}
+# A flag names one thing that nodes can do. One such as `is_program` would soon stand for many.
+CAPABILITIES = {
+    *("has_cheap_states", "isolates_globals", "reports_disconnects", "reruns_handlers"),
+    *("serves_clocks", "supports_counters"),
 }
 
 
@@ -29,8 +39,9 @@ def test_no_other_package_singles_out_programs(rule):
 
 
 @pytest.mark.parametrize("runtime", [PLAIN_RUNTIME, Program.__runtime__], ids=["plain", "program"])
-def test_a_runtime_has_no_flag_to_ask(runtime):
-    assert [name for name in dir(runtime) if isinstance(getattr(runtime, name), bool)] == []
+def test_a_runtime_has_no_flags_but_capabilities(runtime):
+    flags = {name for name in dir(runtime) if isinstance(getattr(runtime, name), bool)}
+    assert flags == CAPABILITIES
 
 
 def test_programs_tell_the_guards_which_frames_are_theirs():

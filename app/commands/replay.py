@@ -277,7 +277,7 @@ def print_trace(trace: Trace, step: int | None, form: str, path: Path) -> None:
     elif form in EXPORTERS:
         text = EXPORTERS[form](trace)
     else:
-        subject = trace.property or "an execution"
+        subject = f"property {trace.property}" if trace.property else "an execution"
         summary = f"{subject}, {trace.length} steps, recorded by {trace.engine}"
         heading = map(display_heading, trace.system.heading())
         report.paragraphs([*heading, f"{summary}; every step has been replayed"])

@@ -24,7 +24,7 @@ def assumed(net: Network, learned: Learned) -> Iterator[str]:
     # Without an explicit transport, a warning says this.
     is_explicit = net.transport == "link" and not isinstance(net.transport, DefaultTransport)
     if is_explicit and net.world == "real" and may_reconnect(net, learned):
-        yield "reconnects wait until the link is down at both ends"
+        yield "a link returns only after both ends have noticed its failure"
     # With a latency, durations decide when timers fire.
     if net.latency is None:
         yield from timer_assumptions(net)

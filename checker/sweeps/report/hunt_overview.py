@@ -161,7 +161,7 @@ def outcome_sentence(hunt: Row, causes: list[Row]) -> str:
     if shared := hunt["inherited"]:
         if hunt["protocol"] == hunt["base"] and not hunt["mutant"]:
             return f"{text} As it is no variant, --regressions shrinks none of these."
-        text += f" {hunt['base']} shares {shared:,} of these failures."
+        text += f" Replayed with {hunt['base']}, {shared:,} of these runs fail too."
     chosen = f"{hunt['shrunk_seeds']:,} of {'the others' if shared else 'them'}"
     return f"{text} Shrinking {chosen} gave {plural(len(causes), 'cause')}." if causes else text
 

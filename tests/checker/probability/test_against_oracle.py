@@ -147,7 +147,7 @@ class Player:
         return replace(self, has_ball=True), [("a", "ball")] * is_first
 
 
-def test_the_oracle_solves_a_cycle_as_by_hand():
+def test_the_oracle_solves_a_cycle_as_in_closed_form():
     def served(b):
         return b.has_ball
 

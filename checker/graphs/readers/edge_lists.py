@@ -10,7 +10,6 @@ from __future__ import annotations
 import csv
 import re
 import unicodedata
-from collections import Counter
 from typing import NamedTuple
 
 import networkx as nx
@@ -78,9 +77,8 @@ def parse_edge_list(text: str) -> tuple[nx.Graph[str], str | None]:
 
 
 def name_cut_by_comment(text: str, links: list[Line]) -> str | None:
-    """Return a text such as `Rack #A`, if dropping its "comment" may have merged two nodes."""
+    """Return a text such as `Rack #A`, which loses its end and so merges with `Rack #B`."""
     originals = text.splitlines()
-    uses = Counter(name for line in links for name in ends(line))
     for line in links:
         original = originals[line.number - 1]
         if not IGNORED.search(original):
@@ -88,7 +86,7 @@ def name_cut_by_comment(text: str, links: list[Line]) -> str | None:
         for name in ends(line):
             # If only spaces separate the names, then no name contains one.
             found = re.search(rf"[,;|\t>–-] *({re.escape(name)}{NAME_SUFFIX})", original)
-            if found and uses[name] > 1:
+            if found:
                 return found[1]
     return None
 
@@ -232,7 +230,8 @@ def ends(line: Line) -> tuple[str, str]:
     names = [*filter(None, line.cells[:2])]
     if len(names) < 2:
         raise line.error(
-            "does not have two names; write one link in each line, and a lone node twice"
+            "does not have two names; write one link in each line, a lone node twice, and a name"
+            " with # in quotes"
         )
     for name in names:
         if not re.search(r"\w", name) or re.search(r"[{};\t]|^[\[(]|[^:]:( |$)|,$", name):

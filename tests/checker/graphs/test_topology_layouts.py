@@ -115,7 +115,7 @@ def test_a_comment_that_may_be_part_of_a_name_is_doubted(separator):
 
 
 def test_a_clear_comment_gets_no_warning():
-    for text in "a,b # a slow one\nb,c", "a b #slow\nb c", "a,b,5 #slow\nb,c,1", "a,b\nb,c #slow":
+    for text in "a,b # a slow one\nb,c", "a b #slow\nb c", "a,b,5 #slow\nb,c,1":
         assert_read(text, {"a": ["b"], "b": ["a", "c"], "c": ["b"]})
 
 

@@ -180,4 +180,4 @@ def test_a_node_without_a_handler_detects_nothing():
 @pytest.mark.parametrize("may", [[LinkDown], [LinkDown, LinkUp]])
 def test_an_explicit_transport_states_its_reconnects(may):
     text = str(check(motes(transport="link", may=may, at_most=2)))
-    assert ("a link returns" in text) == (LinkUp in may)
+    assert ("a link returns" in " ".join(text.split())) == (LinkUp in may)

@@ -90,10 +90,9 @@ def method(rows: Record) -> str:
         versions = ", ".join(map(" ".join, row["versions"].items()))
         text = f"{runs}; {versions}; {row['processor']}, {row['cores']} cores"
         groups.setdefault(text, []).append(name)
-    lines = [
-        f"{text} ({', '.join(names)})." if len(groups) > 1 else f"{text}."
-        for text, names in groups.items()
-    ]
+    usual = max(groups, key=lambda text: len(groups[text]))
+    others = [f"{text} for {', '.join(names)}." for text, names in groups.items() if text != usual]
+    lines = [*others, f"{usual} for all other cases." if others else f"{usual}."]
     load = max(row["load_average"] for row in rows.values())
     return "\n".join([*lines, f"The load average at the start of a case was at most {load}."])
 

@@ -168,7 +168,8 @@ def outcome_sentence(hunt: Row, causes: list[Row]) -> str:
 
 def verdict_sentences(hunt: Row, causes: list[Row]) -> Iterator[str]:
     """Yield the headline of a variant or mutant: what it breaks, and how often it fails."""
-    label, base = hunt["label"], hunt["base_label"]
+    label = hunt["label"]
+    base = hunt["base_label"]
     runs = shrunk(blamed(causes, "undecided"))
     doubt = f" Whether {base} fails too is undecided in {plural(runs, 'run')}." if runs else ""
     rates = [rate_phrase(hunt["comparison"])] if hunt["comparison"] else []

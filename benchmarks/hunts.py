@@ -29,7 +29,7 @@ from roamcheck import check, load
 from roamcheck.checker.core.support.options import SamplingOptions
 from roamcheck.checker.core.system.system import System, Uses
 from roamcheck.checker.explorer.sampling.live_runs import Memory, live_runs, sampling_of
-from roamcheck.checker.explorer.sampling.sampler import Run, Sampler, StopSampling
+from roamcheck.checker.explorer.sampling.sampler import SampledRun, Sampler, StopSampling
 from roamcheck.checker.explorer.sampling.search import import_hypothesis_guide, run_strategy
 from roamcheck.model.interface import Model
 
@@ -42,7 +42,7 @@ MAX_STATES = 200_000  # of `check --first`
 class FirstViolationSampler(Sampler):
     """A sampler that stops at the first violation."""
 
-    def record(self, run: Run) -> None:
+    def record(self, run: SampledRun) -> None:
         super().record(run)
         if self.counterexamples:
             raise StopSampling

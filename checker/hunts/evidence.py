@@ -73,7 +73,7 @@ class RunFacts:
     unreached_goals: Sequence[str] = ()
     is_cut_off: bool = False
     unfinished: Unfinished | None = None
-    is_restless: bool = False
+    is_restless: bool = False  # its wait for `on_rest` timed out
     unfired_timer: int = 0  # the longest for which it has ended too soon, in microseconds
     held: int = 0  # for how long all properties had held at its end
     outlasts_timers: bool = False

@@ -121,7 +121,9 @@ class Analysis:
         if search is None or not adopt(search, model, context):
             search = context.cache.put(LossSearch(model, self.options.max_depth, context))
         search.prepare(self.losses)
-        run = Run(self, search, layout, [p for p in model.properties if p.name not in skipped])
+        run = AnalysisRun(
+            self, search, layout, [p for p in model.properties if p.name not in skipped]
+        )
         with gc_disabled():
             run.finish()
         stats = replace(run.stats(), seconds=monotonic() - self.began)
@@ -167,7 +169,7 @@ class Analysis:
         return min(limits)
 
 
-class Run:
+class AnalysisRun:
     """The search of one build of the model, and what is known of the probabilities so far."""
 
     def __init__(

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
 from roamcheck.checker.hunts.scenarios.hunter import Hunter
-from roamcheck.checker.hunts.scenarios.network import RunningNetwork
+from roamcheck.checker.hunts.scenarios.network import RunningBrokers
 from roamcheck.checker.hunts.scenarios.runs import RunStep, Setup
 from roamcheck.checker.hunts.scenarios.scenarios import run_step
 from roamcheck.model.interface import Step
@@ -45,7 +45,7 @@ class RealRun:
             )
         )
 
-    def take(self, setup: Setup) -> RunningNetwork | None:
+    def take(self, setup: Setup) -> RunningBrokers | None:
         """Return the network after the steps, or None if one was not enabled."""
         network = self.hunter.start(setup)
         for step in self.steps:
@@ -54,7 +54,7 @@ class RealRun:
                     return None
         return network
 
-    def parts(self, step: Step, network: RunningNetwork) -> Iterator[RunStep]:
+    def parts(self, step: Step, network: RunningBrokers) -> Iterator[RunStep]:
         """Yield the real steps for one of the model. Each is taken before the next is chosen."""
         arguments = dict(step.arguments)
         if step.action == "publish":
@@ -87,7 +87,7 @@ class RealRun:
             yield from pending(network, "turn")
 
 
-def pending(network: RunningNetwork, *words: str) -> Iterator[RunStep]:
+def pending(network: RunningBrokers, *words: str) -> Iterator[RunStep]:
     """Yield an enabled step with this action or these nodes, for as long as there is one."""
     while not network.is_over and (steps := [*filter({*words}.issubset, network.enabled)]):
         yield steps[0]

@@ -48,7 +48,7 @@ class RecordedCall(ScriptedCall):
         return options[index]
 
 
-class Run(NamedTuple):
+class HandlerRun(NamedTuple):
     choices: tuple[Choice, ...]
     result: Transition | NodeFailure
     derivation: Derivation
@@ -56,16 +56,16 @@ class Run(NamedTuple):
 
 def runs(
     node: MergedSnapshot, state: LocalState, call: HandlerCall, only: Script | None = None
-) -> list[Run]:
+) -> list[HandlerRun]:
     """Return each way in which the call can go; only that of the script `only`, if it is given."""
 
-    def run(built: BuiltOrders | None, script: Script) -> tuple[ScriptedCall, Run | None]:
+    def run(built: BuiltOrders | None, script: Script) -> tuple[ScriptedCall, HandlerRun | None]:
         derivation = Derivation(state, call, with_orders(script, built))
         effects, result = node.merger.table.run(state.definition, derivation, False, RecordedCall)
         assert isinstance(effects, RecordedCall)
-        return effects, None if result is None else Run(effects.choices, result, derivation)
+        return effects, None if result is None else HandlerRun(effects.choices, result, derivation)
 
-    def run_scripts(built: BuiltOrders | None) -> list[Run]:
+    def run_scripts(built: BuiltOrders | None) -> list[HandlerRun]:
         return [*filter(None, all_choices(call, partial(run, built), run(built, ())))]
 
     if only is not None:
@@ -101,7 +101,7 @@ def runs_between(
     calls: Sequence[HandlerCall],
     end: MergedSnapshot,
     sent: Sequence[tuple[str, Any]],
-) -> list[tuple[tuple[Run, ...], Transition]]:
+) -> list[tuple[tuple[HandlerRun, ...], Transition]]:
     """Return each way in which the calls lead to `end`: a run of each, and their joint result.
 
     `sent` has the (receiver, message) pairs that the node is seen to send. It tells apart the runs
@@ -112,7 +112,7 @@ def runs_between(
             result = run.result
             if isinstance(result, Transition) and (not run.choices or has_sent(result, sent)):
                 return [((run,), result)]
-    paths: list[tuple[tuple[Run, ...], Transition]] = [((), Transition(start, ()))]
+    paths: list[tuple[tuple[HandlerRun, ...], Transition]] = [((), Transition(start, ()))]
     for call in calls:
         paths = [
             ((*earlier, run), Transition(run.result.state, so_far.sends + run.result.sends))

@@ -181,7 +181,7 @@ class Job(Future[Any]):
             if self.loop.clock.is_timed or self.loop.clock.is_patient:
                 self.assume(INSTANT)
         self.is_held = True  # so that it is not started a second time
-        run = Run(self)
+        run = JobRun(self)
         savepoint = self.savepoint()
         if (settle := run.attempt()) is None:
             self.assume(REPEATED)
@@ -204,7 +204,7 @@ class Job(Future[Any]):
     def stand_ins(self) -> list[Socket]:
         return [each for each in (*self.answers, self.dial) if isinstance(each, Socket)]
 
-    def begin_dial(self, run: Run) -> None:
+    def begin_dial(self, run: JobRun) -> None:
         """Begin the dial at which a run has stopped."""
         assert run.unanswered
         address, begin, timeout = run.unanswered
@@ -243,7 +243,7 @@ class Job(Future[Any]):
         effects = handler_effects("job")
         return effects.unguarded(ProgramSavepoint, effects)
 
-    def prepare_next_run(self, run: Run, savepoint: ProgramSavepoint | None) -> None:
+    def prepare_next_run(self, run: JobRun, savepoint: ProgramSavepoint | None) -> None:
         """Leave the program so that the part before the dial, which has just run, counts once."""
         # A crash may come within the real run, but not within one that is only a test.
         with nullcontext() if savepoint is None else watched_by(None):
@@ -258,15 +258,15 @@ class Job(Future[Any]):
     def is_repeatable(self) -> bool:
         """Return whether one more run up to the dial changes nothing and makes no note."""
         before = program_state()
-        return Run(self, is_rehearsal=True).attempt() is None and program_state() == before
+        return JobRun(self, is_rehearsal=True).attempt() is None and program_state() == before
 
-    def undo(self, run: Run, savepoint: ProgramSavepoint) -> None:
+    def undo(self, run: JobRun, savepoint: ProgramSavepoint) -> None:
         """Take back a run, except its dial. Refuse the job if each run leaves something behind."""
         self.assume(UNDONE)
         unguarded = handler_effects("job").unguarded
         unguarded(savepoint.roll_back)
         before = program_state()
-        is_alike = Run(self).attempt() is None
+        is_alike = JobRun(self).attempt() is None
         unguarded(savepoint.roll_back)
         if not is_alike or program_state() != before:
             reason = (
@@ -293,7 +293,7 @@ class Job(Future[Any]):
         settle()
 
 
-class Run:
+class JobRun:
     """One run of a job's function, from its start."""
 
     def __init__(self, job: Job, is_rehearsal: bool = False) -> None:

@@ -15,7 +15,7 @@ from typing import NamedTuple
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.hunts.networks.counterexamples.translation import compiled_labels, labels_of
 from roamcheck.checker.hunts.networks.pauses import long_exchange
-from roamcheck.checker.hunts.networks.runs import DYING
+from roamcheck.checker.hunts.networks.runs import CRASH_IN_HANDLER
 from roamcheck.checker.hunts.networks.scheduler.fast_hunter import FastHunter
 from roamcheck.checker.hunts.networks.system import hunt_of
 from roamcheck.model.compiler.budget import RENEW
@@ -181,7 +181,7 @@ def action_of(step):
         return None
     label = labels[0]
     kind = label[0]
-    is_disturbance = not step.kind.is_node_step or kind.startswith(DYING)
+    is_disturbance = not step.kind.is_node_step or kind.startswith(CRASH_IN_HANDLER)
     if kind == "walk":
         kind = {("leaves",): "link down", ("joins",): "link up"}.get(label[4:], kind)
     elif label[-1] in ("crashes", "partitions", "volatile"):  # a move has the same name

@@ -12,7 +12,7 @@ from roamcheck.model.interface import State
 
 from .known_steps import Taken
 from .lazy_graph import LazyGraph
-from .sampler import Run, Sampler
+from .sampler import SampledRun, Sampler
 
 
 def make_lockstep(
@@ -26,14 +26,14 @@ def make_lockstep(
 
 def follow(
     lockstep: NetworkLockstep, sampler: Sampler, start: State | None, taken: Taken
-) -> Run | str:
+) -> SampledRun | str:
     """Return the same run on the graph, up to its first violation, or else what differs."""
     if start is None:
         return "the nodes start without an exception"
     try:
         position = lockstep.follow(None, start, lockstep.initial_rows)
         initial = lockstep.initial_rows.index(position.row)
-        run = Run(sampler.graph, sampler.pending, initial)
+        run = SampledRun(sampler.graph, sampler.pending, initial)
         for index, state in taken:
             choices = run.choices()
             if run.violations:

@@ -24,7 +24,7 @@ from hypothesis import strategies as st
 from .hypothesis_calls import draw_item, quiet_settings, without_cache_folder
 from .old_examples import retry_old_examples
 from .plans import DIGIT_BITS, PLAN_LENGTH, Planner, varied
-from .sampler import Run, Sampler
+from .sampler import SampledRun, Sampler
 from .stored_runs import StoredRuns
 
 if TYPE_CHECKING:
@@ -118,7 +118,7 @@ class Guide:
             if self.stored is not None:
                 self.stored.save_new()
 
-    def report_peaks(self, run: Run) -> None:
+    def report_peaks(self, run: SampledRun) -> None:
         """Give Hypothesis the maximum of each measure in the run."""
         by_measure = zip(*map(run.graph.measure_values, run.nodes), strict=True)
         for measure, values in zip(self.sampler.measures, by_measure, strict=True):

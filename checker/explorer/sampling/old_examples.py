@@ -23,7 +23,7 @@ from hypothesis.errors import Unsatisfiable
 
 from .hypothesis_calls import draw_item, quiet_settings
 from .random_walks import weight_groups
-from .sampler import Run, Sampler
+from .sampler import SampledRun, Sampler
 from .weights import LazyWeights, Periods, constant
 
 if TYPE_CHECKING:
@@ -101,12 +101,12 @@ def retry_on_live_objects(database: RoundDatabase, live: LiveRuns) -> None:
 
 def retry_on_graph(database: RoundDatabase, sampler: Sampler) -> None:
     @st.composite
-    def runs(draw: st.DrawFn) -> Run:
+    def runs(draw: st.DrawFn) -> SampledRun:
         return sampler.add(draw_run, draw, sampler)
 
     @quiet_settings(sampler.examples, [Phase.reuse], database)
     @given(runs())
-    def retry(run: Run) -> None:
+    def retry(run: SampledRun) -> None:
         if run.violations:
             raise EndRound
 
@@ -115,10 +115,12 @@ def retry_on_graph(database: RoundDatabase, sampler: Sampler) -> None:
         retry()
 
 
-def draw_run(draw: st.DrawFn, sampler: Sampler) -> Run:
+def draw_run(draw: st.DrawFn, sampler: Sampler) -> SampledRun:
     """Draw a weight for each group of steps, and a choice among the enabled steps in each state."""
     model = sampler.model
-    run = Run(sampler.graph, sampler.pending, draw_item(draw, range(len(model.initial_states))))
+    run = SampledRun(
+        sampler.graph, sampler.pending, draw_item(draw, range(len(model.initial_states)))
+    )
     groups = weight_groups(model, partial(draw_item, draw))
     by_step = LazyWeights(groups, partial(draw_item, draw, WEIGHTS))
     # A model that is never rebuilt has all its weights drawn first, unless there is only one.

@@ -38,7 +38,7 @@ T = TypeVar("T")
 PROGRESS_INTERVAL = 0.2  # seconds
 
 
-class Run:
+class SampledRun:
     """A path through the state graph.
 
     Safety properties are checked in every state, and liveness properties when a cycle closes or
@@ -364,7 +364,7 @@ class RunLedger:
 
     def record(
         self,
-        run: Run,
+        run: SampledRun,
         found_length: int | None = None,
         deviations: tuple[Deviation, ...] | None = None,
     ) -> None:
@@ -420,7 +420,7 @@ class Sampler(RunLedger):
         self.measures = measures
         self.examples = examples
         self.max_steps = max_steps
-        self.later_outcomes: dict[int, int] = {}  # see `Run.advance`
+        self.later_outcomes: dict[int, int] = {}  # see `SampledRun.advance`
         self.graph_from = examples  # the runs before the graph took over from live objects
 
     @property
@@ -434,7 +434,7 @@ class Sampler(RunLedger):
         """
         return bool(self.add(self.walk, seed, weigh).violations)
 
-    def add(self, execute: Callable[..., Run], *arguments: object) -> Run:
+    def add(self, execute: Callable[..., SampledRun], *arguments: object) -> SampledRun:
         """Count and record the run that `execute` returns. Raises StopSampling."""
         self.require_budget()
         self.pause()
@@ -443,10 +443,10 @@ class Sampler(RunLedger):
         self.record(run)
         return run
 
-    def walk(self, seed: int, weigh: Weigh) -> Run:
+    def walk(self, seed: int, weigh: Weigh) -> SampledRun:
         """Execute a run until it fails, ends or reaches the step limit."""
         rng = Random(seed)
-        run = Run(self.graph, self.pending, rng.randrange(len(self.model.initial_states)))
+        run = SampledRun(self.graph, self.pending, rng.randrange(len(self.model.initial_states)))
         for end, weights in weigh(rng):
             while len(run.steps) < end:
                 if len(run.steps) >= self.max_steps or run.is_over:

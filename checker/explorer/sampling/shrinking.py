@@ -16,7 +16,7 @@ from roamcheck.model.interface import StepKind
 from roamcheck.nodes.errors import RebuildModel
 
 from .lazy_graph import HandlerRaised, LazyGraph, StateNode
-from .sampler import EXCEPTION, Run
+from .sampler import EXCEPTION, SampledRun
 
 STEP_BUDGET = 200_000  # candidate steps executed per counterexample
 RANDOM_EDIT_BUDGET = 100_000  # likewise, for random edits in a large network
@@ -96,13 +96,13 @@ class _Shrinker:
 
     def execute(
         self, initial: int, steps: Iterable[int], max_steps: int, settle: bool
-    ) -> Run | None:
+    ) -> SampledRun | None:
         """Execute `steps`, skipping disabled ones; return the run if it fails within `max_steps`.
 
         `initial` is the index of the initial state. With `settle`, keep taking the first enabled
         protocol step afterwards, since the violation may show only once messages are delivered.
         """
-        run = Run(self.graph, (self.property_index,), initial)
+        run = SampledRun(self.graph, (self.property_index,), initial)
         try:
             for step in steps:
                 if run.violations or len(run.steps) >= max_steps:
@@ -129,7 +129,7 @@ class _Shrinker:
             raise _StopShrinking
         return run if run.violations else None
 
-    def next_protocol_step(self, run: Run) -> tuple[int, StateNode] | None:
+    def next_protocol_step(self, run: SampledRun) -> tuple[int, StateNode] | None:
         """Return the first enabled protocol step and its target, if any."""
         steps = self.graph.model.steps
         return next(

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from hypothesis.database import DirectoryBasedExampleDatabase
 
-from .sampler import Run, Sampler
+from .sampler import SampledRun, Sampler
 
 
 class StoredRuns:
@@ -41,10 +41,10 @@ class StoredRuns:
                             continue
                 self.files.delete(name.encode(), stored)
 
-    def follow(self, property_index: int, initial: int, steps: list[str]) -> Run:
+    def follow(self, property_index: int, initial: int, steps: list[str]) -> SampledRun:
         """Return the run that takes those of the named steps that are enabled."""
         indices = {name: index for index, name in enumerate(self.step_names)}
-        run = Run(self.sampler.graph, (property_index,), initial)
+        run = SampledRun(self.sampler.graph, (property_index,), initial)
         for name in steps:
             if name in indices:
                 run.follow(indices[name])

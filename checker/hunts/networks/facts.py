@@ -46,7 +46,7 @@ class RunReview:
             unreached_goals=[name for name in self.goals if name not in run.reached],
             is_cut_off=run.is_out_of_steps,
             unfinished=self.unfinished(run) if run.is_out_of_steps and run.unchecked else None,
-            is_restless=run.is_restless,
+            is_restless=run.rest_timed_out,
         )
         if (exercise := run.exercise) is not None:
             facts = replace(

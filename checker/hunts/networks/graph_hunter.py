@@ -175,7 +175,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
     def trace_unfinished(self, run: FastRun) -> Trace | None:
         """Return how a run that does not end begins, unless its graph is too large to compile.
 
-        Moves that come when the network is already restless would only lengthen the trace.
+        Moves that come once the network can no longer rest would only lengthen the trace.
         """
         if len(run.graph) > SMALL:
             return None

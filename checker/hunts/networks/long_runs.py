@@ -18,7 +18,7 @@ def has_few_nodes(seed: int) -> bool:
     return seed % 64 < 32 and seed % 16 != 9
 
 
-def is_patient(seed: int) -> bool:
+def waits_in_full(seed: int) -> bool:
     """Return whether a run waits for a flood to end, and for `time_limit`, even at a high cost.
 
     Most bugs need neither wait, so only one seed in four pays. Seed 0 does, for the shortest hunt.

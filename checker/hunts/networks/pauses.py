@@ -26,7 +26,7 @@ STEPS_PER_NODE = 2_500  # for all long pauses of a run: the longest, if a beacon
 MOST_STEPS = 100_000  # likewise, since a run is kept in memory
 # Most pauses end once the nodes have stopped changing. This share goes on, since something else may
 # still change: the phases of timers, or a message that circles.
-STUBBORN_SHARE = 1 / 8  # divided by the number of nodes, since that seldom finds anything
+FULL_PAUSE_SHARE = 1 / 8  # divided by the number of nodes, since that seldom finds anything
 # To recover may take as long as the pause has, as for the source above. This leaves a margin.
 RECOVERY_FACTOR = 2
 EXCHANGE_STEPS = 10  # for each node; walks cover a shorter exchange well
@@ -59,7 +59,7 @@ def long_exchange(run: FastRun) -> int:
     its last block. Like PCT, a second run therefore spreads its moves over the measured length.
     """
     steps = run.steps
-    if run.ending not in PASSING or run.is_restless:
+    if run.ending not in PASSING or run.rest_timed_out:
         return 0
     if len(steps) > MOST_REPEATED_STEPS or any(step.action == "timeout" for step in steps):
         return 0

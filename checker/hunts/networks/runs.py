@@ -40,7 +40,7 @@ MOVES = frozenset({
 })  # fmt: skip
 ON_REST = "on rest"
 ONE_WAY = "one way"
-DYING = "crash in "  # before another action: a crash cuts its handler short
+CRASH_IN_HANDLER = "crash in "  # before another action: a crash cuts its handler short
 MESSAGE_FAULTS = ("lose", "repeat")
 # The others, which are the network's own work:
 #
@@ -68,7 +68,7 @@ class GraphStep(NamedTuple):
     @property
     def is_move(self) -> bool:
         """Whether the environment takes the step, as a move or as a fault."""
-        return self.action in MOVES or self.action.startswith(DYING)
+        return self.action in MOVES or self.action.startswith(CRASH_IN_HANDLER)
 
     @property
     def is_queued_loss(self) -> bool:
@@ -177,7 +177,7 @@ class FastRun(HuntRun):
     steps: Sequence[GraphStep]
     loop: int | None = None  # of a lasso: `steps[loop:]` repeat forever
     ending: Ending = Ending.REST
-    is_restless: bool = False  # whether it has waited in vain for `on_rest` after its last move
+    rest_timed_out: bool = False  # in its wait for `on_rest` after its last move
     false_in_cycle: tuple[str, ...] = ()  # of `when_quiescent`, in the cycle in which it ends
     relapsing: tuple[str, ...] = ()  # of `eventually_always`, false within its last good rounds
     unchecked: tuple[str, ...] = ()  # the properties that need the end which it lacks
@@ -188,7 +188,7 @@ class FastRun(HuntRun):
     start_choices: tuple[int, ...] = ()  # as `GraphStep.choices`, for the calls of `start`
     guarded_because: str | None = None  # why its handlers have not run on live nodes
     longest_pause: int = 0  # before a move: in microseconds on a clock, or else in rounds of timers
-    is_kept_young: bool = False  # whether `--steps` has cut a long pause short
+    pause_was_truncated: bool = False  # whether `--steps` has cut a long pause short
     waits: Mapping[Notice, bool] = field(default_factory=dict)  # whether it avoids each `Shortfall`
     clock_seed: int = 0  # see `nodes/clock.py`; 0 if the run has read no clock
     refusals: tuple[Refusal, ...] = ()  # as in `DrawnNetwork`

@@ -18,7 +18,7 @@ from roamcheck.checker.hunts.search import SeedSearch
 from roamcheck.checker.hunts.sizes import node_counts, refused_note
 from roamcheck.nodes.errors import ReplayMismatch
 
-from .coverage.totals import Exercised, young_note
+from .coverage.totals import Exercised, truncated_pause_note
 from .findings import GraphFinding
 from .graph_hunter import GraphHunter, GraphRun
 from .monitors.run_monitors import MAX_EXACT_NODES
@@ -89,7 +89,7 @@ class GraphResult(SeedResult[GraphFinding]):
         if self.exercised is not None and not self.findings:
             yield self.exercised.line()
             if self.exercised.young_runs:
-                yield young_note(plural(self.exercised.young_runs, "run"))
+                yield truncated_pause_note(plural(self.exercised.young_runs, "run"))
         if self.wider_settings:
             wider = ", ".join(f"{name}={value}" for name, value in self.wider_settings.items())
             yield f"note: the default bounds suit `check`, and can hide a race; also try {wider}"
@@ -149,7 +149,10 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
         return "" if reason is None else guarded_note(reason, "run")
 
     def is_enough(self, finding: GraphFinding) -> bool:
-        """On a clock, a growing number may keep every run from being more than suspected."""
+        """Return whether this finding stops `--first`.
+
+        In a timed run a suspicion does, since a growing counter rules out a cycle.
+        """
         is_timed = self.graph_hunter.is_timed
         return finding.outcome.failed or (is_timed and finding.outcome.suspected)
 
@@ -162,7 +165,7 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
         self.refused_graphs += len(run.refusals)
         self.refusal = self.refusal or next((each.reason for each in run.refusals), "")
         if (exercise := run.exercise) is not None:
-            self.exercised.add(exercise, run.longest_pause, run.is_kept_young)
+            self.exercised.add(exercise, run.longest_pause, run.pause_was_truncated)
         if isinstance(run, SearchedRun):
             self.searched += 1
         else:

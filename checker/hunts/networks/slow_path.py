@@ -70,12 +70,12 @@ class SearchedRun(HuntRun):
     reached: frozenset[str]
     unchecked: tuple[str, ...] = ()
     is_out_of_steps: bool = False
-    is_restless: bool = False
+    rest_timed_out: bool = False
     false_in_cycle: tuple[str, ...] = ()
     convergence: None = None
     exercise: Exercise | None = None
     longest_pause: int = 0
-    is_kept_young: bool = False
+    pause_was_truncated: bool = False
     refusals: tuple[Refusal, ...] = ()
     # These are as in `ForwardReport`.
     is_natural: bool = False
@@ -164,11 +164,11 @@ def with_search(hunt: NetworkHunt, run: FastRun, seed: int) -> SearchedRun:
         exercise=run.exercise,
         refusals=run.refusals,
         longest_pause=run.longest_pause,
-        is_kept_young=run.is_kept_young,
+        pause_was_truncated=run.pause_was_truncated,
         reached=run.reached | searched.reached,
         unchecked=run.unchecked,
         is_out_of_steps=run.is_out_of_steps,
-        is_restless=run.is_restless,
+        rest_timed_out=run.rest_timed_out,
         false_in_cycle=run.false_in_cycle,
     )
 

@@ -25,8 +25,8 @@ from roamcheck.model.scenario import Scenario
 from .confirmation import BaseOutcome, base_outcome
 from .hunter import Hunter
 from .monitor import Checks
-from .network import RunningNetwork
-from .runs import Run
+from .network import RunningBrokers
+from .runs import BrokerRun
 from .shrinking import Script, ScriptStep, follow_step, message_label, script_of
 
 Blame = Literal["own", "inherited", "undecided"]
@@ -51,14 +51,14 @@ class BlamedRun(NamedTuple):
     outcomes: dict[object, BaseOutcome]  # failures with the same excuses share one
 
 
-def own_failures(hunter: Hunter, run: Run) -> tuple[Failure, ...]:
+def own_failures(hunter: Hunter, run: BrokerRun) -> tuple[Failure, ...]:
     """Return the failures of a run that the base does not share, as far as its script tells."""
     if not run.failures or not hunter.hunt.has_base:
         return ()
     return tuple(f for f in run.failures if run_outcome(hunter, run, f) != "fails")
 
 
-def run_outcome(hunter: Hunter, run: Run, failure: Failure) -> BaseOutcome:
+def run_outcome(hunter: Hunter, run: BrokerRun, failure: Failure) -> BaseOutcome:
     """As `script_outcome`. Sifting, shrinking and confirming all ask about the latest run."""
     assert run.failure is not None
     source = run.setup, run.steps, run.failure.is_suspected  # all that the script depends on
@@ -78,7 +78,7 @@ def excuses_of(failure: Failure) -> tuple[str, ...]:
     return ("eventual-quiescence",) if failure.is_suspected else EXCUSES.get(name, (name,))
 
 
-def blame_keeper(hunter: Hunter, run: Run) -> Callable[[Script], bool]:
+def blame_keeper(hunter: Hunter, run: BrokerRun) -> Callable[[Script], bool]:
     """Return a test of whether a smaller script blames the variant at least as clearly."""
     failure = run.failure
     assert failure is not None
@@ -107,7 +107,7 @@ def script_outcome(base: Hunter, failure: Failure, script: Script) -> BaseOutcom
     return outcome
 
 
-def base_runs(base: Hunter, names: Collection[str], script: Script) -> Iterator[RunningNetwork]:
+def base_runs(base: Hunter, names: Collection[str], script: Script) -> Iterator[RunningBrokers]:
     """Yield the base after each way of following a script, with only these properties checked.
 
     A message that the base has not sent may *stand in* for one of the base's, or be an addition,
@@ -115,11 +115,11 @@ def base_runs(base: Hunter, names: Collection[str], script: Script) -> Iterator[
     the base must also survive with other types of message as the additions.
     """
     checks = Checks(base.world, names)
-    network = RunningNetwork(base.rules, checks, script.setup)
+    network = RunningBrokers(base.rules, checks, script.setup)
     stand_ins, is_matched = follow(network, script, additions=())
     yield network
     for additions in () if is_matched else choices_of(stand_ins):
-        network = RunningNetwork(base.rules, checks, script.setup)
+        network = RunningBrokers(base.rules, checks, script.setup)
         follow(network, script, additions)
         yield network
 
@@ -131,7 +131,7 @@ def choices_of(types: frozenset[str]) -> list[frozenset[str]]:
 
 
 def follow(
-    network: RunningNetwork, script: Script, additions: Collection[str]
+    network: RunningBrokers, script: Script, additions: Collection[str]
 ) -> tuple[frozenset[str], bool]:
     """Follow a script to rest. A stand-in takes a message that the script would leave behind.
 
@@ -158,7 +158,7 @@ def follow(
     return frozenset(stand_ins), is_matched
 
 
-def judge_base(hunter: Hunter, run: Run, scenario: Scenario) -> BaseOutcome:
+def judge_base(hunter: Hunter, run: BrokerRun, scenario: Scenario) -> BaseOutcome:
     """Return how the base does in a shrunk run, and in the other schedules of its scenario."""
     assert run.failure is not None
     outcome = base_outcome(scenario, run.failure.property)

@@ -22,7 +22,7 @@ from roamcheck.model.interface import SCENARIO_SEMANTICS, state_after
 from roamcheck.spec.readings import AMENDED, READINGS, REPAIRED
 
 from .confirmation import may_fail
-from .runs import Run
+from .runs import BrokerRun
 from .scenarios import model_steps
 
 if TYPE_CHECKING:
@@ -45,7 +45,7 @@ TRIGGERS = {
 }
 
 
-def cause_of(system: ScenarioSystem, run: Run) -> Cause:
+def cause_of(system: ScenarioSystem, run: BrokerRun) -> Cause:
     """Return the cause of a shrunk run, whose scenario is that of `system`."""
     if readings := removing_readings(system, run):
         settings = " and ".join(f"{name}={value}" for name, value in readings.items())
@@ -53,7 +53,7 @@ def cause_of(system: ScenarioSystem, run: Run) -> Cause:
     return replace(cause_by_moves(run), functions=functions_run(system, run))
 
 
-def functions_run(system: ScenarioSystem, run: Run) -> tuple[str, ...]:
+def functions_run(system: ScenarioSystem, run: BrokerRun) -> tuple[str, ...]:
     """Return the replaced and new functions of a variant that a confirmed run calls.
 
     A new model has called none, except to settle the subscriptions that the run starts with.
@@ -69,7 +69,7 @@ def functions_run(system: ScenarioSystem, run: Run) -> tuple[str, ...]:
     return cast("LinkedVariant", world.algorithms).called_functions()
 
 
-def cause_by_moves(run: Run) -> Cause:
+def cause_by_moves(run: BrokerRun) -> Cause:
     assert run.failure is not None
     name, conjunct = run.failure.kind()
     if name == NO_EXCEPTION:
@@ -96,7 +96,7 @@ def amendments(system: ScenarioSystem) -> dict[str, str]:
     }
 
 
-def removing_readings(system: ScenarioSystem, run: Run) -> dict[str, str]:
+def removing_readings(system: ScenarioSystem, run: BrokerRun) -> dict[str, str]:
     """Return amended readings that remove the failure, none of them needless; or else none."""
 
     def removes(values: Mapping[str, str]) -> bool:

@@ -29,7 +29,7 @@ from roamcheck.model.pubsub.world import World
 from roamcheck.model.scenario import Scenario
 from roamcheck.nodes.errors import RoamcheckError
 
-from .runs import Run
+from .runs import BrokerRun
 from .scenarios import model_steps
 from .shrinking import KEPT_CALM_STEPS, calm_start
 
@@ -43,7 +43,7 @@ MAX_CALM_STEPS = 500  # in each of them
 BaseOutcome = Literal["holds", "lacks", "survives", "fails", "undecided"]
 
 
-def verdict_of(model: Model, world: World, run: Run, failure: Failure) -> Verdict:
+def verdict_of(model: Model, world: World, run: BrokerRun, failure: Failure) -> Verdict:
     """Return a run's failure as a path of the model, yet to be replayed. Raises ReplayMismatch.
 
     A run that did not come to rest is a violation only if the model has a fair cycle.
@@ -97,7 +97,7 @@ def lasso_within(
     return None
 
 
-def may_fail(model: Model, run: Run) -> bool:
+def may_fail(model: Model, run: BrokerRun) -> bool:
     """Return whether a bounded search of a changed model finds the run's failure, or a worse one.
 
     An exception or an endless run is worse: it only hides the state in which the property failed.
@@ -140,7 +140,7 @@ def explore(model: Model) -> Exploration:
     return exploration
 
 
-def continuations(model: Model, run: Run) -> Iterator[sampler.Run]:
+def continuations(model: Model, run: BrokerRun) -> Iterator[sampler.SampledRun]:
     """Yield paths that follow the run where they can, and then take random protocol steps.
 
     The first follows all of it, and the others up to its last move. The model has one property.
@@ -149,7 +149,7 @@ def continuations(model: Model, run: Run) -> Iterator[sampler.Run]:
     random = Random(0)
     steps = [*model_steps(model, run.steps)]
     for length in (len(steps), *[calm_start(run)] * CONTINUATIONS):
-        path = sampler.Run(graph, (PROPERTY, sampler.EXCEPTION))
+        path = sampler.SampledRun(graph, (PROPERTY, sampler.EXCEPTION))
         for step in steps[:length]:
             if model.steps[step].only_when_quiescent:
                 settle(path, random)
@@ -158,7 +158,7 @@ def continuations(model: Model, run: Run) -> Iterator[sampler.Run]:
         yield path
 
 
-def settle(path: sampler.Run, random: Random) -> None:
+def settle(path: sampler.SampledRun, random: Random) -> None:
     """Take protocol steps. Nothing forces a node to notice a failed link, so that comes last."""
     fairness = path.graph.fairness
     for _ in range(MAX_CALM_STEPS):

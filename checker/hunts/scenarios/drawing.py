@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 from roamcheck.model.scenario.data import Free
 
 from .hunt import LONG_MOVES, LONG_PERIOD, Hunt
-from .network import RunningNetwork
+from .network import RunningBrokers
 from .plans import WEIGHTS, Plan
 from .runs import Placement, RunStep, Setup
 from .universe import FILTER_NAMES, PUBLISHERS, WIDE_NAMES, numbered
@@ -154,7 +154,7 @@ class Driver:
     broker that has pending work or has just been involved in a move, and one of a few subscribers.
     """
 
-    def __init__(self, hunt: Hunt, plan: Plan, rng: Random, network: RunningNetwork) -> None:
+    def __init__(self, hunt: Hunt, plan: Plan, rng: Random, network: RunningBrokers) -> None:
         self.plan = plan
         self.random = rng.random
         self.network = network
@@ -348,7 +348,7 @@ class LongDriver(Driver):
     habit is to publish, some subscribers ask for everything, leave, and stay away.
     """
 
-    def __init__(self, hunt: Hunt, plan: Plan, rng: Random, network: RunningNetwork) -> None:
+    def __init__(self, hunt: Hunt, plan: Plan, rng: Random, network: RunningBrokers) -> None:
         super().__init__(hunt, plan, rng, network)
         self.absent: list[str] = []
         if plan.habit == ("publish",) and "client-move" in self.kinds:

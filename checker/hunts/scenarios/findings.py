@@ -30,7 +30,7 @@ from .confirmation import BaseOutcome, verdict_of
 from .hunter import Hunter
 from .monitor import AT_REST, NEVER_AT_REST
 from .reach import VariantReach
-from .runs import Run
+from .runs import BrokerRun
 from .scenarios import config_of
 from .shrinking import shrink
 
@@ -48,7 +48,7 @@ BASE_OUTCOMES = {
 class SeedFinding(Finding):
     """A finding in a protocol of the papers, or in a variant. `result` is that of `scenario`."""
 
-    run: Run
+    run: BrokerRun
     scenario: Scenario
     base: BaseOutcome | None  # of a variant's or mutant's base protocol in that scenario
     scope: str | None = None
@@ -107,7 +107,7 @@ def never_judged_warning(name: str) -> Notice:
     return Notice(Code.NEVER_JUDGED, text, name)
 
 
-class ScenarioHunter(SeedHunter[Run, SeedFinding]):
+class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
     def __init__(self, hunter: Hunter) -> None:
         self.hunter = hunter
         # It reads source files, which it could not do within `guarded`.
@@ -116,18 +116,18 @@ class ScenarioHunter(SeedHunter[Run, SeedFinding]):
     def guarded(self) -> AbstractContextManager[None]:
         return self.hunter.guarded()
 
-    def run(self, seed: int) -> Run:
+    def run(self, seed: int) -> BrokerRun:
         if self.reach is None:
             return self.hunter.run(seed)
         return self.reach.watch(partial(self.hunter.run, seed))
 
-    def sifted_run(self, seed: int) -> SiftedRun[Run]:
+    def sifted_run(self, seed: int) -> SiftedRun[BrokerRun]:
         run, is_cut_short = super().sifted_run(seed)
         if self.hunter.hunt.regressions:
             run = replace(run, failures=own_failures(self.hunter, run))
         return SiftedRun(run, is_cut_short)
 
-    def facts(self, run: Run) -> RunFacts:
+    def facts(self, run: BrokerRun) -> RunFacts:
         names = self.unjudged(run)
         return RunFacts(
             unjudged={name: never_judged_warning(name) for name in names},
@@ -137,9 +137,9 @@ class ScenarioHunter(SeedHunter[Run, SeedFinding]):
             unused=run.unused,
         )
 
-    def unfinished(self, run: Run, unchecked: list[str]) -> Unfinished:
+    def unfinished(self, run: BrokerRun, unchecked: list[str]) -> Unfinished:
         how = AT_STEP_LIMIT
-        if run.length != self.hunter.hunt.max_steps:  # see `RunningNetwork.patience`
+        if run.length != self.hunter.hunt.max_steps:  # see `RunningBrokers.patience`
             how = "stayed busy long after the last move (--steps cannot extend that wait)"
         return Unfinished(
             rank=[self.size(run)],
@@ -148,7 +148,7 @@ class ScenarioHunter(SeedHunter[Run, SeedFinding]):
             what_happened=f"{how}, which left {', '.join(unchecked)} unchecked there",
         )
 
-    def unjudged(self, run: Run) -> list[str]:
+    def unjudged(self, run: BrokerRun) -> list[str]:
         missed = set() if run.has_owed else {*NEED_OWED_EVENT}
         # A rest before the move that starts a livelock says nothing about that move.
         if run.is_cut_off or not run.has_rested:
@@ -161,14 +161,14 @@ class ScenarioHunter(SeedHunter[Run, SeedFinding]):
     def guards(self) -> list[Guards]:
         return [] if self.hunter.guards is None else [self.hunter.guards]
 
-    def size(self, run: Run) -> int:
+    def size(self, run: BrokerRun) -> int:
         return len(run.setup.parents)
 
     def warnings(self) -> list[Notice]:
         guards = self.hunter.guards
         return [] if guards is None else [*guards.warnings()]
 
-    def shrink(self, run: Run) -> Run:
+    def shrink(self, run: BrokerRun) -> BrokerRun:
         """A failure of a variant's own stays one that its base survives."""
         assert run.failure is not None
         hunter = self.hunter
@@ -178,7 +178,7 @@ class ScenarioHunter(SeedHunter[Run, SeedFinding]):
             shrunk, at_rest = shrink(hunter, run)
         return replace(shrunk, at_rest=tuple(at_rest))
 
-    def confirm(self, run: Run) -> SeedFinding:
+    def confirm(self, run: BrokerRun) -> SeedFinding:
         assert run.failure is not None
         hunter = self.hunter
         hunt = hunter.hunt
@@ -203,14 +203,16 @@ class ScenarioHunter(SeedHunter[Run, SeedFinding]):
         )
 
 
-def finding_of(hunter: Hunter, run: Run, scope: str) -> SeedFinding:
+def finding_of(hunter: Hunter, run: BrokerRun, scope: str) -> SeedFinding:
     """Return the finding of a run that the search of a scope has found."""
     examiner = ScenarioHunter(hunter)
     with hunter.guarded():
         return replace(examiner.examine(run), scope=scope)
 
 
-def confirmed(builder: ModelBuilder, run: Run, strategy: str, model: Model, world: Any) -> Result:
+def confirmed(
+    builder: ModelBuilder, run: BrokerRun, strategy: str, model: Model, world: Any
+) -> Result:
     """Return the result of replaying the run with `fire`."""
     names = [failure.property for failure in run.failures]
     stats = Stats(transitions=len(run.steps), depth=len(run.steps), complete=False, examples=1)

@@ -17,9 +17,9 @@ from roamcheck.spec.properties import PROPERTIES
 from .drawing import Driver, LongDriver, draw_setup, lengthened, widened
 from .hunt import LONG_MOVES, Hunt
 from .monitor import Checks
-from .network import RunningNetwork
+from .network import RunningBrokers
 from .plans import plan_of
-from .runs import Run, Setup
+from .runs import BrokerRun, Setup
 from .steps import StepRules
 from .universe import MATCHED, universe
 
@@ -56,10 +56,10 @@ class Hunter:
     def guarded(self) -> AbstractContextManager[None]:
         return self.system.guarded(self.guards)
 
-    def start(self, setup: Setup, max_steps: int | None = None) -> RunningNetwork:
-        return RunningNetwork(self.rules, self.checks, setup, max_steps)
+    def start(self, setup: Setup, max_steps: int | None = None) -> RunningBrokers:
+        return RunningBrokers(self.rules, self.checks, setup, max_steps)
 
-    def run(self, seed: int) -> Run:
+    def run(self, seed: int) -> BrokerRun:
         """Return a seed's run, which ends at rest or at its first violation."""
         is_long = self.hunt.is_long(seed)
         is_wide = self.hunt.is_wide(seed)
@@ -69,7 +69,7 @@ class Hunter:
             return self.draw(seed)
         return run
 
-    def draw(self, seed: int, *, is_long: bool = False, is_wide: bool = False) -> Run:
+    def draw(self, seed: int, *, is_long: bool = False, is_wide: bool = False) -> BrokerRun:
         hunt = self.hunt
         rng = Random(seed)
         plan = plan_of(hunt.strategy, seed, rng)

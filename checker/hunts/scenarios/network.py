@@ -22,7 +22,7 @@ from roamcheck.nodes.violation import Violation
 
 from .hunt import DEFAULT_MOVES
 from .monitor import Checks, Monitor
-from .runs import Run, RunStep, Setup
+from .runs import BrokerRun, RunStep, Setup
 from .steps import InPlace, Slots, StepRules
 from .universe import FILTER_NAMES
 
@@ -30,7 +30,7 @@ PROTOCOL_ACTIONS = {"deliver", "return", "notice", "turn", "timeout", "acknowled
 JOINING_ACTIONS = {"attach", "migrate", "merge"}
 
 
-class RunningNetwork:
+class RunningBrokers:
     """The current state of a run, and the steps that have led to it."""
 
     def __init__(
@@ -63,10 +63,10 @@ class RunningNetwork:
         self.longest_queue = self.highest_version = self.most_filters = 0
         self.measure(setup.subscribers)
 
-    def run(self) -> Run:
+    def run(self) -> BrokerRun:
         has_rested = self.has_rested or not (self.enabled or self.is_over)
         moves = [action for action, _, _ in self.steps if action in MOVES]
-        return Run(
+        return BrokerRun(
             self.setup,
             self.steps,
             has_rested=has_rested,

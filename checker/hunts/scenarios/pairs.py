@@ -20,7 +20,7 @@ from roamcheck.spec.messages import Frame, kind
 from .drawing import Driver, draw_setup
 from .hunt import Hunt
 from .hunter import Hunter
-from .network import RunningNetwork
+from .network import RunningBrokers
 from .payloads import Payloads
 from .plans import plan_of
 from .runs import RunStep, Setup
@@ -117,7 +117,7 @@ class Pairing:
             return Pair(seed, brokers, dropout, {}, {})
         return Pair(seed, brokers, None, self.traffic(base), self.traffic(variant))
 
-    def traffic(self, network: RunningNetwork) -> Traffic:
+    def traffic(self, network: RunningBrokers) -> Traffic:
         assert isinstance(network.execution, Metered)
         traffic: Traffic = {}
         for sent in network.execution.transmitted:
@@ -130,11 +130,11 @@ class Pairing:
         return traffic
 
 
-def metered(hunter: Hunter, setup: Setup) -> RunningNetwork:
-    return RunningNetwork(hunter.rules, hunter.checks, setup, hunter.hunt.max_steps, Metered)
+def metered(hunter: Hunter, setup: Setup) -> RunningBrokers:
+    return RunningBrokers(hunter.rules, hunter.checks, setup, hunter.hunt.max_steps, Metered)
 
 
-def repeat(moves: Sequence[RunStep], network: RunningNetwork) -> None:
+def repeat(moves: Sequence[RunStep], network: RunningBrokers) -> None:
     """Make each move at rest, until one is not enabled."""
     for move in moves:
         if network.is_over or not network.take(move):
@@ -142,7 +142,7 @@ def repeat(moves: Sequence[RunStep], network: RunningNetwork) -> None:
         network.settle()
 
 
-def why_dropped(base: RunningNetwork, variant: RunningNetwork) -> Dropout | None:
+def why_dropped(base: RunningBrokers, variant: RunningBrokers) -> Dropout | None:
     if base.failures and not variant.failures:
         return "base_fails"
     if variant.failures:

@@ -26,7 +26,7 @@ from roamcheck.nodes.recording import recorded, traced, tracer_restored
 from roamcheck.spec.own import OWN
 from roamcheck.spec.protocols import MODULES
 
-from .runs import Run
+from .runs import BrokerRun
 
 
 class VariantReach:
@@ -54,7 +54,7 @@ class VariantReach:
             if any((watch.key, line) not in recorder.lines for line in watch.groups)
         }
 
-    def watch(self, draw: Callable[[], Run]) -> Run:
+    def watch(self, draw: Callable[[], BrokerRun]) -> BrokerRun:
         """Return the run that `draw` makes, with what is still unreached after it."""
         recorder = self.recorder
         variant = self.variant

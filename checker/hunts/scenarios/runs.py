@@ -47,7 +47,7 @@ class Setup:
 
 
 @dataclass(frozen=True)
-class Run(HuntRun):
+class BrokerRun(HuntRun):
     """An execution. If a handler has raised an exception, its step is the last."""
 
     setup: Setup

@@ -18,7 +18,7 @@ from roamcheck.model.scenario.data import (
 )
 from roamcheck.nodes.errors import ReplayMismatch
 
-from .runs import Run, RunStep, Setup, is_move
+from .runs import BrokerRun, RunStep, Setup, is_move
 from .universe import FILTERS, WIDE_FILTERS, attributes_of
 
 # The model names these steps by the way back, from a message's receiver to its sender.
@@ -26,7 +26,7 @@ BACKWARD_ACTIONS = ("return", "acknowledge", "doubt")
 
 
 def config_of(
-    config: ScenarioConfig, run: Run, name: str, at_rest: Collection[int] = ()
+    config: ScenarioConfig, run: BrokerRun, name: str, at_rest: Collection[int] = ()
 ) -> ScenarioConfig:
     """Return a hunt's `config` with the scenario that lists the run's moves, in their order.
 

@@ -11,11 +11,11 @@ from roamcheck.checker.hunts.search import SeedSearch
 from .findings import ScenarioHunter, SeedFinding
 from .hunter import Hunter
 from .result import HuntResult, decisive
-from .runs import Run
+from .runs import BrokerRun
 from .system import HuntSystem, require_base, review_mutants
 
 
-class HuntSearch(SeedSearch[Run, SeedFinding, HuntResult]):
+class HuntSearch(SeedSearch[BrokerRun, SeedFinding, HuntResult]):
     def __init__(self, system: HuntSystem, **options: Any) -> None:
         require_base([system.hunt])
         review_mutants([system.hunt])
@@ -23,7 +23,7 @@ class HuntSearch(SeedSearch[Run, SeedFinding, HuntResult]):
         self.regressions = system.hunt.regressions
         super().__init__(ScenarioHunter(Hunter(system.hunt)), system.hunt.strategy, **options)
 
-    def count(self, seed: int, run: Run, is_cut_short: bool) -> None:
+    def count(self, seed: int, run: BrokerRun, is_cut_short: bool) -> None:
         super().count(seed, run, is_cut_short)
         self.evidence.add_peaks(run.peaks)
 

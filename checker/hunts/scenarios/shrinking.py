@@ -24,8 +24,8 @@ from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.spec.messages import Frame
 
 from .hunter import Hunter
-from .network import RunningNetwork
-from .runs import Placement, Run, RunStep, Setup, is_move
+from .network import RunningBrokers
+from .runs import BrokerRun, Placement, RunStep, Setup, is_move
 from .universe import PUBLISHERS
 
 STEP_BUDGET = 300_000  # per run; only a failure that needs a large network uses it up
@@ -81,8 +81,8 @@ class Script(NamedTuple):
 
 
 def shrink(
-    hunter: Hunter, run: Run, accepts: Callable[[Script], bool] = lambda script: True
-) -> tuple[Run, list[int]]:
+    hunter: Hunter, run: BrokerRun, accepts: Callable[[Script], bool] = lambda script: True
+) -> tuple[BrokerRun, list[int]]:
     """Return a small run that fails alike, and the positions of the moves that it makes at rest.
 
     Only a script that the caller `accepts` takes the place of a larger one.
@@ -98,7 +98,7 @@ def is_choice(step: RunStep) -> bool:
     return is_move(step) or step[0] in ("lose", "repeat")
 
 
-def calm_start(run: Run) -> int:
+def calm_start(run: BrokerRun) -> int:
     """Return the number of steps up to the environment's last."""
     return max((k for k, step in enumerate(run.steps, 1) if is_choice(step)), default=0)
 
@@ -111,7 +111,7 @@ def message_label(message: object) -> tuple[str, ...]:
     return type(message).__name__, *names
 
 
-def script_of(hunter: Hunter, run: Run) -> Script:
+def script_of(hunter: Hunter, run: BrokerRun) -> Script:
     """Repeat a run to see its messages. Most runs pass, so they do not record theirs."""
     network = hunter.start(run.setup)
     steps = []
@@ -129,7 +129,7 @@ def script_of(hunter: Hunter, run: Run) -> Script:
 # ---- schedules -----------------------------------------------------------------------------------
 
 
-def follow_messages(network: RunningNetwork, script: Script) -> None:
+def follow_messages(network: RunningBrokers, script: Script) -> None:
     """Take the script's steps, each for the same message as before."""
     for each in script.steps:
         if network.is_over:
@@ -137,7 +137,7 @@ def follow_messages(network: RunningNetwork, script: Script) -> None:
         follow_step(network, each)
 
 
-def follow_step(network: RunningNetwork, scripted: ScriptStep) -> None:
+def follow_step(network: RunningBrokers, scripted: ScriptStep) -> None:
     """Take a step after the deliveries that it waits for, unless its message was never sent."""
     step, message, at_rest = scripted
     if at_rest:
@@ -154,7 +154,7 @@ def follow_step(network: RunningNetwork, scripted: ScriptStep) -> None:
         network.take(step)
 
 
-def follow_moves(network: RunningNetwork, script: Script, random: Random) -> None:
+def follow_moves(network: RunningBrokers, script: Script, random: Random) -> None:
     """Take the environment's steps, with random steps of the protocol between them."""
     for k in script.choices():
         step = script.steps[k].step
@@ -172,7 +172,7 @@ def follow_moves(network: RunningNetwork, script: Script, random: Random) -> Non
 class Shrinker:
     """Holds the smallest failing `run` so far, and its script `best`."""
 
-    def __init__(self, hunter: Hunter, run: Run, accepts: Callable[[Script], bool]) -> None:
+    def __init__(self, hunter: Hunter, run: BrokerRun, accepts: Callable[[Script], bool]) -> None:
         assert run.failure is not None
         self.hunter = hunter
         self.accepts = accepts
@@ -224,7 +224,7 @@ class Shrinker:
                     self.best = script
                     return
 
-    def failing_run(self, script: Script, random: Random | None = None) -> Run | None:
+    def failing_run(self, script: Script, random: Random | None = None) -> BrokerRun | None:
         check_interrupt()
         network = self.hunter.start(script.setup)
         if random is None:
@@ -238,7 +238,7 @@ class Shrinker:
             return None
         return network.run().led_by(name)
 
-    def script_of(self, run: Run) -> Script:
+    def script_of(self, run: BrokerRun) -> Script:
         script = script_of(self.hunter, run)
         self.budget -= len(script.steps)
         return script

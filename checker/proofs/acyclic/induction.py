@@ -22,7 +22,7 @@ from .premises import Protocol, described, numbers_in, shown
 from .ranks import FAR, Rank, next_hops
 from .solver import VARIABLES, Solver, all_of, any_of, lower
 from .steps import Local, Step
-from .symbols import RUN, Int, Run, Stop, Unfollowed, as_text, concrete, mark, refuse, term
+from .symbols import RUN, ConcolicRun, Int, Stop, Unfollowed, as_text, concrete, mark, refuse, term
 
 MAX_CHOICES = 16  # in one step
 MAX_INTEGERS = 40  # in one form
@@ -391,7 +391,7 @@ class Call:
         self.is_symbolic = is_symbolic
         self.constants = names[: case.proof.fixed]
         places = dict(zip(names, self.numbers(case.places), strict=True))
-        self.run = Run(self.protocol.spellings, places, self.numbers(case.choices))
+        self.run = ConcolicRun(self.protocol.spellings, places, self.numbers(case.choices))
         self.summary: Any = None  # what the step did, in terms that both kinds of call share
         self.hops: set[int] = set()
         self.trail = self.run.trail  # of the step, and of asking for the next hops after it
@@ -535,7 +535,7 @@ class Call:
         def trace(frame: FrameType, event: str, _: object) -> Any:
             if not origin_of(frame.f_globals).is_checked or frame.f_code.co_filename[0] == "<":
                 return None
-            RUN.value = Run(self.run.spellings, self.run.places, repeat(0))
+            RUN.value = ConcolicRun(self.run.spellings, self.run.places, repeat(0))
             try:
                 rank = self.case.proof.rank.of(local, self.constants)
                 view = rank, next_hops(self.protocol, local.node)

@@ -54,7 +54,7 @@ from roamcheck.nodes.values.identity import attributes
 from .forms import Everyone, Form
 from .solver import all_of, any_of
 from .steps import CHANGES_SHARED, Contents, Local, Recorder, Steps
-from .symbols import Run, Spellings, Unfollowed, refuse, term
+from .symbols import ConcolicRun, Spellings, Unfollowed, refuse, term
 
 Graph = dict[str, list[str]]
 # Any keyword that is not listed, now or in future, must have its default.
@@ -348,10 +348,10 @@ class Protocol:
         """Return the names that have the same number in all forms."""
         return [*self.spellings.literals, *(role(graph) for role in self.roles)]
 
-    def plain_run(self, graph: Graph) -> Run:
+    def plain_run(self, graph: Graph) -> ConcolicRun:
         names = sorted({*graph, *self.spellings.literals})
         choices = iter(partial(self.rng.getrandbits, 16), None)
-        return Run(self.spellings, {name: k for k, name in enumerate(names)}, choices)
+        return ConcolicRun(self.spellings, {name: k for k, name in enumerate(names)}, choices)
 
     def start(self, graph: Graph, network: Network | None = None) -> list[Local]:
         """Return the nodes of each initial state on this graph."""

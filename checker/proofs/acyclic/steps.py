@@ -35,7 +35,7 @@ from roamcheck.nodes.sends import ResetTimer
 from roamcheck.nodes.values.identity import attributes
 
 from .forms import Forms, any_order, in_fixed_order, is_frozen, overrides_send, sort_key
-from .symbols import RUN, Run, Spellings, Stop, Unfollowed, refuse
+from .symbols import RUN, ConcolicRun, Spellings, Stop, Unfollowed, refuse
 from .watching import HIDDEN_ORDER, SymbolWatch, inspecting, require_own_error
 
 CHANGES_SHARED = "{} changes a constructor argument that other nodes received too; pass copies"
@@ -172,7 +172,9 @@ class Steps:
         self.classes = Scan(self.guards.shared.is_harmless)
         self.thawed: set[type] = set()  # frozen classes of which a handler has changed an object
 
-    def guarded(self, run: Run, function: Callable[[], Any], is_watched: bool = False) -> Any:
+    def guarded(
+        self, run: ConcolicRun, function: Callable[[], Any], is_watched: bool = False
+    ) -> Any:
         """Return `function()`, which calls the model's code. Raises Stop."""
         if is_watched:
             function = partial(self.watch.run, function)

@@ -32,7 +32,7 @@ SPELLING = "the code reads the spelling of a node's name"
 
 
 class Stop(BaseException):
-    """Ends an attempt. A handler may catch anything, so the `Run` keeps it too."""
+    """Ends an attempt. A handler may catch anything, so the `ConcolicRun` keeps it too."""
 
 
 class Unfollowed(Stop):
@@ -74,7 +74,7 @@ def mark(index: int) -> str:
     return f"\x02{index:02}\x03"
 
 
-class Run:
+class ConcolicRun:
     """One call of the model's code: its path condition, its names' places, and its choices."""
 
     def __init__(
@@ -117,7 +117,7 @@ class Run:
             halt(Spelled(self.word, place()))
 
 
-RUN: Any = PerThread[Run]()
+RUN: Any = PerThread[ConcolicRun]()
 
 
 def callers() -> Iterator[FrameType]:

@@ -23,7 +23,7 @@ from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.verdict import Suspected, Unconfirmed, Unknown
 from roamcheck.checker.explorer.sampling.following import make_lockstep
 from roamcheck.checker.explorer.sampling.live_runs import Ending
-from roamcheck.checker.explorer.sampling.sampler import EXCEPTION, NeedsGraph, Run
+from roamcheck.checker.explorer.sampling.sampler import EXCEPTION, NeedsGraph, SampledRun
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
@@ -332,7 +332,7 @@ class Confirmer:
             CalmPhase(live, on_step=partial(self.on_confirmed_step, steps)), steps
         )
 
-    def false_at(self, run: Run, name: str, calm_start: int, stuck: int) -> int | None:
+    def false_at(self, run: SampledRun, name: str, calm_start: int, stuck: int) -> int | None:
         """Return the length for the trace of a suspicion, which ends where the property fails.
 
         It shows the `stuck` steps after which nothing new happens, and SHOWN_CALM_STEPS of the calm

@@ -24,7 +24,7 @@ from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.support.collector import gc_disabled
 from roamcheck.checker.core.support.options import NUMBERED_STEPS
 from roamcheck.checker.explorer.sampling.lazy_graph import HandlerRaised, LazyGraph
-from roamcheck.checker.explorer.sampling.sampler import Run
+from roamcheck.checker.explorer.sampling.sampler import SampledRun
 from roamcheck.model.classes.table import call_key
 from roamcheck.model.interface import State
 from roamcheck.nodes.snapshot import is_snapshot
@@ -65,7 +65,9 @@ class StepFollower:
         self.has_raised = False  # whether an outcome has; the graph omits those after it
 
     @gc_disabled(may_collect=False)  # after a collection, a step repeats all inputs of its node
-    def follow(self, live: LiveRun, max_steps: int | None = None, checked_from: int = 0) -> Run:
+    def follow(
+        self, live: LiveRun, max_steps: int | None = None, checked_from: int = 0
+    ) -> SampledRun:
         """Return the run, up to its first violation or exception. Raises Diverges.
 
         A property keeps the copy of a program that it gets, so the next step must build another.
@@ -76,7 +78,7 @@ class StepFollower:
         try:
             # Starting the programs may have several outcomes too.
             row = self.matching(None, live.start, lockstep.initial_rows)
-            run = Run(self.graph, self.property_indices, lockstep.initial_rows.index(row))
+            run = SampledRun(self.graph, self.property_indices, lockstep.initial_rows.index(row))
             position = Position(live.start, row)
             for number, (index, state) in enumerate(live.taken[:max_steps], 1):
                 self.on_step(number)
@@ -111,7 +113,7 @@ class StepFollower:
         return run
 
     def outcomes_towards(
-        self, run: Run, position: Position, index: int, state: State
+        self, run: SampledRun, position: Position, index: int, state: State
     ) -> dict[Row, int] | None:
         """As `outcomes`, for the step that takes the live run from `position` to `state`.
 
@@ -128,7 +130,7 @@ class StepFollower:
             # They apply to this step only. An equal call may choose otherwise later.
             self.chosen.scripts.clear()
 
-    def outcomes(self, run: Run, index: int) -> dict[Row, int] | None:
+    def outcomes(self, run: SampledRun, index: int) -> dict[Row, int] | None:
         """Return the rows to which the executor's step `index` can lead from the end of `run`.
 
         Each row maps to the first step of the graph that reaches it. There are none if the action

@@ -33,8 +33,8 @@ from roamcheck.checker.core.verdicts.verdict import Progress, Unknown, Verdict, 
 from roamcheck.checker.explorer.sampling.live_runs import Ending, fails_to_start
 from roamcheck.checker.explorer.sampling.sampler import (
     NeedsGraph,
-    Run,
     RunLedger,
+    SampledRun,
     SamplingProgress,
     StopSampling,
 )
@@ -232,7 +232,7 @@ class Driver:
         """Run executions on one build of the model. Raises RebuildModel, ModelError."""
         if fails_to_start(ledger.model):
             self.obstacle = "a node raises while it starts"
-            run = Run(ledger.graph, ledger.pending)
+            run = SampledRun(ledger.graph, ledger.pending)
             run.choices()  # the only step repeats the exception
             ledger.count(0)
             ledger.record(run)

@@ -19,7 +19,7 @@ from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.hunts.networks.execution.actions import MOVE_MAKERS
 from roamcheck.checker.hunts.networks.execution.launcher import Launcher
 from roamcheck.checker.hunts.networks.runs import (
-    DYING,
+    CRASH_IN_HANDLER,
     ON_REST,
     ONE_WAY,
     REST,
@@ -258,15 +258,15 @@ def compiled_labels(step: Step) -> list[Label]:
         )
     if step.action == "partition":
         return [("partition",)]
-    return [(DYING + step.action if CUTTING in arguments else step.action, *places)]
+    return [(CRASH_IN_HANDLER + step.action if CUTTING in arguments else step.action, *places)]
 
 
 def labels_of(step: GraphStep) -> list[Label]:
     """Return the labels that the compiled steps for a step of a run may have."""
     nodes = step.nodes
-    if step.action.startswith(DYING):
-        whole = labels_of(step._replace(action=step.action.removeprefix(DYING)))
-        return [(DYING + action, *places) for action, *places in whole]
+    if step.action.startswith(CRASH_IN_HANDLER):
+        whole = labels_of(step._replace(action=step.action.removeprefix(CRASH_IN_HANDLER)))
+        return [(CRASH_IN_HANDLER + action, *places) for action, *places in whole]
     if step.action.startswith(LANE):
         return [("deliver", *nodes, step.action.removeprefix(LANE))]
     if step.action in MOVE_MAKERS:

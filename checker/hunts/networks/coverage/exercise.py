@@ -29,7 +29,13 @@ from roamcheck.checker.hunts.networks.execution.launcher import ModelCode
 from roamcheck.checker.hunts.networks.execution.running_network import RunningNetwork
 from roamcheck.checker.hunts.networks.monitors.lending import LentObjects
 from roamcheck.checker.hunts.networks.monitors.properties import WatchedProperty
-from roamcheck.checker.hunts.networks.runs import DYING, ON_REST, Exercise, FastRun, Shortfall
+from roamcheck.checker.hunts.networks.runs import (
+    CRASH_IN_HANDLER,
+    ON_REST,
+    Exercise,
+    FastRun,
+    Shortfall,
+)
 from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.model.compiler.budget import RENEW
 from roamcheck.model.compiler.faults.registry import idle_options
@@ -70,13 +76,15 @@ def exercise_of(
     actions = Counter(step.action for step in run.steps)
     faults = Counter[str]()
     for action, count in actions.items():
-        if name := FAULT_NAMES.get("fail" if action.startswith(DYING) else action):
+        if name := FAULT_NAMES.get("fail" if action.startswith(CRASH_IN_HANDLER) else action):
             faults[name] += count
     # A crash may also cut a `start`, or two handlers in one step. Each has its restart.
-    faults |= Counter(crashes=actions["recover"] + actions[DYING + "recover"])
-    moving = {each for each in actions if each.removeprefix(DYING) in ("call", *MOVE_NAMES)}
+    faults |= Counter(crashes=actions["recover"] + actions[CRASH_IN_HANDLER + "recover"])
+    moving = {
+        each for each in actions if each.removeprefix(CRASH_IN_HANDLER) in ("call", *MOVE_NAMES)
+    }
     taken = [
-        (step.action.removeprefix(DYING), step.nodes, step.detail)
+        (step.action.removeprefix(CRASH_IN_HANDLER), step.nodes, step.detail)
         for step in run.steps
         if step.action in moving
     ]

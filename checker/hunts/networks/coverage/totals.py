@@ -13,8 +13,8 @@ from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.network import ALL
 
 
-def young_note(runs: str) -> str:
-    return f"--steps kept {runs} young: a long pause was cut short, so a later failure can hide"
+def truncated_pause_note(runs: str) -> str:
+    return f"--steps cut a long pause short in {runs}, so a later failure can hide"
 
 
 @dataclass
@@ -28,9 +28,9 @@ class Exercised:
     budgets: dict[str, float] = field(default_factory=dict)  # the largest, if graphs differ in it
     handlers: Counter[str] = field(default_factory=Counter)
     longest_pause: int = 0  # as in `FastRun`
-    young_runs: int = 0
+    young_runs: int = 0  # in which a long pause was truncated; the name is released
 
-    def add(self, exercise: Exercise, pause: int, is_kept_young: bool) -> None:
+    def add(self, exercise: Exercise, pause: int, pause_was_truncated: bool) -> None:
         self.moves.update(exercise.moves)
         self.faults.update(exercise.faults)
         self.most_faults |= Counter(exercise.faults)
@@ -38,7 +38,7 @@ class Exercised:
             self.budgets[name] = max(limit, self.budgets.get(name, 0))
         self.handlers.update(exercise.handlers)
         self.longest_pause = max(self.longest_pause, pause)
-        self.young_runs += is_kept_young
+        self.young_runs += pause_was_truncated
 
     def use_of(self, fault: str) -> str:
         text = f"{fault}: up to {self.most_faults[fault]:,}"

@@ -8,7 +8,7 @@ from typing import Any
 
 from roamcheck.checker.core.live.sparse import SparseAction, SparseLayout
 from roamcheck.checker.core.live.sparse_slots import SparseCuts, SparsePartitions, SparseState
-from roamcheck.checker.hunts.networks.runs import DYING, ON_REST, ONE_WAY
+from roamcheck.checker.hunts.networks.runs import CRASH_IN_HANDLER, ON_REST, ONE_WAY
 from roamcheck.model.compiler.budget import RENEW, BudgetCost
 from roamcheck.model.compiler.execution import Outcome
 from roamcheck.model.compiler.faults.changes import change_steps, move_input_slot
@@ -152,7 +152,7 @@ class Actions(dict[Key, list[SparseAction]]):
         return work
 
     def __missing__(self, key: Key) -> list[SparseAction]:
-        is_call = key[0].removeprefix(DYING) == "call"
+        is_call = key[0].removeprefix(CRASH_IN_HANDLER) == "call"
         exists = is_call or all(name in self.layout.nodes for name in key[1])
         found = self[key] = [*self.build(key)] if exists else []
         return found
@@ -161,8 +161,8 @@ class Actions(dict[Key, list[SparseAction]]):
         layout = self.layout
         factory = layout.factory
         ends: Any = key[1]
-        if key[0].startswith(DYING):
-            whole = self[key[0].removeprefix(DYING), ends, key[2]]
+        if key[0].startswith(CRASH_IN_HANDLER):
+            whole = self[key[0].removeprefix(CRASH_IN_HANDLER), ends, key[2]]
             twin = partial(layout.fault(SparseCuts).twin_for, self.callable_nodes(key))
             return [action._replace(act=twin(action.act)) for action in whole]
         if key[0] == RENEW:
@@ -224,7 +224,11 @@ class Actions(dict[Key, list[SparseAction]]):
     def callable_nodes(self, key: Key) -> list[str]:
         """Return the nodes whose handlers a step may call. Each costs a crash one more trial."""
         layout = self.layout
-        if key[0].removeprefix(DYING) in ("call", "settle", "relink"):  # their keys do not tell
+        if key[0].removeprefix(CRASH_IN_HANDLER) in (
+            "call",
+            "settle",
+            "relink",
+        ):  # their keys do not tell
             return [*layout.nodes]
         return sorted({name for end in key[1] for name in layout.synchronous_closure(end)})
 

@@ -15,7 +15,14 @@ from roamcheck.checker.core.live.transitions import Transitions
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.hunts.networks.monitors.properties import IN_FLIGHT, TOPOLOGY, Part
 from roamcheck.checker.hunts.networks.monitors.run_monitors import RunMonitors
-from roamcheck.checker.hunts.networks.runs import DYING, ON_REST, REST, WAIT, Ending, GraphStep
+from roamcheck.checker.hunts.networks.runs import (
+    CRASH_IN_HANDLER,
+    ON_REST,
+    REST,
+    WAIT,
+    Ending,
+    GraphStep,
+)
 from roamcheck.model.compiler.budget import RENEW
 from roamcheck.model.compiler.channels import payload
 from roamcheck.model.compiler.cut_offs import CutOffs
@@ -154,7 +161,7 @@ class RunningNetwork:
         layout = self.layout
         kind, nodes, detail = key
         options: Sequence[Any] = ()
-        if (action := kind.removeprefix(DYING)) in QUERIES:
+        if (action := kind.removeprefix(CRASH_IN_HANDLER)) in QUERIES:
             options = self.triggers((action, nodes, detail))
             if not options:
                 return self.has_ended
@@ -205,12 +212,12 @@ class RunningNetwork:
         self.steps.append(tuple.__new__(GraphStep, fields))  # its own constructor is slow
 
     def attempt_dying(self, key: Key, crash: PendingCrash) -> bool:
-        is_spared = key[0] in UNCUT_ACTIONS or key[0].startswith(DYING)
+        is_spared = key[0] in UNCUT_ACTIONS or key[0].startswith(CRASH_IN_HANDLER)
         if key[0] == "lose":  # on a clock, its twin could take a message that is not yet due
             is_spared = self.layout.clock is not None or not self.layout.policy.reports_losses
         if is_spared or (crash.nodes and set(crash.nodes).isdisjoint(key[1])):
             return False
-        is_taken = self.attempt((DYING + key[0], key[1], key[2]), crash.choices)
+        is_taken = self.attempt((CRASH_IN_HANDLER + key[0], key[1], key[2]), crash.choices)
         self.pending_crash = (
             None if is_taken or crash.steps == 1 else crash._replace(steps=crash.steps - 1)
         )
@@ -309,10 +316,10 @@ class RunningNetwork:
 
     # ---- the end, at the scheduler's word --------------------------------------------------------
 
-    def calm_down(self) -> None:
+    def stop_faults(self) -> None:
         self.is_calm = True
         if not self.has_ended:
-            self.monitors.responses.calm_down(self.state, len(self.steps), self.layout.now)
+            self.monitors.responses.note_end_of_faults(self.state, len(self.steps), self.layout.now)
 
     def end(self, reason: Ending) -> None:
         self.catch_up()

@@ -28,7 +28,7 @@ class Responses:
         for prop in self.followed:
             prop.update(state, changed, position, time)
 
-    def calm_down(self, state: SparseState, position: int, time: int) -> None:
+    def note_end_of_faults(self, state: SparseState, position: int, time: int) -> None:
         self.calm_from = position
         if self.postponed:
             self.followed = [*self.properties]

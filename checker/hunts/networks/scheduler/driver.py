@@ -29,15 +29,15 @@ from roamcheck.checker.hunts.networks.execution.actions import Key
 from roamcheck.checker.hunts.networks.execution.running_network import PendingCrash, RunningNetwork
 from roamcheck.checker.hunts.networks.monitors.judgement import generalized
 from roamcheck.checker.hunts.networks.pauses import (
+    FULL_PAUSE_SHARE,
     RECOVERY_FACTOR,
-    STUBBORN_SHARE,
     draw_periods,
     heavy_tailed,
     is_long,
     step_allowance,
 )
 from roamcheck.checker.hunts.networks.runs import (
-    DYING,
+    CRASH_IN_HANDLER,
     INCOMPLETE,
     MESSAGE_FAULTS,
     ON_REST,
@@ -53,14 +53,14 @@ from .plans import UNIFORM, WEIGHED_AS, GraphPlan
 from .proposals import Proposer
 
 Turns = dict[tuple[str, ...], int]  # what is left of each budget, by the actions that share it
-# A race of several faults needs several short walks in a row, so *free* runs have little else.
-FREE_SHARE = 0.4  # of the runs that are not patient
-FREE_WALKS = 0.9  # of their pauses; the rest let the protocol get somewhere first
-FREE_EAGERNESS = 0.8  # as in `GraphPlan`; most histories spend all budgets
+# A race of several faults needs several short walks in a row, so some runs mostly walk.
+WALKING_SHARE = 0.4  # of the runs, except those of `waits_in_full`
+FREQUENT_WALKS = 0.9  # of their pauses; the rest let the protocol get somewhere first
+WALKING_EAGERNESS = 0.8  # as in `GraphPlan`; most histories spend all budgets
 USUAL_WALKS = 0.1  # of the pauses of other runs
 UNSETTLED_SHARE = 0.4  # of the other pauses, if the model has `settles`
 DUE_SHARE = 0.4  # of the moves at least, while one is due; a node that stays down tests little
-UNLIMITED_MOVES = 20  # the turns of a budget without a limit; a free run may have any more
+UNLIMITED_MOVES = 20  # the turns of a budget without a limit; a walking run may have more
 RETRIED_TURNS = 2  # in which nothing was enabled; a link cannot return before its loss is noticed
 PROPOSALS = 12  # for each move; most kinds are disabled in most places
 WAIT_DIVISOR = 8  # one wait gets an eighth of the steps, since the network may never rest
@@ -70,7 +70,7 @@ REST_SHARES = (0, 0.2, 0.5)  # of a run's later moves, which wait for rest too
 SKIPPED_RESTS = 0.1  # of those that come by chance, since `on_rest` is optional
 EARLIEST_RESTS = 0.3  # of the awaited ones, which leave the background timers no extra turn
 REST_STEPS = 100  # for each node, in one wait for rest
-RESTLESS_STEPS = 10  # likewise, if the last wait was in vain
+REST_STEPS_AFTER_TIMEOUT = 10  # likewise, if the last wait was in vain
 
 
 class Driver(ABC):
@@ -91,9 +91,9 @@ class Driver(ABC):
         self.walk_share = 0.0  # of the pauses
         self.has_rest_move = running.layout.net.on_rest is not None
         self.is_warming_up = False
-        self.is_restless = False  # whether the latest wait for `on_rest` was in vain
-        self.has_aged = False  # whether the run has had a long pause
-        self.is_kept_young = False  # whether `--steps` has cut one short
+        self.rest_timed_out = False  # whether the latest wait for `on_rest` was in vain
+        self.had_long_pause = False
+        self.pause_was_truncated = False  # whether `--steps` has cut a long pause short
         self.pause_steps = step_allowance(len(self.names))  # that are left for long pauses
         if self.limits.is_stated:  # the moves and the end need most of it
             self.pause_steps = max_steps // (2 + RECOVERY_FACTOR)
@@ -109,7 +109,7 @@ class Driver(ABC):
         while left or running.due_moves() or self.crashes_in_last_pause():
             self.pause(count, rest_share)
             if self.is_over():
-                self.is_restless |= self.has_rest_move and not running.has_ended
+                self.rest_timed_out |= self.has_rest_move and not running.has_ended
                 return
             if self.make_due_move(left):
                 continue
@@ -128,18 +128,18 @@ class Driver(ABC):
                 retries -= 1
                 left += 1
         if self.has_rest_move:
-            self.calm_down()
+            self.stop_faults()
             # If a property needs rest, the run's end waits for that anyway.
             self.rest(waits_long=not running.monitors.needs_rest)
 
     def settle(self) -> None:
         """End the run fairly, without further optional moves."""
-        self.calm_down()
+        self.stop_faults()
         self.end_fairly()
         running = self.running
         if running.judgement.failures or running.last_cut_off >= 0:  # those explain any unrest
-            self.is_restless = False
-        self.is_restless = self.is_restless and not self.has_finished_work()
+            self.rest_timed_out = False
+        self.rest_timed_out = self.rest_timed_out and not self.has_finished_work()
 
     def record(self) -> FastRun:
         running = self.running
@@ -148,7 +148,7 @@ class Driver(ABC):
         judged = {prop.name for prop in judgement.judged if prop.matches_nodes}
         if judgement.ending in INCOMPLETE and all(step == REST for step in running.steps):
             judged.clear()  # the constraint has allowed no step
-        if self.is_restless:
+        if self.rest_timed_out:
             judged.difference_update(prop.name for prop in running.monitors.lasting)
         return FastRun(
             running.graph,
@@ -156,7 +156,7 @@ class Driver(ABC):
             failures=tuple(map(generalized, judgement.failures)),
             loop=judgement.loop,
             ending=judgement.ending,
-            is_restless=self.is_restless,
+            rest_timed_out=self.rest_timed_out,
             false_in_cycle=tuple(sorted(judgement.false_in_cycle)),
             unchecked=running.monitors.unchecked_names(),
             judged=frozenset(judged),
@@ -164,13 +164,13 @@ class Driver(ABC):
             reached=frozenset(judgement.reached),
             thinned=running.monitors.thinned_names(),
             start_choices=running.start_choices,
-            is_kept_young=self.is_kept_young,
+            pause_was_truncated=self.pause_was_truncated,
             guarded_because=running.guarded_because,
         )
 
-    def calm_down(self) -> None:
+    def stop_faults(self) -> None:
         """Draw no further faults. One that already waits for its step may still strike."""
-        self.interference.calm_down()
+        self.interference.stop_faults()
 
     def is_over(self) -> bool:
         return self.running.has_ended or len(self.running.steps) >= self.max_steps
@@ -181,13 +181,13 @@ class Driver(ABC):
     # ---- moves and faults ------------------------------------------------------------------------
 
     def draw_turns(self) -> Turns:
-        """Draw how freely the run walks, and return the turns of each budget."""
-        is_free = not self.plan.is_patient and self.rng.random() < FREE_SHARE
-        self.walk_share = FREE_WALKS if is_free else USUAL_WALKS
+        """Draw how often the run walks, and return the turns of each budget."""
+        mostly_walks = not self.plan.waits_in_full and self.rng.random() < WALKING_SHARE
+        self.walk_share = FREQUENT_WALKS if mostly_walks else USUAL_WALKS
         unlimited = UNLIMITED_MOVES
-        if is_free:
+        if mostly_walks:
             unlimited += heavy_tailed(self.rng, UNLIMITED_MOVES // 4)
-            self.plan = replace(self.plan, weights=UNIFORM.weights, eagerness=FREE_EAGERNESS)
+            self.plan = replace(self.plan, weights=UNIFORM.weights, eagerness=WALKING_EAGERNESS)
         budgets = self.proposer.budgets()
         if faults := [fault for fault in MESSAGE_FAULTS if (fault,) in budgets]:
             self.interference.draw_style(faults, self.walk_share)
@@ -204,7 +204,7 @@ class Driver(ABC):
             return most
         if self.plan.exchange or rng.random() < self.plan.eagerness:
             return most
-        fewest = min(most, self.plan.is_patient)  # its waits come before a move
+        fewest = min(most, self.plan.waits_in_full)  # its waits come before a move
         return rng.randint(fewest, rng.choice((min(3, most), most)))
 
     def make_due_move(self, turns_left: int) -> bool:
@@ -217,8 +217,8 @@ class Driver(ABC):
     def make_optional_move(self, turns: Turns) -> bool:
         """Draw a move of `may` or a fault, and charge it to its own budget.
 
-        This is where a crash is drawn: as "fail" from the budget `crashes`, as DYING within a
-        handler, or as "crash" from `may`. Only one within the first `start` is drawn elsewhere, in
+        This is where a crash is drawn: as "fail" from the budget `crashes`, as CRASH_IN_HANDLER,
+        or as "crash" from `may`. Only one within the first `start` is drawn elsewhere, in
         `RunningNetwork.starting`.
         """
         groups = {action: group for group, left in turns.items() if left for action in group}
@@ -234,7 +234,7 @@ class Driver(ABC):
         return self.proposer.propose(action)
 
     def move(self, key: Key) -> bool:
-        if key[0] == DYING:
+        if key[0] == CRASH_IN_HANDLER:
             self.running.pending_crash = PendingCrash(key[1])
             return True
         self.running.catch_up()  # the move may end a violation that has lasted since a rest
@@ -245,9 +245,9 @@ class Driver(ABC):
 
     def repeat(self, move: GraphStep) -> None:
         """Make a move of another run. A crash within a handler waits for a step of its node."""
-        if move.action.startswith(DYING):
+        if move.action.startswith(CRASH_IN_HANDLER):
             self.running.pending_crash = PendingCrash(move.nodes, move.choices)
-            move = move._replace(action=move.action.removeprefix(DYING))
+            move = move._replace(action=move.action.removeprefix(CRASH_IN_HANDLER))
         if move.action == ON_REST:
             self.rest(move.choices)
         elif move.is_move and not self.is_over():
@@ -270,7 +270,7 @@ class Driver(ABC):
             self.advance_unsettled()
             self.await_renewal()
         else:
-            self.maybe_age(moves)
+            self.maybe_pause_long(moves)
             self.planned_pause(rest_share)
             self.await_renewal()
 
@@ -309,7 +309,7 @@ class Driver(ABC):
             return rng.randint(1, 8 + 2 * len(self.names))
         return int(self.steps_per_wait ** rng.random())
 
-    def maybe_age(self, moves: int) -> None:
+    def maybe_pause_long(self, moves: int) -> None:
         """Perhaps make a long pause, in a run of so many moves; see `pauses.py`."""
         running = self.running
         rng = self.rng
@@ -317,19 +317,19 @@ class Driver(ABC):
             return
         start = len(running.steps)
         end = min(start + self.pause_steps, self.max_steps)
-        is_stubborn = rng.random() < STUBBORN_SHARE / len(self.names)
+        outlasts_changes = rng.random() < FULL_PAUSE_SHARE / len(self.names)
         forms = None
         compared = 0  # a comparison costs more than a period, so they get rarer
         for number, is_round in enumerate(islice(self.periods(end), draw_periods(rng)), 1):
-            if is_round and number > 2 * compared and not is_stubborn:
+            if is_round and number > 2 * compared and not outlasts_changes:
                 former = forms
                 forms = running.node_forms()
-                if forms == former and not self.ages_unseen():
+                if forms == former and not self.depends_on_elapsed_time():
                     break
                 compared = number
         self.count_pause(start, end)
 
-    def ages_unseen(self) -> bool:
+    def depends_on_elapsed_time(self) -> bool:
         """Return whether time can change what happens although no node changes."""
         return False
 
@@ -338,9 +338,9 @@ class Driver(ABC):
         running = self.running
         taken = len(running.steps) - start
         self.pause_steps -= taken
-        self.has_aged |= taken > 0
+        self.had_long_pause |= taken > 0
         if self.limits.is_stated:
-            self.is_kept_young |= len(running.steps) >= end
+            self.pause_was_truncated |= len(running.steps) >= end
         else:
             self.max_steps += (1 + RECOVERY_FACTOR) * taken
 
@@ -353,12 +353,12 @@ class Driver(ABC):
     def rest(self, choices: tuple[int, ...] = (), waits_long: bool = False) -> None:
         """Wait for `on_rest`, and make that move. A timer may retry until the next move, though."""
         running = self.running
-        steps = (RESTLESS_STEPS if self.is_restless else REST_STEPS) * len(self.names)
+        steps = (REST_STEPS_AFTER_TIMEOUT if self.rest_timed_out else REST_STEPS) * len(self.names)
         if waits_long:
             steps = max(steps, self.max_steps // WAIT_DIVISOR)
         self.await_rest(self.position_after(steps))
-        self.is_restless = not running.has_ended and not self.has_finished_work()
-        if not self.is_restless and not self.is_over():
+        self.rest_timed_out = not running.has_ended and not self.has_finished_work()
+        if not self.rest_timed_out and not self.is_over():
             running.attempt((ON_REST, (), ""), choices)
 
     def has_finished_work(self) -> bool:

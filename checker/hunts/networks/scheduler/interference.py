@@ -49,7 +49,7 @@ class Interference:
     def arm(self, channel: tuple[str, ...], fault: str, count: int = 1) -> None:
         self.armed.setdefault(channel, []).extend([fault] * count)
 
-    def calm_down(self) -> None:
+    def stop_faults(self) -> None:
         """Stop the noise, since with an unlimited budget it would never let the run settle."""
         self.noise = ()
         if not self.traps:

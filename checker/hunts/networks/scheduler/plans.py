@@ -11,12 +11,18 @@ from dataclasses import dataclass, replace
 from random import Random
 from typing import Any
 
-from roamcheck.checker.hunts.networks.long_runs import is_patient
-from roamcheck.checker.hunts.networks.runs import DYING, MOVES, ON_REST
+from roamcheck.checker.hunts.networks.long_runs import waits_in_full
+from roamcheck.checker.hunts.networks.runs import CRASH_IN_HANDLER, MOVES, ON_REST
 from roamcheck.checker.hunts.plans import plan_digits
 
 # A plan has few digits, so a rare action has the weight of a similar one.
-WEIGHED_AS = {"early": "lose", "split": "cut", "block": "down", "heal": "up", DYING: "fail"}
+WEIGHED_AS = {
+    "early": "lose",
+    "split": "cut",
+    "block": "down",
+    "heal": "up",
+    CRASH_IN_HANDLER: "fail",
+}
 ACTIONS = sorted(MOVES - {"recover", "mend", ON_REST, *WEIGHED_AS})  # those three are not drawn
 WEIGHTS = (1, 1, 1, 1, 0.1, 0.1, 4, 4)  # of an action; none is 0, which would exclude it
 TABLES = {
@@ -39,7 +45,7 @@ class GraphPlan:
     timers: float = 0.3  # that a timer fires although one slot is pending
     eagerness: float = 0.33  # that the run spends all its budgets
     exchange: int = 0  # the steps of a long exchange, if the network is known to have one
-    is_patient: bool = False  # see `long_runs.py`
+    waits_in_full: bool = False  # see `long_runs.py`
 
 
 UNIFORM = GraphPlan(dict.fromkeys(ACTIONS, 1))
@@ -48,8 +54,8 @@ UNIFORM = GraphPlan(dict.fromkeys(ACTIONS, 1))
 def plan_of(strategy: str, seed: int, rng: Random) -> GraphPlan:
     digits = plan_digits(strategy, seed, len(TABLES) + len(ACTIONS), rng)
     if digits is None:
-        return replace(UNIFORM, is_patient=is_patient(seed))
+        return replace(UNIFORM, waits_in_full=waits_in_full(seed))
     remaining = iter(digits)
     settings: dict[str, Any] = {name: table[next(remaining)] for name, table in TABLES.items()}
     weights = {action: WEIGHTS[next(remaining)] for action in ACTIONS}
-    return GraphPlan(weights, is_patient=is_patient(seed), **settings)
+    return GraphPlan(weights, waits_in_full=waits_in_full(seed), **settings)

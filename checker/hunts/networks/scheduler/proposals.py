@@ -12,7 +12,7 @@ from random import Random
 from roamcheck.checker.core.live.sparse_slots import is_channel
 from roamcheck.checker.hunts.networks.execution.actions import Key
 from roamcheck.checker.hunts.networks.execution.running_network import RunningNetwork
-from roamcheck.checker.hunts.networks.runs import DYING, MESSAGE_FAULTS, ONE_WAY
+from roamcheck.checker.hunts.networks.runs import CRASH_IN_HANDLER, MESSAGE_FAULTS, ONE_WAY
 from roamcheck.model.network import ALL
 from roamcheck.model.text import stable_str
 
@@ -53,7 +53,9 @@ class Proposer:
         layout = self.running.layout
         budgets = {(*sorted({*self.listed, *self.running.actions.bare}),): layout.net.at_most}
         for action, limit in self.running.actions.fault_budgets().items():
-            budgets[(action, DYING) if action == "fail" and layout.cuts else (action,)] = limit
+            budgets[
+                (action, CRASH_IN_HANDLER) if action == "fail" and layout.cuts else (action,)
+            ] = limit
         budgets["act",] = ALL if self.acting else 0
         return {actions: count for actions, count in budgets.items() if actions and count}
 
@@ -90,7 +92,7 @@ class Proposer:
             ends = rng.sample(rng.choice(running.pending() or [("", "")])[-2:], 2)
             return action, (ends[0],), ends[1]
         who = self.node()
-        if action == DYING:
+        if action == CRASH_IN_HANDLER:
             return action, rng.choice([(), (who,)]), ""
         if action == "call":
             return self.functions.draw(who)

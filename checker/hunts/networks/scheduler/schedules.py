@@ -12,7 +12,7 @@ from typing import Any
 
 from roamcheck.checker.core.live.tagged_clock import TaggedClock, TimeWindow
 from roamcheck.checker.hunts.networks.execution.actions import Key
-from roamcheck.checker.hunts.networks.runs import DYING, MESSAGE_FAULTS, GraphStep
+from roamcheck.checker.hunts.networks.runs import CRASH_IN_HANDLER, MESSAGE_FAULTS, GraphStep
 from roamcheck.model.compiler.faults.common_clock import MARGIN
 
 # A time, the rank among the events of that time, and the choices of the step.
@@ -37,7 +37,7 @@ class Punctual:
         """Return until when a notice that is due is put off, given the other end's timers."""
         return None
 
-    def calm_down(self) -> None:
+    def note_end_of_faults(self) -> None:
         """Note that the moves are over."""
 
     def stop_drawing(self) -> None:
@@ -65,7 +65,7 @@ class Drawn(Punctual):
     def stop_drawing(self) -> None:
         self.is_drawing = False
 
-    def calm_down(self) -> None:
+    def note_end_of_faults(self) -> None:
         self.is_calm = True
         if self.rng.random() >= VARYING_SHARE:
             self.steady_from = self.clock.layout.now + self.period() + self.crossing_time()
@@ -161,7 +161,11 @@ class Scripted(Punctual):
         for rank, step in enumerate(steps):
             if step.is_queued_loss:  # it was no event
                 continue
-            action = "deliver" if step.action in MESSAGE_FAULTS else step.action.removeprefix(DYING)
+            action = (
+                "deliver"
+                if step.action in MESSAGE_FAULTS
+                else step.action.removeprefix(CRASH_IN_HANDLER)
+            )
             moments = self.moments.setdefault((action, step.nodes, step.detail), [])
             moments.append((step.time, rank, step.choices))
         self.regular_from = steps[-1].time if steps else 0

@@ -59,7 +59,7 @@ class TimedDriver(Driver):
         self.rule = TimedEnding(self.events, limits)
         self.schedule = self.events.agenda.schedule = Drawn(self.events.clock, rng)
         self.waits: dict[Notice, bool] = {}  # as in `FastRun`
-        self.pauses = 0  # of a patient run, so far
+        self.pauses = 0  # so far; counted only if the plan `waits_in_full`
         self.spare_steps = limits.steps // 2  # for its floods; the end needs the rest
 
     def is_resting(self) -> bool:
@@ -94,7 +94,7 @@ class TimedDriver(Driver):
         now = self.running.layout.now
         lapses = self.timeline.lapses
         # After a long pause, the longest timer may be one that had backed off, and was cancelled.
-        is_too_brief = ending is Ending.BRIEF and not self.has_aged
+        is_too_brief = ending is Ending.BRIEF and not self.had_long_pause
         return Timing(
             calm_start=lapses.calm_time,
             end=now,
@@ -162,12 +162,13 @@ class TimedDriver(Driver):
         """Wait for as many steps as a pause has. Return false if that may be amid a flood.
 
         With a message for each row of a table, one flood can take more steps than all pauses. So a
-        patient run then goes on for as long as a question and its answer need to cross the network.
+        run that `waits_in_full` then goes on for as long as a question and its answer need to cross
+        the network.
         """
         running = self.running
         end = self.position_after(self.steps_per_wait)
         self.events.run_until(time, self.rng.random(), end)
-        if len(running.steps) < end or not self.plan.is_patient:
+        if len(running.steps) < end or not self.plan.waits_in_full:
             return len(running.steps) < end
         flood = min([2 * self.schedule.crossing_time(), *self.events.running_durations()])
         last = self.position_after(self.spare_steps)
@@ -178,9 +179,9 @@ class TimedDriver(Driver):
             self.max_steps += taken
         return len(running.steps) < last
 
-    def maybe_age(self, moves: int) -> None:
+    def maybe_pause_long(self, moves: int) -> None:
         """A duration that is compared with a clock shows in no timer, so try any length."""
-        super().maybe_age(moves)
+        super().maybe_pause_long(moves)
         running = self.running
         rng = self.rng
         if not self.events.clock.longest and is_long(rng, len(self.names), moves):
@@ -197,7 +198,7 @@ class TimedDriver(Driver):
                 running.layout.now + pause - pause % MICROSECONDS, 0, self.max_steps
             )
 
-    def ages_unseen(self) -> bool:
+    def depends_on_elapsed_time(self) -> bool:
         return self.running.layout.reads_clock() or any(map(is_narrow, self.schedule.drifting))
 
     def wait(self, duration: float, steps: int) -> bool:
@@ -210,8 +211,8 @@ class TimedDriver(Driver):
         return len(running.steps) < end
 
     def pause(self, moves: int, rest_share: float) -> None:
-        """A patient run begins with full tables, and waits for `time_limit` before one move."""
-        if self.plan.is_patient:
+        """With `waits_in_full`, begin with full tables, and await `time_limit` before one move."""
+        if self.plan.waits_in_full:
             self.pauses += 1
             if self.pauses == 1 and not self.has_rest_move:  # which warms up by itself
                 self.waits[Shortfall.FLOOD] = self.await_time(self.start_up_time())
@@ -276,8 +277,8 @@ class TimedDriver(Driver):
         self.interference.arm(channel, fault, self.rng.choice(BURSTS))
         return True
 
-    def calm_down(self) -> None:
-        super().calm_down()
+    def stop_faults(self) -> None:
+        super().stop_faults()
         self.await_detection()
         self.await_drift()
 

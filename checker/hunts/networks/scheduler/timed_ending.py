@@ -68,8 +68,8 @@ class TimedEnding:
         """Go on until the run rests, repeats a state, has held for long, or is suspected."""
         running = self.running
         agenda = self.agenda
-        agenda.schedule.calm_down()
-        running.calm_down()
+        agenda.schedule.note_end_of_faults()
+        running.stop_faults()
         due = running.due_moves()
         anchor = None  # states are compared whenever this step has come round
         anchor_time = -inf

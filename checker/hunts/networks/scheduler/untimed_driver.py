@@ -79,7 +79,7 @@ class UntimedDriver(Driver):
         self.serve(end, pace, self.plan.timers, timeouts, held)
         if len(running.steps) >= end:  # it may never rest, and the moves need steps too
             self.steps_per_wait = 4 * len(self.names)
-            if self.plan.is_patient:  # or else a large table may never be complete before a move
+            if self.plan.waits_in_full:  # or else a large table may never be complete before a move
                 self.work.drain(self.max_steps // 2)
 
     def advance_unsettled(self) -> None:

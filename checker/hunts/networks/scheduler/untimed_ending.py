@@ -33,7 +33,7 @@ class UntimedEnding:
         """
         running = self.running
         responses = self.monitors.responses
-        running.calm_down()
+        running.stop_faults()
         seen: dict[Hashable, tuple[int, int]] = {}  # by state: its round, and the steps so far
         failing: list[list[Failure]] = []  # by round
         good_rounds = 0

@@ -18,7 +18,7 @@ from roamcheck.checker.distributed_search.shipping import ShippedTarget, ship
 from roamcheck.checker.hunts.networks.coverage.costs import measure_costs
 from roamcheck.checker.hunts.networks.coverage.exercise import count_moves
 from roamcheck.checker.hunts.networks.coverage.graph_use import built_links
-from roamcheck.checker.hunts.networks.coverage.totals import young_note
+from roamcheck.checker.hunts.networks.coverage.totals import truncated_pause_note
 from roamcheck.checker.hunts.networks.findings import GraphFinding
 from roamcheck.checker.hunts.networks.graph_hunter import SHRUNK_PER_KIND, GraphHunter, GraphRun
 from roamcheck.checker.hunts.networks.search import (
@@ -133,8 +133,8 @@ def notes_on(run: GraphRun) -> Iterator[str]:
     """Yield the limits that `hunt` states in its footer. They do not fail strict mode."""
     if run.refusals:
         yield refused_note()
-    if run.is_kept_young:
-        yield young_note("some runs")
+    if run.pause_was_truncated:
+        yield truncated_pause_note("some runs")
     if run.unchecked and not run.is_out_of_steps:
         yield unjudged_note("some runs")
     if not isinstance(run, SearchedRun):
@@ -148,7 +148,7 @@ def vacuous(hunter: GraphHunter, run: GraphRun) -> set[str]:
     rubric = rubric_of(hunter.system.network)
     moves = [] if isinstance(run, SearchedRun) else run.moves
     names = {*rubric.untested([(m.detail, *m.nodes) for m in moves if m.action == "call"])}
-    if run.is_out_of_steps or run.is_restless:
+    if run.is_out_of_steps or run.rest_timed_out:
         names.update(rubric.criteria())
     for name, criterion in rubric.criteria().items():
         if name not in hunter.property_names or criterion.goal not in (None, *run.reached):

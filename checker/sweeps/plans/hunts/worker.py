@@ -20,7 +20,7 @@ from roamcheck.checker.hunts.scenarios.findings import ScenarioHunter, SeedFindi
 from roamcheck.checker.hunts.scenarios.hunt import Hunt
 from roamcheck.checker.hunts.scenarios.hunter import Hunter
 from roamcheck.checker.hunts.scenarios.pairs import MessageSize, Pairing
-from roamcheck.checker.hunts.scenarios.runs import Run
+from roamcheck.checker.hunts.scenarios.runs import BrokerRun
 from roamcheck.checker.sweeps.jobs import Job, ReportsDeaths, SharesSetup, run_job
 from roamcheck.checker.sweeps.plans.rows import (
     DEFAULTS,
@@ -149,7 +149,7 @@ class SeedWorker(ReportsDeaths, SharesSetup, Generic[R, F]):
 
 
 @dataclass(kw_only=True)
-class HuntWorker(SeedWorker[Run, SeedFinding]):
+class HuntWorker(SeedWorker[BrokerRun, SeedFinding]):
     hunts: Sequence[Hunt]  # by the number of the configuration
     paired_seeds: Mapping[int, range] = field(default_factory=dict)  # by configuration
     message_size: MessageSize | None = None  # for the paired seeds
@@ -251,7 +251,7 @@ def fact_columns(
     }
 
 
-def size_columns(run: Run) -> JobRow:
+def size_columns(run: BrokerRun) -> JobRow:
     return {
         "brokers": len(run.setup.parents),
         "subscribers": len(run.setup.subscribers),

@@ -33,7 +33,12 @@ from roamcheck.checker.core.verdicts.verdict import (
 )
 from roamcheck.checker.explorer.sampling import hypothesis_guide, plans, random_walks
 from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
-from roamcheck.checker.explorer.sampling.sampler import Run, Sampler, SamplingProgress, StopSampling
+from roamcheck.checker.explorer.sampling.sampler import (
+    SampledRun,
+    Sampler,
+    SamplingProgress,
+    StopSampling,
+)
 from roamcheck.checker.explorer.sampling.shrinking import shrink
 from roamcheck.checker.explorer.sampling.weights import constant
 from roamcheck.checker.loader import scenario_system
@@ -386,7 +391,7 @@ def test_sampling_tries_stored_hypothesis_examples_first(tmp_path: Path) -> None
 
 def test_shrinking_deletes_irrelevant_steps_without_bfs() -> None:
     model = TwoPhase(3).model(never("an abort", 0, lambda rm: rm is Rm.ABORTED))
-    run = Run(LazyGraph(model), (1,))
+    run = SampledRun(LazyGraph(model), (1,))
     for name in (
         "prepare(rm1)",
         "tm-receives(rm1)",

@@ -14,7 +14,7 @@ import pytest
 from roamcheck.checker.hunts.scenarios.drawing import Driver
 from roamcheck.checker.hunts.scenarios.hunter import Hunter
 from roamcheck.checker.hunts.scenarios.plans import ACTIONS, plan_of
-from roamcheck.checker.hunts.scenarios.runs import Placement, Run, Setup, is_move
+from roamcheck.checker.hunts.scenarios.runs import BrokerRun, Placement, Setup, is_move
 from roamcheck.checker.hunts.scenarios.scenarios import config_of, model_steps, run_step
 from roamcheck.checker.hunts.scenarios.system import load_hunt
 from roamcheck.checker.hunts.scenarios.universe import FILTER_NAMES, FILTERS
@@ -56,7 +56,7 @@ def reference(hunt, setup):
     moves = [("publish", "p1", f"e{k + 1}") for k in range(hunt.moves[-1])]
     moves += product(["attach"], ["s1", "p1"], setup.parents)
     moves += [move for kind in hunt.kinds for move in MOVES[kind]]
-    scenario = config_of(hunt.config, Run(setup, moves), "probe").scenario
+    scenario = config_of(hunt.config, BrokerRun(setup, moves), "probe").scenario
     scenario = replace(scenario, filters=FILTERS, free=hunt.config.scenario.free)
     model = replace(hunt.config, scenario=scenario).model()
     steps = {run_step(s): s for s in model.steps if s.kind is not StepKind.ENVIRONMENT}

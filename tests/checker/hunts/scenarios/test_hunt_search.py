@@ -14,7 +14,7 @@ from roamcheck import UsageError, check, load, replay, search
 from roamcheck.checker.hunts import search as hunting
 from roamcheck.checker.hunts.scenarios import findings
 from roamcheck.checker.hunts.scenarios.hunter import Hunter
-from roamcheck.checker.hunts.scenarios.runs import Run
+from roamcheck.checker.hunts.scenarios.runs import BrokerRun
 from roamcheck.checker.hunts.scenarios.search import HuntSearch
 from roamcheck.checker.hunts.scenarios.system import load_hunt
 from roamcheck.nodes.errors import ReplayMismatch
@@ -196,11 +196,11 @@ def test_most_failures_are_only_counted(monkeypatch):
     result = search(brokers=3, examples=100, properties="no-routing-loop")
     assert result.shrunk_runs <= 3 < result.failing_runs["no-routing-loop"]
     gc.collect()
-    before = sum(type(value) is Run for value in gc.get_objects())
+    before = sum(type(value) is BrokerRun for value in gc.get_objects())
     longer = HuntSearch(result.system, examples=200)
     longer.run()
     gc.collect()
-    assert sum(type(value) is Run for value in gc.get_objects()) <= before + 3
+    assert sum(type(value) is BrokerRun for value in gc.get_objects()) <= before + 3
 
 
 def test_one_run_repeats_the_seed_of_a_finding():

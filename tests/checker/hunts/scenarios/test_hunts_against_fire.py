@@ -9,7 +9,7 @@ import pytest
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.hunts.scenarios.hunt import make_hunt
 from roamcheck.checker.hunts.scenarios.hunter import Hunter
-from roamcheck.checker.hunts.scenarios.runs import Placement, Run, Setup, is_move
+from roamcheck.checker.hunts.scenarios.runs import BrokerRun, Placement, Setup, is_move
 from roamcheck.checker.hunts.scenarios.scenarios import config_of, model_steps, run_step
 from roamcheck.checker.hunts.scenarios.universe import FILTER_NAMES, FILTERS
 from roamcheck.checker.pubsub.mutants import MUTANTS
@@ -212,7 +212,7 @@ def test_both_refuse_a_message_to_a_publisher():
     setup = Setup({"b1": None}, {"s1": Placement("b1", ("f1",))}, {"p1": "b1"})
     publish = "publish", "p1", "e1"
     deliver = "deliver", "p1", "b1"
-    both = Comparison(hunter, Run(setup, [publish]), Random(0))
+    both = Comparison(hunter, BrokerRun(setup, [publish]), Random(0))
     both.start(hunter.start(setup))
     assert both.attempt(publish)
     assert isinstance(both.successor(deliver), ModelError)

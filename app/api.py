@@ -75,7 +75,7 @@ def check(
     With `brokers` and no target, this checks a bundled protocol or a variant on every network of
     those sizes, under any number of moves. The result then also has `scopes` and `findings`.
     `nodes` does the same for a model's function, which gets every `graph` of those sizes.
-    `moves` then bounds the total of its optional moves.
+    `moves` then bounds the total of its moves from `may`.
 
     Args:
         target: The model, as `load` takes or returns it.

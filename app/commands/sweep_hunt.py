@@ -82,7 +82,7 @@ def regressions_text(hunt: Row) -> str:
     if blames["undecided"]:
         found += f", and {plural(blames['undecided'], 'finding')} where the base is undecided"
     inherited = plural(hunt["inherited"], "run")
-    return f"{hunt['label']}: {found}; {inherited} ended at an inherited failure"
+    return f"{hunt['label']}: {found}; {inherited} ended at a failure that the base has too"
 
 
 def hunt_json(number: int, counts: Tally, has_files: bool) -> Row:

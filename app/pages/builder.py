@@ -14,10 +14,10 @@ from dataclasses import replace
 from functools import cached_property
 from typing import NamedTuple
 
-from roamcheck.checker.core.traces.elapsed import LATENESS
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import Fold, Trace, TraceStep
 from roamcheck.checker.core.traces.tracking import TrackedMessage, consume_message
+from roamcheck.checker.core.wording.display import LATENESS
 from roamcheck.checker.explorer.outlook import Lookahead
 from roamcheck.model.interface import Model, Property, PropertyKind, State
 

@@ -10,28 +10,29 @@ from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 
 REMOVED_BY = "removed by "
 WITHOUT_MOVES = " in a network that does not change"
+# These are nouns, since a cause is a set of kinds. Clauses in a row would read as a sequence.
 MOVES = {
-    "link-down": "a link goes down",
-    "link-up": "a link comes up",
-    "walk": "a node changes neighbours",
-    "client-move": "a client moves",
-    "announced-move": "a client announces a move",
-    "migrate": "a broker migrates",
-    "subscribe": "a client subscribes",
-    "unsubscribe": "a client unsubscribes",
-    "crash": "a node crashes",
-    "crash-durable": "a broker crashes with its state intact",
-    "crash-volatile": "a broker loses its state in a crash",
-    "restart": "a node restarts",
-    "tell": "a node gets an input",
-    "act": "a node performs an action",
+    "link-down": "a link failure",
+    "link-up": "a link coming up",
+    "walk": "a change of neighbours",
+    "client-move": "a client's move",
+    "announced-move": "a client's announced move",
+    "migrate": "a broker's migration",
+    "subscribe": "a subscription",
+    "unsubscribe": "an unsubscription",
+    "crash": "a crash",
+    "crash-durable": "a crash that keeps a broker's state",
+    "crash-volatile": "a crash that loses a broker's state",
+    "restart": "a restart",
+    "tell": "an input",
+    "act": "a node's action",
     "partition": "a partition",
-    "heal": "a partition heals",
-    "disconnect": "a connection breaks",
-    "timeout too early": "a timer fires early",
-    "deliver again later": "a message is duplicated",
-    "lose": "a message is lost",
-    "duplicate": "a message is duplicated",
+    "heal": "the healing of a partition",
+    "disconnect": "a broken connection",
+    "timeout too early": "an early timeout",
+    "deliver again later": "a duplicated message",
+    "lose": "a lost message",
+    "duplicate": "a duplicated message",
 }
 # The part of the pseudocode that each reading concerns.
 TOPICS = {
@@ -58,7 +59,8 @@ def cause_sentence(stored: str, name: str, is_suspected: bool) -> str:
         occasion = WITHOUT_MOVES
     elif " after " in stored:
         subject, _, kinds = stored.rpartition(" after ")
-        occasion = " after " + " and ".join(MOVES.get(kind, kind) for kind in kinds.split(" and "))
+        *others, last = dict.fromkeys(MOVES.get(kind, kind) for kind in kinds.split(" and "))
+        occasion = f" after {', '.join(others)} and {last}" if others else f" after {last}"
     else:
         return stored
     if name.startswith(NO_EXCEPTION):

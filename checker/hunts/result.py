@@ -13,6 +13,7 @@ from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.verdict import HoldsWithin
 
 from .interface import F, FindingFiles, best_finding
+from .samples import Sample
 
 LEAST_SHARING = 3  # to merge fewer rows saves too little for the loss of their names
 
@@ -23,13 +24,9 @@ class HuntStats(Stats):
 
     def extent(self) -> str:
         assert self.sampling is not None
-        runs = f"{plural(self.examples, 'run')} by {self.sampling.strategy}"
+        runs = f"{plural(self.examples, 'run')} {self.sampling.method}"
         steps = f"{plural(self.transitions, 'step')}, the longest run {self.depth:,}"
         return f"{runs}, seed {self.sampling.seed}: {steps}"
-
-    def summary(self) -> list[str]:
-        # The strategy's name would read as "by assumption".
-        return [line.replace("by hypothesis", "drawn by Hypothesis") for line in super().summary()]
 
 
 @dataclass(frozen=True, repr=False, kw_only=True)
@@ -54,6 +51,7 @@ class SeedResult(Result, Generic[F]):
     inherited_runs: int = 0
     unfinished_runs: int = 0  # their steps ran out
     judged_runs: Mapping[str, int] = field(default_factory=dict)
+    samples: Mapping[str, Sample] = field(default_factory=dict)
     notes: tuple[str, ...] = ()  # the last lines of the footer
     # Only a network has these.
     restless_runs: int = 0  # `on_rest` could not happen after their last move
@@ -81,10 +79,8 @@ class SeedResult(Result, Generic[F]):
 
     def cells_of(self, name: str) -> tuple[str, str, str]:
         verdict, length, details = super().cells_of(name)
-        # In JSON's words, "a failure" could be taken for an injected fault.
-        details = details.replace(
-            "cut short by a failure", "of which ended early as a property failed"
-        )
+        if name in self.samples:  # the footer says once how many runs were cut short
+            details = str(self.samples[name])
         return verdict, length, details
 
     def sharing_row(self) -> list[str]:
@@ -115,6 +111,8 @@ class SeedResult(Result, Generic[F]):
             total = plural(self.cut_short_runs - self.inherited_runs, "run")
             counts = ", ".join(f"{name} in {count:,}" for name, count in self.failing_runs.items())
             lines.append(f"{total} failed ({counts}); {self.shrunk_runs:,} shrunk")
+            if self.samples:
+                lines.append("a run ends at its first failure, which can hide others")
         return [*lines, *self.judged_lines(), *self.blame_lines(), *self.notes]
 
     def judged_lines(self) -> Iterator[str]:

@@ -24,13 +24,14 @@ from roamcheck.checker.core.support.options import DEFAULT_RUNS, SamplingOptions
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.core.verdicts.verdict import HoldsWithin, Unknown, Verdict
+from roamcheck.checker.core.verdicts.verdict import Unknown, Verdict
 from roamcheck.checker.explorer.sampling.sampler import PROGRESS_INTERVAL, SamplingProgress
 from roamcheck.nodes.notices import Code, Notice
 
 from .evidence import Evidence
 from .interface import F, Failure, R, SeedHunter, best_finding
 from .result import HuntStats, SeedResult
+from .samples import Sample, Seen
 from .workers import HuntWorkers, measured_run
 
 T = TypeVar("T", bound=SeedResult[Any])
@@ -277,11 +278,16 @@ class SeedSearch(ABC, Generic[R, F, T]):
         """Return the result for the properties `names`, and for any other that has failed."""
         findings = self.best_first()
         properties = {}
+        samples = {}
         for name in (*names, *self.failing_runs, *(finding.name for finding in findings)):
             if (finding := best_finding(self.decisive(), name)) is not None:
                 properties[name] = finding.outcome_for(name)
-            else:
-                properties[name] = PropertyResult(self.verdict_without_finding(name))
+                continue
+            verdict = self.verdict_without_finding(name)
+            if isinstance(verdict, Sample):
+                samples[name] = verdict
+                verdict = verdict.verdict(self.cut_short)
+            properties[name] = PropertyResult(verdict)
         return kind(
             system,
             self.options.strategy,
@@ -298,6 +304,7 @@ class SeedSearch(ABC, Generic[R, F, T]):
             warnings=tuple(self.hunter.warnings()),
             disagreements=tuple(self.disagreements),
             findings=tuple(findings),
+            samples=samples,
             failing_runs=dict(self.failing_runs.most_common()),
             cut_short_runs=self.cut_short,
             shrunk_runs=self.shrunk,
@@ -306,7 +313,9 @@ class SeedSearch(ABC, Generic[R, F, T]):
             inherited_runs=self.inherited,
         )
 
-    def verdict_without_finding(self, name: str, claim: str = "not violated") -> Verdict:
+    def verdict_without_finding(
+        self, name: str, seen: Seen = Seen.NOT_VIOLATED
+    ) -> Verdict | Sample:
         if self.unexamined is not None and name in self.failing_runs:
             seed = self.unexamined.seed
             return Unknown(f"seed {seed} fails, but was interrupted before it was confirmed")
@@ -316,7 +325,4 @@ class SeedSearch(ABC, Generic[R, F, T]):
             return Unknown(f"never judged in {plural(self.runs, 'run')}")
         if not self.runs:
             return Unknown("the hunt was stopped before its first run had ended")
-        bound = f"{claim} in {plural(self.runs, 'run')}"
-        if self.cut_short:
-            bound += f", {self.cut_short:,} cut short by a failure"
-        return HoldsWithin(bound)
+        return Sample(seen, plural(self.runs, "run"))

@@ -263,7 +263,10 @@ class GraphScopes(Exhaustive, StoresStates, OfNetwork):
     nodes: Sizes | None = option(None, "N|A-B", "Check the model on every `graph` of these sizes.")
     concurrent_moves: int | None = like(Scopes, "concurrent_moves", None)
     moves: Sizes | None = option(
-        None, "N|A-B", "Check every graph with at most N optional moves in all.", shown="any number"
+        None,
+        "N|A-B",
+        "Check every graph with at most N moves from `may` in all.",
+        shown="any number",
     )
     max_memory: int | None = like(Check, "max_memory", None)
     audit: int | None = like(Check, "audit", None)

@@ -19,14 +19,6 @@ from roamcheck.checker.hunts.result import SeedResult
 from roamcheck.checker.hunts.rule import HuntOutcome
 from roamcheck.nodes.notices import Notice
 
-# How the reason for an undecided verdict begins in JSON, and what a table calls that verdict.
-OBSERVATIONS = {
-    "not violated": "no violation",
-    "no regression": "no regression",
-    "reached": "reached",
-    "not reached": "not reached",
-}
-
 
 @dataclass(frozen=True, repr=False, kw_only=True)
 class HuntVerdict(SeedResult[Any]):
@@ -129,9 +121,9 @@ class HuntVerdict(SeedResult[Any]):
     def cells_of(self, name: str) -> tuple[str, str, str]:
         """Say what the runs have shown. Below PASSED, "undecided" would read as a contradiction."""
         verdict, length, details = super().cells_of(name)
-        claim, _, runs = details.partition(" in ")
-        if self[name].undecided and claim in OBSERVATIONS and (self.ok or self.is_reached(name)):
-            return OBSERVATIONS[claim], length, f"in {runs}"
+        sample = self.samples.get(name)
+        if sample is not None and (self.ok or self.is_reached(name)):
+            return sample.seen.cell, length, f"in {sample.runs}"
         return verdict, length, details
 
     def footer(self) -> list[str]:

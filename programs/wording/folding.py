@@ -116,8 +116,7 @@ def routine_changes(step: TraceStep) -> Iterator[SlotChange]:
             moves = task_moves(before[name].scene, life.scene)
             yield from (SlotChange(name, text) for text in moves)
     for slot, spec in enumerate(step.model.layout.slots):
-        # This part of the state is a node's queue of requests.
-        if spec.name.startswith("(links of "):
+        if spec.requester:
             queue: Any = step.after[slot]
             dials = (dial for request in queue for dial in sends_of(request))
             if are_orderly(step, dials):

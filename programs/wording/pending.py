@@ -59,12 +59,11 @@ def pending_before(step: TraceStep) -> Iterator[Pending]:
         if queue:
             name = message_name(step, sender, receiver, queue[0])
             yield Pending("deliver", sender, receiver, name)
-    slots: dict[str, Any] = {
-        spec.name: value for spec, value in zip(step.model.layout.slots, step.before, strict=True)
-    }
+    slots = zip(step.model.layout.slots, step.before, strict=True)
+    requests: dict[str, Any] = {spec.requester: queue for spec, queue in slots if spec.requester}
     lives = lives_around(step)[0]
     for node in programs_in(step.model, step.before, only_up=True):
-        for entry in slots.get(f"(links of {node})", ()):
+        for entry in requests.get(node, ()):
             for request in sends_of(entry):
                 yield Pending("relink", node, request.other, request_name(step, node, request))
         for function in lives[node].scene.jobs:

@@ -30,7 +30,7 @@ from roamcheck.checker.core.verdicts.failures import INDENT, Cause
 from roamcheck.checker.core.wording.changes import NodeWording, SlotChange, SourceLine
 from roamcheck.checker.core.wording.object_diff import diff_objects
 from roamcheck.model.compiler.dialling import sends_of
-from roamcheck.model.interface import State, Value
+from roamcheck.model.interface import SlotSpec, State, Value
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import Close, NodeState
 from roamcheck.nodes.outcomes import HandlerCall
@@ -409,16 +409,15 @@ class ProgramPresenter(NodePresenter):
 
     @override
     def labelled_slot_lines(
-        self, label: str, value: Value, connection_text: Callable[[int], str] = str
+        self, spec: SlotSpec, value: Value, connection_text: Callable[[int], str] = str
     ) -> list[str]:
-        """Show the value of the slot `label`; for a queue of requests, one line for each.
+        """Show the value of a slot; for a queue of requests, one line for each.
 
-        The test of the type rules out a node with such a name. The base class shows all other
-        slots, and names their connections by `connection_text`.
+        The base class shows all other slots, and names their connections by `connection_text`.
         """
-        if label.startswith("(links of ") and not isinstance(value, NodeState):
+        if spec.requester:
             return [*pending_requests(value, self.format_message)]
-        return super().labelled_slot_lines(label, value, connection_text)
+        return super().labelled_slot_lines(spec, value, connection_text)
 
 
 def dialled_ends(step: TraceStep) -> list[End]:

@@ -44,9 +44,14 @@ def greeters(graph, fails=False):
 @pytest.mark.parametrize(
     ("stored", "name", "is_suspected", "shown"),
     [
-        ("p after link-down", "p", False, "p is violated after a link goes down"),
-        ("p after lose and jam", "p", True, "p may be violated after a message is lost and jam"),
-        ("p after tell", "p", False, "p is violated after a node gets an input"),
+        ("p after link-down", "p", False, "p is violated after a link failure"),
+        ("p after lose and jam", "p", True, "p may be violated after a lost message and jam"),
+        (
+            "p after crash and restart and tell",
+            "p",
+            False,
+            "p is violated after a crash, a restart and an input",
+        ),
         ("OSError after jam", "no_exception", False, "a handler raises OSError after jam"),
     ],
 )

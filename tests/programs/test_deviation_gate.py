@@ -169,7 +169,7 @@ def test_the_fixture_records_how_far_a_property_holds(roamcheck, request):
     roamcheck(collector(), deviations=0).holds("in_order")
     assert request.node.user_properties.pop() == (
         "roamcheck-deviations",
-        "in_order: the 1 execution with no deviation",
+        "in_order: 1 execution in the natural order",
     )
     with pytest.raises(pytest.fail.Exception, match="in_order is violated"):
         roamcheck(collector(), deviations=1, first=True).holds()

@@ -64,7 +64,7 @@ def test_every_tree_is_checked_within_the_models_own_limits():
     result = check(f"{MODELS}:proactive", nodes=2, params={"moves": 1, "events": 1})
     assert result.strict().ok
     assert "own limits on moves" in str(result)
-    assert "number of optional moves" not in str(result)
+    assert "from `may`" not in str(result)
     assert "judge.py" not in str(result)
     assert "lifted" not in str(result)
 

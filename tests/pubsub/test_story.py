@@ -11,7 +11,7 @@ from roamcheck.checker.core.presenter.export import format_step, mermaid
 from roamcheck.checker.hunts.networks.findings import moves_of
 from support.commands import roamcheck as run
 
-INNER = re.compile(r"[Jj]udge|\bground|\d-line|Direct|_links|nodes\.py|optional move")
+INNER = re.compile(r"[Jj]udge|\bground|\d-line|Direct|_links|nodes\.py|from `may`")
 SMALL = {"brokers": 2, "moves": 1, "events": 1, "topics": "a"}
 
 

@@ -41,7 +41,7 @@ class Parts:
         self.names = [spec.name for spec in model.layout.slots]
         links = LinkSlots.of(model)
         self.channels = links.channels
-        requests = (slot for slot, name in enumerate(self.names) if name.startswith("(links of "))
+        requests = (slot for slot, spec in enumerate(model.layout.slots) if spec.requester)
         self.queues = {*links.channels, *links.returns, *links.ended, *requests}
         self.queues.update(*links.lanes)
         # The slots with an item for each TCP connection, and what their length counts.

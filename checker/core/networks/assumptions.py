@@ -29,7 +29,7 @@ def assumed(net: Network, learned: Learned) -> Iterator[str]:
     if net.latency is None:
         yield from timer_assumptions(net)
     if net.may and net.at_most != ALL:
-        yield at_most(net.at_most, "optional move", "optional moves")
+        yield at_most(net.at_most, "move from `may`", "moves from `may`")
 
 
 def link_assumptions(net: Network) -> Iterator[str]:

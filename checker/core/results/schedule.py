@@ -23,7 +23,7 @@ from typing import Any
 
 from roamcheck.checker.core.liveness.sccs import cyclic_sccs
 from roamcheck.checker.core.system.system import System
-from roamcheck.checker.core.traces.elapsed import LATENESS, tick_seconds
+from roamcheck.checker.core.traces.elapsed import tick_seconds
 from roamcheck.checker.core.traces.lassos import is_recurrent, why_unfair
 from roamcheck.checker.core.traces.spaces import ReferenceSpace
 from roamcheck.checker.core.traces.stored.recording import RecordedStep, Recording
@@ -33,6 +33,7 @@ from roamcheck.checker.core.traces.widened import ImpossibleTiming
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.checker.core.verdicts.verdict import LIVENESS_KINDS
+from roamcheck.checker.core.wording.display import LATENESS
 from roamcheck.model.interface import Disabled, Model, PropertyKind, State, Step, fire
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.values.identity import identity

@@ -139,9 +139,16 @@ class SamplingOptions:
             if is_set and self.strategy != "hypothesis":
                 raise UsageError(f"--{flag} is an option of --strategy hypothesis")
 
+    @property
+    def method(self) -> str:
+        """How the runs came about. "By hypothesis" would read as "by assumption"."""
+        if self.strategy == "hypothesis":
+            return "drawn by Hypothesis"
+        return "drawn at random" if self.strategy == "random" else "drawn by swarm testing"
+
     def __str__(self) -> str:
         targets = f", {'with' if self.targets else 'without'} targets"
-        return f"by {self.strategy}{targets * (self.strategy == 'hypothesis')}, seed {self.seed}"
+        return f"{self.method}{targets * (self.strategy == 'hypothesis')}, seed {self.seed}"
 
 
 def require_choice(name: str, value: object, choices: tuple[object, ...]) -> None:

@@ -7,8 +7,6 @@ from roamcheck.model.step_times import is_tick as is_tick
 from roamcheck.model.step_times import seconds_taken as seconds_taken
 from roamcheck.model.step_times import tick_seconds as tick_seconds
 
-LATENESS = "time past the deadline"  # among the values of a violation
-
 
 class Microseconds(int):
     """A countdown in real time, in place of one in ticks."""

@@ -36,7 +36,7 @@ from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.execution import Event
 from roamcheck.model.compiler.layout import state_runtime
 from roamcheck.model.hooks import ModelHooks
-from roamcheck.model.interface import Model, Property, PropertyKind, State, Step, Value
+from roamcheck.model.interface import Model, Property, PropertyKind, SlotSpec, State, Step, Value
 from roamcheck.model.network import TERMINATES
 from roamcheck.model.text import stable_str
 from roamcheck.nodes.errors import HandlerError, ModelError
@@ -306,7 +306,7 @@ class Trace:
 
     def slot_lines(self, position: int, slot: int) -> Iterable[str]:
         """Format one slot of the state after `position` steps in full."""
-        label = self.model.layout.slots[slot].name
+        spec = self.model.layout.slots[slot]
         value = self.displayed_vectors[position][slot]
         if self.system.learned.has_common_clock:  # nobody thinks in its ticks
             from .countdowns import in_microseconds
@@ -321,8 +321,10 @@ class Trace:
             return names.text(*holder, number, always=True)
 
         presenter = self.system.presenter
-        tasks = presenter.node_tasks(self, position, label) if isinstance(value, NodeState) else ()
-        return [*presenter.labelled_slot_lines(label, value, connection_text), *tasks]
+        tasks = (
+            presenter.node_tasks(self, position, spec.name) if isinstance(value, NodeState) else ()
+        )
+        return [*presenter.labelled_slot_lines(spec, value, connection_text), *tasks]
 
     def tasks(self, position: int) -> Sequence[Mapping[str, Any]]:
         """Return where the programs' tasks wait after `position` steps, and for what, as JSON."""
@@ -780,7 +782,7 @@ class Presenter(ABC):
         return ()
 
     def labelled_slot_lines(
-        self, label: str, value: Value, connection_text: Callable[[int], str] = str
+        self, spec: SlotSpec, value: Value, connection_text: Callable[[int], str] = str
     ) -> Iterable[str]:
         """As `slot_lines`, also for a value that only its slot's label explains.
 

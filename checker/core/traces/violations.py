@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from roamcheck.checker.core.wording.display import LATENESS
 from roamcheck.model.interface import (
     Property,
     PropertyKind,
 )
 from roamcheck.nodes.violation import Violation
 
-from .elapsed import LATENESS
 from .spaces import S, StateSpace
 
 

@@ -28,12 +28,15 @@ class Levels:
         if self.completed is None:
             return f"{plural(total, 'execution')}, and no complete level"
         covered = sum(self.executions[: self.completed + 1])
-        counted = "the 1 execution" if covered == 1 else f"all {covered:,} executions"
-        if self.times is not None:  # later rounds would have more
-            counted = plural(covered, "execution")
-        most = f"up to {plural(self.completed, 'deviation')}" if self.completed else "no deviation"
-        further = f", and {total - covered:,} with more" if total > covered else ""
-        return f"{counted} with {most}{further}"
+        counted = plural(covered, "execution")
+        if covered > 1 and self.times is None:  # otherwise, later rounds would have more
+            counted = f"all {counted}"
+        further = total - covered
+        if self.completed:
+            text = f"{counted} with up to {plural(self.completed, 'deviation')}"
+            return f"{text}, and {further:,} with more" if further else text
+        text = f"{counted} in the natural order"
+        return f"{text}, and {further:,} with deviations" if further else text
 
     def ending_lines(self) -> Iterator[str]:
         endings = ", ".join(f"{count:,} {how}" for how, count in self.endings.items())

@@ -8,6 +8,7 @@ import re
 
 from roamcheck.nodes.violation import Violation
 
+LATENESS = "time past the deadline"  # the stored name of a value of a violation
 _DISPLAY_TEXTS = {
     "a run goes on for ever": "the execution never terminates",
     "the run ends here": "the execution ends here",
@@ -76,7 +77,9 @@ def display_slot(name: str) -> str:
 
 def display_violation(violation: Violation) -> Violation:
     """Return a copy of the violation for display. Never store it or compare it."""
-    values = violation.values
+    values = tuple(
+        ("overdue" if name == LATENESS else name, text) for name, text in violation.values
+    )
     if violation.conjunct in _DISPLAY_TEXTS:  # a user's node may also be called "turn"
         # The value "turn" of a built-in violation lists the steps of a cycle.
         values = tuple(

@@ -12,8 +12,9 @@ from typing import Any, NamedTuple
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.elapsed import format_seconds
 from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.core.verdicts.verdict import Unknown, Verdict
+from roamcheck.checker.core.verdicts.verdict import Verdict
 from roamcheck.checker.hunts.result import SeedResult
+from roamcheck.checker.hunts.samples import Sample, Seen
 from roamcheck.checker.hunts.search import SeedSearch
 from roamcheck.checker.hunts.sizes import node_counts, refused_note
 from roamcheck.nodes.errors import ReplayMismatch
@@ -193,15 +194,16 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
                 trace = self.graph_hunter.trace_unfinished(run)
         return {} if trace is None else {UNFINISHED_RUN: trace}
 
-    def verdict_without_finding(self, name: str, claim: str = "not violated") -> Verdict:
+    def verdict_without_finding(
+        self, name: str, seen: Seen = Seen.NOT_VIOLATED
+    ) -> Verdict | Sample:
         if name not in self.goals or name in self.evidence.never_judged():
-            return super().verdict_without_finding(name, claim)
+            return super().verdict_without_finding(name, seen)
         runs = plural(self.runs, "run")
         if not self.reached[name]:
-            return Unknown(f"not reached in {runs}")
-        return Unknown(
-            f"reached in {self.reached[name]:,} of {runs}, first with seed {self.goal_seeds[name]}"
-        )
+            return Sample(Seen.NOT_REACHED, runs)
+        first = f"first with seed {self.goal_seeds[name]}"
+        return Sample(Seen.REACHED, f"{self.reached[name]:,} of {runs}, {first}")
 
     def result(self, interrupted: bool) -> GraphResult:
         system = self.system

@@ -17,6 +17,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator
 from typing import Literal, NamedTuple
+from weakref import WeakKeyDictionary
 
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.hunts.interface import Failure
@@ -51,6 +52,9 @@ class BlamedRun(NamedTuple):
     outcomes: dict[object, BaseOutcome]  # failures with the same excuses share one
 
 
+LAST_BLAMED: WeakKeyDictionary[Hunter, BlamedRun] = WeakKeyDictionary()
+
+
 def own_failures(hunter: Hunter, run: BrokerRun) -> tuple[Failure, ...]:
     """Return the failures of a run that the base does not share, as far as its script tells."""
     if not run.failures or not hunter.hunt.has_base:
@@ -62,9 +66,9 @@ def run_outcome(hunter: Hunter, run: BrokerRun, failure: Failure) -> BaseOutcome
     """As `script_outcome`. Sifting, shrinking and confirming all ask about the latest run."""
     assert run.failure is not None
     source = run.setup, run.steps, run.failure.is_suspected  # all that the script depends on
-    blamed: BlamedRun | None = hunter.blamed
+    blamed = LAST_BLAMED.get(hunter)
     if blamed is None or blamed.source != source:
-        blamed = hunter.blamed = BlamedRun(source, script_of(hunter, run), {})
+        blamed = LAST_BLAMED[hunter] = BlamedRun(source, script_of(hunter, run), {})
     _, script, outcomes = blamed
     is_checked = failure.property in hunter.base.checks.names
     question = is_checked, excuses_of(failure)

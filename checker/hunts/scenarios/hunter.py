@@ -8,7 +8,6 @@ from dataclasses import replace
 from functools import cached_property
 from random import Random
 from types import ModuleType
-from typing import Any
 
 from roamcheck.checker.pubsub.system import ScenarioSystem
 from roamcheck.nodes.guards.functions import FunctionGuards
@@ -29,7 +28,6 @@ class Hunter:
 
     def __init__(self, hunt: Hunt, algorithms: Mapping[str, ModuleType] | None = None) -> None:
         self.hunt = hunt
-        self.blamed: Any = None  # a memo that belongs to `blame.py`
         scenario = universe(
             brokers=hunt.brokers[-1],
             subscribers=(hunt.subscribers or hunt.brokers)[-1],

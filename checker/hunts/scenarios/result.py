@@ -90,7 +90,7 @@ class HuntResult(SeedResult[SeedFinding]):
         if self.inherited_runs:
             inherited = plural(self.inherited_runs, "run")
             base = self.hunt.config.protocol
-            return [f"{inherited} ended at an inherited failure, where {base} fails too"]
+            return [f"{inherited} ended at a failure that the base, {base}, has too"]
         if self.cut_short_runs and "inherited" in blames and "own" not in blames:
             return [self.masking_note(), "--regressions sets the inherited failures aside"]
         return []

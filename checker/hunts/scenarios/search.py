@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from roamcheck.checker.core.verdicts.verdict import NotApplicable, Verdict
+from roamcheck.checker.hunts.samples import Sample, Seen
 from roamcheck.checker.hunts.search import SeedSearch
 
 from .findings import ScenarioHunter, SeedFinding
@@ -40,8 +41,12 @@ class HuntSearch(SeedSearch[BrokerRun, SeedFinding, HuntResult]):
             unreached=self.evidence.unreached_lines(has_failed=bool(self.failing_runs)),
         )
 
-    def verdict_without_finding(self, name: str, claim: str = "not violated") -> Verdict:
+    def verdict_without_finding(
+        self, name: str, seen: Seen = Seen.NOT_VIOLATED
+    ) -> Verdict | Sample:
         config = self.system.config
         if name in config.properties and (why := config.not_applicable(name)):
             return NotApplicable(why)
-        return super().verdict_without_finding(name, "no regression" if self.regressions else claim)
+        return super().verdict_without_finding(
+            name, Seen.NO_REGRESSION if self.regressions else seen
+        )

@@ -21,7 +21,7 @@ from .forms import Form, Parts
 from .premises import Protocol, described, numbers_in, shown
 from .ranks import FAR, Rank, next_hops
 from .solver import VARIABLES, Solver, all_of, any_of, lower
-from .steps import Local, Step
+from .steps import Local, RaisingStep, Step
 from .symbols import RUN, ConcolicRun, Int, Stop, Unfollowed, as_text, concrete, mark, refuse, term
 
 MAX_CHOICES = 16  # in one step
@@ -302,7 +302,8 @@ class Case:
         result = symbolic.guarded(symbolic.judge, is_watched=True)
         run = symbolic.run
         self.chosen = max(self.chosen, run.chosen)
-        if run.mistyped is not None and not str(symbolic.summary).startswith("TypeError"):
+        raises_type_error = isinstance(result, RaisingStep) and result.exception == "TypeError"
+        if run.mistyped is not None and not raises_type_error:
             raise Unfollowed("a TypeError is caught, which a symbol may have caused", run.mistyped)
         # A second line of defence: real ints and strs must do the same.
         plain = Call(self, values, self.plain_names(values), is_symbolic=False)
@@ -330,8 +331,8 @@ class Case:
         if isinstance(result, Path):
             key = (*result.goals.values(), *((t.form, *t.vector) for t in result.targets))
             self.paths.setdefault(key, (result, []))[1].append(result.condition)
-        elif result:
-            proof.raising.add(result)
+        elif isinstance(result, RaisingStep):
+            proof.raising.add(str(result))
         return [*run.condition]
 
     def plain_names(self, values: dict[str, int], is_shown: bool = False) -> list[str]:
@@ -392,7 +393,7 @@ class Call:
         self.constants = names[: case.proof.fixed]
         places = dict(zip(names, self.numbers(case.places), strict=True))
         self.run = ConcolicRun(self.protocol.spellings, places, self.numbers(case.choices))
-        self.summary: Any = None  # what the step did, in terms that both kinds of call share
+        self.summary: object = None  # what the step did, in terms that both kinds of call share
         self.hops: set[int] = set()
         self.trail = self.run.trail  # of the step, and of asking for the next hops after it
 
@@ -410,7 +411,7 @@ class Call:
         integers = self.numbers(self.case.integers)
         return self.protocol.forms.join(self.case.form, integers, self.names, self.is_symbolic)
 
-    def step(self, local: Local | None = None) -> Any:
+    def step(self, local: Local | None = None) -> Step | RaisingStep | None:
         event = self.case.event
         forms = self.protocol.forms
         wrap = as_text if self.is_symbolic else str
@@ -450,7 +451,7 @@ class Call:
         if isinstance(step := self.step(), Step):
             self.hops_after(step)
 
-    def judge(self) -> Any:
+    def judge(self) -> Path | RaisingStep | None:
         """Return the step's `Path`, or else as `Steps.take`."""
         case = self.case
         rank = case.proof.rank
@@ -504,6 +505,7 @@ class Call:
 
         def observe() -> Any:
             step = self.step()
+            assert isinstance(step, Step)  # these values have led to a `Path`
             hops = next_hops(self.protocol, step.local.node)
             return step, hops, [case.proof.rank.of(x, self.constants) for x in (old, step.local)]
 

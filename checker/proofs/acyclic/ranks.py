@@ -21,7 +21,7 @@ from roamcheck.nodes.values.identity import attributes
 
 from .forms import in_fixed_order
 from .premises import PROBE_SIZE, Graph, Protocol, graph_of
-from .steps import Local, Step
+from .steps import Local, RaisingStep, Step
 from .symbols import RUN, Unfollowed, is_infinite, is_integer, position, refuse, spelling
 
 SIZES = (3, 4, 4, 5, 5) * 2
@@ -215,8 +215,9 @@ class Samples:
             # Copying is most of the work, and slower under the guards' hook.
             local, copies = protocol.steps.guards.paused(copied, nodes[name], arguments)
             step = protocol.steps.take(local, event, copies)
+            if isinstance(step, RaisingStep):
+                self.raising.add(str(step))
             if not isinstance(step, Step):
-                self.raising.update([step] if step else ())
                 continue
             nodes[name] = step.local
             for to, message in step.sends:

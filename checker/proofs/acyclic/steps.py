@@ -73,6 +73,15 @@ class Step(NamedTuple):
         return [Letter(me, to == me, message) for to, message in self.sends]
 
 
+class RaisingStep(NamedTuple):
+    exception: str  # the name of its class
+    handler: str
+    place: str
+
+    def __str__(self) -> str:
+        return f"{self.exception} in {self.handler} ({self.place})"
+
+
 class Recorder(Effects):
     observes_send_order = True  # or else `broadcast` would sort names by their spelling
 
@@ -231,8 +240,8 @@ class Steps:
 
     def take(
         self, local: Local, event: str, arguments: Sequence[Any], is_symbolic: bool = False
-    ) -> Step | str | None:
-        """Return a step, or its exception in words, or None if it is disabled. Changes `local`."""
+    ) -> Step | RaisingStep | None:
+        """Return the outcome of a step, or None if it is disabled. Changes `local`."""
         copy = partial(self.forms.copy, is_symbolic=is_symbolic)
         effects = Recorder(local.me, sorted(local.timers, key=sort_key), copy)
         try:
@@ -254,7 +263,7 @@ class Steps:
             kind, _, where = place_of(error).partition(" at ")
             if where == "?":  # not the model's fault, so a real step may well succeed
                 refuse(f"{event} cannot be called: {kind}: {error}")
-            return f"{kind} in {'receive' if event == 'inject' else event} ({where})"
+            return RaisingStep(kind, "receive" if event == "inject" else event, where)
 
     def parts_at(self, node: Any, indices: frozenset[int]) -> list[Any]:
         parts = self.forms.mutable_parts(node) if indices else ()

@@ -45,7 +45,7 @@ class GraphScope:
 
     def total(self) -> str:
         if self.moves == 0:  # the listed moves still happen
-            return "no optional moves"
+            return "only the moves that must happen"
         return "" if self.moves is None else f"at most {plural(self.moves, 'move')} in all"
 
     def bound(self) -> str:

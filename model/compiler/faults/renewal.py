@@ -54,9 +54,9 @@ class Renewal(Fault):
         count = net.concurrent_moves
         if net.at_most == ALL:
             how_many = "any finite number" if depends_on_fairness(net) else "any number"
-            moves = f"{how_many} of optional moves, at most {count}"
+            moves = f"{how_many} of moves from `may`, at most {count}"
         else:
-            moves = f"at most {count} of the optional moves"
+            moves = f"at most {count} of the moves from `may`"
         has_timers = any(has_method(kind, "timeout") for _, kind in node_classes(net))
         timers = " (timers may be running)" if has_timers else ""
         if has_timers and net.counts_timeouts:
@@ -86,7 +86,7 @@ class Renewal(Fault):
 
         # This comes first, since engines test the others only where it passes.
         has_moved = never_while(
-            budget, lambda left: left.concurrent_moves == most, "an optional move has happened"
+            budget, lambda left: left.concurrent_moves == most, "a move from `may` has happened"
         )
         yield Step(
             RENEW,

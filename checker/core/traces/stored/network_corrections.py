@@ -18,7 +18,6 @@ from roamcheck.nodes.sends import Close, Open
 from .network_format import lane_count
 from .recording import RecordedStep
 
-REQUESTS = "(links of "  # how the label of a node's queue of link requests begins
 CROSSING = "a dial that crosses another one makes a second connection, and is no longer dropped"
 SILENCE = "a partition times out only the end of a connection that awaits an acknowledgement"
 MAX_ORDERS = 1_000
@@ -45,7 +44,7 @@ def single_lane_states(model: Model, state: State) -> Iterator[State]:
     values: Any = state
     for slot, spec in enumerate(model.layout.slots):
         value = values[slot]
-        if spec.name.startswith(REQUESTS):
+        if spec.requester:
             value = tuple(with_payload(r, make_request([*map(plain, sends_of(r))])) for r in value)
         options.append(permutations(value) if slot in ended else [value])
     return islice(product(*options), MAX_ORDERS)
@@ -104,7 +103,7 @@ def former_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
     step.act(context)
     # Link requests used to be appended to their queue as they came, without merging.
     for slot, spec in enumerate(executed.model.layout.slots):
-        if spec.name.startswith(REQUESTS):
+        if spec.requester:
             queue: Any = executed.before[slot]
             # A "relink" step that changed this queue has served its first request.
             if step.action == "relink" and context.get(slot, queue) != queue:

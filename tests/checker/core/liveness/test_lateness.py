@@ -23,7 +23,7 @@ from roamcheck import (
 )
 from roamcheck.checker.core.results.replay import Execution, build_trace
 from roamcheck.checker.core.traces.deadlines import is_disturbance
-from roamcheck.checker.core.traces.elapsed import LATENESS
+from roamcheck.checker.core.wording.display import LATENESS
 from roamcheck.nodes.errors import ModelError, ReplayMismatch
 from roamcheck.nodes.learned import ANY_DELAYS
 
@@ -206,7 +206,7 @@ def test_the_common_clock_judges_by_the_times_of_the_trace(tmp_path):
 
     after_one_wait(1.5).save(tmp_path / "late.jsonl")
     text = str(replay(tmp_path / "late.jsonl", chain(within=1.5)))
-    assert "time past the deadline = 500 ms (2 s since the last disturbance)" in text
+    assert "overdue = 500 ms (2 s since the last disturbance)" in text
     with pytest.raises(ReplayMismatch, match="not late"):
         after_one_wait(2)
 

@@ -88,7 +88,7 @@ def test_a_growing_number_hides_nothing():
     assert warned(COMMANDS["scope"]("counts")) == ["agree"]
     result = api.hunt(beacons("counts"), nodes=2, examples=4, steps=200)
     assert not result.passes_strict
-    assert any("eventually_always" in text for text in result.warnings)
+    assert [each.code for each in result.warnings] == ["unfinished-run"]
 
 
 def test_the_second_search_reuses_handler_calls_and_its_time_counts(monkeypatch):

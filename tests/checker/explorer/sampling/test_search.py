@@ -510,7 +510,7 @@ def test_search_prints_and_saves_a_replayable_trace(tmp_path: Path) -> None:
         cwd=tmp_path,
     )
     assert process.returncode == 1, process.stderr
-    assert "300 runs by hypothesis, with targets, seed 4" in process.stdout
+    assert "300 runs drawn by Hypothesis, with targets, seed 4" in process.stdout
     assert (
         "no-routing-loop: a shortest counterexample, 8 steps" in process.stdout
         or "routing-converged: a shortest counterexample, 8 steps" in process.stdout

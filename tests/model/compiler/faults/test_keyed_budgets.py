@@ -310,7 +310,7 @@ def test_a_state_shows_what_is_left_of_each_key():
     trace = check(net, first=True)["delivered"].trace
     slots = zip(trace.model.layout.slots, trace.vectors[0], strict=True)
     show = trace.system.presenter.labelled_slot_lines
-    text = "\n".join(line for slot, value in slots for line in show(slot.name, value))
+    text = "\n".join(line for slot, value in slots for line in show(slot, value))
     assert "losses={gateway→ap: 1, phone: ALL}, duplicates=0" in text
     assert "remaining: {ap,phone: 1}" in text
     assert "remaining: {ap,phone: 2}" in text

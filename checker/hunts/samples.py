@@ -1,0 +1,42 @@
+"""What the runs of a hunt have shown of a property for which there is no finding."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import NamedTuple
+
+from roamcheck.checker.core.verdicts.verdict import HoldsWithin, Unknown
+
+
+class Seen(StrEnum):
+    """Each value begins the verdict's reason in JSON."""
+
+    NOT_VIOLATED = "not violated"
+    NO_REGRESSION = "no regression"
+    REACHED = "reached"
+    NOT_REACHED = "not reached"
+
+    @property
+    def cell(self) -> str:
+        """What stands in the column of verdicts."""
+        return "no violation" if self is Seen.NOT_VIOLATED else self.value
+
+
+class Sample(NamedTuple):
+    seen: Seen
+    runs: str  # such as "3 of 12 runs"
+
+    def __str__(self) -> str:
+        return f"{self.seen} in {self.runs}"
+
+    @property
+    def is_of_goal(self) -> bool:
+        return self.seen in (Seen.REACHED, Seen.NOT_REACHED)
+
+    def verdict(self, cut_short_runs: int) -> HoldsWithin | Unknown:
+        """Return the verdict, whose reason must make sense without the table's footer."""
+        if self.is_of_goal:
+            return Unknown(str(self))
+        if cut_short_runs:
+            return HoldsWithin(f"{self}, {cut_short_runs:,} cut short by a failure")
+        return HoldsWithin(str(self))

@@ -46,8 +46,8 @@ def beside_simpy(nodes: int, seeds: int) -> list[str]:
             theirs[name].append(steps / run_timed([*peer, str(steps), *options]).cpu)
     cells = [f"{median(ours):,.0f}"]
     for speeds in theirs.values():
-        ratio = median(b / a for a, b in zip(ours, speeds, strict=True))
-        cells.append(f"{median(speeds):,.0f} ({ratio:.1f}×)")
+        ratio = median(a / b for a, b in zip(ours, speeds, strict=True))
+        cells.append(f"{median(speeds):,.0f} ({ratio:.2f}×)")
     return cells
 
 

@@ -40,7 +40,7 @@ def measure(service: str) -> list[str]:
         f"{counts.pop():,}",
         f"{median(one.wall for one, _ in pairs):.1f} s",
         f"{median(two.wall for _, two in pairs):.1f} s",
-        f"{median(two.wall / one.wall for one, two in pairs):.2f}",
+        f"{median(one.wall / two.wall for one, two in pairs):.1f}×",
         f"{median(two.cpu for _, two in pairs):.1f} s",
     ]
 

@@ -17,7 +17,7 @@ def pair_table(name: str) -> str:
     commands = " and ".join(code(f"roamcheck {each}" for each in result["commands"].values()))
     versions = ", ".join(f"{name} {version}" for name, version in result["versions"].items())
     return (
-        f"{table(['MODEL', 'states', *result['commands'], 'ratio'], rows, 1)}\n\n"
+        f"{table(['MODEL', 'states', *result['commands'], 'slowdown'], rows, 1)}\n\n"
         f"CPU time, medians of {len(rounds)} alternating runs of {commands}.\n"
         f"{versions}; {result['processor']}, {result['cores']} cores, load average"
         f" {result['load_average']} at the start."

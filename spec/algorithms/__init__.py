@@ -1,12 +1,6 @@
 """Algorithms 1–7 of the technical report TR19, transcribed line by line as pure functions.
 
-    1  alg1_mobile_clients       Simple Routing with mobile clients
-    2  alg2_replay               replay of queued events
-    3  alg3_mobile_brokers       Simple Routing with mobile brokers
-    4  alg4_timestamped_clients  mobile clients with timestamps
-    5  alg5_migrate              a broker migrates, and sends BMIG
-    6  alg6_bmig                 a broker receives BMIG
-    7  alg7_consistency          BQUERY and BSUB repair inconsistent routing tables
+`spec/README.md` says which file is which.
 
 `clients.py` and `returns.py` add what the papers describe only in prose: the behaviour of clients,
 and the handling of undelivered events.

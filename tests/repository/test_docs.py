@@ -22,9 +22,10 @@ from roamcheck.spec.properties import PROPERTIES
 
 ROOT = Path(__file__).parent.parent.parent
 DOCS = sorted((ROOT / "docs").rglob("*.md"))
+FOLDER_READMES = [ROOT / name / "README.md" for name in ("spec", "tests", "traces")]
 PAGES = {
     str(page.relative_to(ROOT)): page.read_text(encoding="utf-8")
-    for page in [*sorted(ROOT.glob("*.md")), *DOCS, ROOT / "tests" / "README.md"]
+    for page in [*sorted(ROOT.glob("*.md")), *DOCS, *FOLDER_READMES]
 }
 MANUAL = {name: PAGES[name] for name in PAGES if name == "README.md" or name.startswith("docs/")}
 FENCED = re.compile(r"^```(\w*)\n(.*?)^```$", re.DOTALL | re.MULTILINE)
@@ -142,10 +143,9 @@ def test_a_guide_quotes_the_code_of_its_example(guide, example):
 
 def quoted_sessions() -> Iterator[object]:
     """Yield the blocks in which excerpts of the output follow each `$ command`."""
-    for page in ("README.md", "docs/guides/hunts.md", "docs/guides/choosing.md"):
+    for page in ("docs/guides/hunts.md", "docs/guides/choosing.md"):
         for number, block in enumerate(blocks_of(page, "text")):
-            marks = [pytest.mark.in_ci] if page == "README.md" else []
-            yield pytest.param(block, id=f"{page}-{number}", marks=marks)
+            yield pytest.param(block, id=f"{page}-{number}")
 
 
 @pytest.fixture
@@ -165,6 +165,26 @@ def test_commands_print_what_is_quoted(block, folder_with_variant):
     for session in re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]:
         command, _, shown = session.partition("\n")
         assert_prints(command, shown, folder_with_variant)
+
+
+@pytest.mark.in_ci
+def test_the_readme_quotes_its_output(tmp_path):
+    follow_guide(PAGES["README.md"], tmp_path)
+    shown = SHOWN_COMMAND.findall("".join(blocks_of("README.md", "text")))
+    assert shown
+    for command, excerpt in shown:
+        assert_prints(command, excerpt, tmp_path)
+
+
+def test_the_readme_of_the_specification_lists_every_algorithm():
+    listed = re.findall(r"\(algorithms/(\S+)\)", PAGES["spec/README.md"])
+    assert listed == sorted(path.name for path in ROOT.glob("spec/algorithms/alg*.py"))
+
+
+def test_the_readme_of_the_traces_names_stored_ones():
+    named = re.findall(r"roamcheck replay (\S+)", PAGES["traces/README.md"])
+    assert named
+    assert [name for name in named if not (ROOT / name).exists()] == []
 
 
 def test_the_readmes_variant_fixes_its_scenario_but_fails_on_small_networks(folder_with_variant):

@@ -10,7 +10,8 @@ import pytest
 from roamcheck.checker.cluster.session import spark_session
 from support.commands import roamcheck
 
-GUIDE = Path(__file__).parents[2] / "docs" / "guides" / "spark.md"
+ROOT = Path(__file__).parents[2]
+GUIDE = ROOT / "docs" / "guides" / "spark.md"
 MODEL = """
 from roamcheck import Network, Node
 
@@ -38,6 +39,16 @@ def arguments_on(date, script):
     """Return the arguments that a shell passes to roamcheck on that date."""
     stubs = f'date() {{ echo {date}; }}; roamcheck() {{ echo "$@"; }}\n'
     return subprocess.check_output(["sh", "-c", stubs + script], text=True).split()
+
+
+@pytest.mark.in_ci
+def test_the_readmes_nightly_sweep_fails_its_variant(tmp_path):
+    readme = (ROOT / "README.md").read_text(encoding="utf-8")
+    (tmp_path / "mine.py").write_text(re.search(r"```python\n(.*?)```", readme, re.DOTALL)[1])
+    script = re.search(r"```sh\n(.*?)```", readme, re.DOTALL)[1]
+    swept = roamcheck(*arguments_on(20270101, script), "--seeds=25", "--master=none", cwd=tmp_path)
+    assert swept.returncode == 1, swept.stdout + swept.stderr
+    assert [*tmp_path.glob("nights/20270101/findings/*.jsonl")]
 
 
 @pytest.mark.in_ci

@@ -60,6 +60,21 @@ def test_a_slip_of_size_is_found(function, slip, seeds):
         assert any(not each.is_suspected for seed in seeds for each in hunter.run(seed).failures)
 
 
+def halving_retain(i, e, s, z, y, rules):
+    if len(i.queue(s)) >= 100:
+        i = i.with_queue(s, i.queue(s)[50:])
+    return events.retain(i, e, s, z, y, rules)
+
+
+@pytest.mark.in_ci
+def test_the_oldest_events_of_a_long_queue_stay_owed():
+    slip = variant(REPAIR, name="slip", replace={events.retain: halving_retain})
+    hunter = hunter_of(slip)
+    with hunter.guarded():
+        failed = [{each.property for each in hunter.run(seed).failures} for seed in LONG[::3]]
+    assert ["delivered" in names for names in failed] == [True] * 3
+
+
 @pytest.mark.in_ci
 def test_emptying_a_long_queue_is_no_livelock():
     setup = Setup({"b1": None, "b2": "b1"}, {"s1": Placement("b1", ("f1", "f2"))}, {"p1": "b1"})

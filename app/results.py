@@ -276,7 +276,8 @@ class Reporter:
         for name, prop in result.properties.items():
             path = self.folder.path / (safe_stem(f"{stem}.{name}") + ".jsonl")
             if prop.status == "holds" and exists(str(path)):
-                yield f"note: {name} holds here; {path} is from an earlier check"
+                origin = "an earlier check, whose settings may differ"
+                yield f"note: {name} holds here; {path} is from {origin}"
 
     def print_worlds(self, real: Result, ideal: Result, paths: Mapping[str, Path]) -> None:
         """Print the verdicts in the two worlds side by side.

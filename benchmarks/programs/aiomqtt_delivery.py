@@ -18,6 +18,8 @@ from mqtt_server import PAYLOADS, Device, delivery
 
 
 class Client(Device):
+    clock_limit = 25  # seconds, which is before the first ping
+
     async def main(self):
         self.client = aiomqtt.Client(self.host, self.port, identifier="device", clean_session=False)
         self.unsent = list(PAYLOADS)

@@ -17,6 +17,8 @@ from mqtt_server import NEVER, PAYLOADS, Device, delivery
 
 
 class Client(Device):
+    clock_limit = 25  # seconds, which is before the first ping
+
     async def main(self):
         self.client = gmqtt.Client("device", clean_session=False, session_expiry_interval=NEVER)
         await super().main()

@@ -17,6 +17,8 @@ from mqtt_server import PAYLOADS, Device, delivery
 
 
 class Client(Device):
+    clock_limit = 25  # seconds, which is before the first ping
+
     async def main(self):
         self.unsent = list(PAYLOADS)
         while True:  # the library reconnects by itself, but a call in progress raises

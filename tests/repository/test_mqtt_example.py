@@ -230,6 +230,16 @@ def test_the_standard_decides_where_mosquitto_differs(steps, delivered):
         ("a sub t=4", "no subscription options"),
         ("a sub $share/g/t=0", "shared subscriptions"),
         ("a sub t=0 +=1; a pub t x", "no overlapping filters"),
+    ],
+)
+def test_a_packet_that_is_not_compared_is_refused(steps, error):
+    with pytest.raises(ModelError, match=error):
+        on_example(f"a connect limits; {steps}", 5)
+
+
+@pytest.mark.parametrize(
+    ("steps", "error"),
+    [
         ("a sub #/t=0", "its topic is '#/t'"),
         ("a pub + x", "its topic is"),
         ("a pub t x 3 1", "its QoS is 3"),
@@ -239,8 +249,8 @@ def test_the_standard_decides_where_mosquitto_differs(steps, delivered):
         ("a sub t=2; a pub t x 2 1; a rel 1; a ack 1", "awaits type 5"),
     ],
 )
-def test_a_packet_that_is_not_compared_is_refused(steps, error):
-    with pytest.raises(ModelError, match=error):
+def test_a_malformed_packet_is_the_clients_fault(steps, error):
+    with pytest.raises(mqtt.Malformed, match=error):
         on_example(f"a connect limits; {steps}", 5)
 
 
@@ -261,6 +271,8 @@ def test_the_broker_is_not_listed_as_a_model():
 FAULTS = {
     "no_duplicate": ("receiver", 1, "deduplicates = True", "deduplicates = False"),
     "no_loss": ("receiver", 1, "[4, 0, 0, 0]", "[4, 2, 0, 0]"),
+    "all_acknowledged": ("receiver", 0, "self.write(PUBCOMP, number)", "pass"),
+    "no_exception": ("receiver", 0, "write(PUBCOMP, number)", "write(PUBCOMP, number, 2)"),
     "in_order": ("sender", 0, "(PAYLOADS, 1)", "(PAYLOADS[::-1], 1)"),
 }
 
@@ -285,3 +297,27 @@ def test_a_sender_that_promises_nothing_does_not_pass(tmp_path):
     model = edited_client(tmp_path, "sender", "self.sent.append(payload)", "pass")
     with pytest.raises(AssertionError, match="all_sent"):
         check(model, deviations=0).assert_holds()
+
+
+@pytest.mark.in_ci
+def test_a_sender_that_awaits_a_lost_acknowledgement_for_ever_fails(tmp_path):
+    roamcheck("init", "--example", "mqtt", cwd=tmp_path)
+    path = tmp_path / "mqtt_client.py"
+    edits = {
+        "self.sent.append(payload)": "pass",
+        "del self.pending[body.take(2)]": "self.sent.append(PAYLOADS[body.number(2) - 1])",
+        "if self.qos == 0:": "if True:",  # it never sends a message again
+    }
+    for old, new in edits.items():
+        path.write_text(path.read_text().replace(old, new))
+    model = load(path, params={"role": "sender", "qos": 1})
+    assert check(model, deviations=0).ok
+    check(model, deviations=1, first=True).assert_violated("no_hang")
+
+
+@pytest.mark.in_ci
+@pytest.mark.parametrize("limit", [None, 120])
+def test_a_client_that_connects_late_loses_nothing(tmp_path, limit):
+    late = f"clock_limit = {limit}\n    async def receiver(self):\n        await asyncio.sleep(30)"
+    model = edited_client(tmp_path, "receiver", "async def receiver(self):", late)
+    assert check(model, deviations=0).ok

@@ -380,11 +380,12 @@ class LongDriver(Driver):
 
     def take(self, step: RunStep) -> bool:
         action, subject, _ = step
+        # An unsubscription cancels what is owed, and so hides a loss. One subscriber makes none.
+        if action == "unsubscribe" and subject in self.absent[:1]:
+            return False
         # A return would empty the queue, and a cut would split it among the brokers.
-        # After an unsubscription its events are no longer owed, so their loss would not show.
-        spoils_queue = action in ("attach", "unsubscribe") and subject in self.absent
-        spoils_queue |= action == "link-down"
-        if self.absent and spoils_queue and self.moves_left > LAST_MOVES:
+        shortens_queue = action == "link-down" or (action == "attach" and subject in self.absent)
+        if self.absent and shortens_queue and self.moves_left > LAST_MOVES:
             return False
         return not self.network.is_over and super().take(step)
 

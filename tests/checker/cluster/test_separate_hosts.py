@@ -81,7 +81,8 @@ def test_hunt_that_loses_its_workers_resumes_to_the_rows_without_spark(hosts):
     first.crash()
     wait_for_more_rows(driver, hunt)
     second.crash()
-    assert hunt.wait(STARTUP_TIMEOUT) == 3, log.read_text()
+    # A violation is stored by now, and outranks the early end.
+    assert hunt.wait(STARTUP_TIMEOUT) == 1, log.read_text()
     assert log.read_text().count("note: no Spark executor is left") == 1
     assert "--resume" in log.read_text()
     kept = rows(out)["jobs"]

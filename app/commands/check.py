@@ -31,8 +31,8 @@ from .advice import model_flags, print_racing_check
 
 @click.command(
     cls=QuestionCommand,
-    everyday="--set --property --losses --strict --first --seconds --deviations --max-states"
-    " --nodes --concurrent-moves --world --protocol --open --traces --json",
+    everyday="--set --property --losses --strict --accept --first --seconds --deviations"
+    " --max-states --nodes --concurrent-moves --world --protocol --open --traces --json",
     epilog="Example: roamcheck check protocol.py --losses 2 --open",
 )
 @click.argument("models", nargs=-1, metavar="MODEL…")

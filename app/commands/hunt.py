@@ -24,7 +24,7 @@ LOG_WIDTH = 80
 @click.command(
     cls=QuestionCommand,
     everyday="--nodes --graph --set --protocol --brokers --regressions --property --examples"
-    " --seconds --seed --first --workers --strict --json",
+    " --seconds --seed --first --workers --strict --accept --json",
     epilog="Example: roamcheck hunt routing.py --seconds 60",
 )
 @click.argument("models", nargs=-1, metavar="[MODEL…]")

@@ -62,7 +62,7 @@ STORED_AXES |= {name: name for name in ("readings", "in_flight", "bounce", "clie
 @click.command(
     cls=QuestionCommand,
     everyday="--out --resume --master --conf --set --property --world --protocol --max-states"
-    " --seeds --seconds --strict --json",
+    " --seeds --seconds --strict --accept --json",
     epilog="Example: roamcheck sweep protocol.py --set n=1..4 --out sweep.d",
 )
 @click.argument("models", nargs=-1, metavar="MODEL|FOLDER…")

@@ -97,6 +97,9 @@ class HuntVerdict(SeedResult[Any]):
         if self[name].failed or self[name].status == "not-applicable":
             return self.found.why_not_holds(name)
         why = self.objection(name)
+        if why and isinstance(self[name].verdict, HoldsWithin):
+            # The objection is to the whole hunt, so to name this property would mislead.
+            return "\n".join([f"not passed: {why}", *self.system_heading(), *self.stats.summary()])
         return why and self.explain(name, f"and does not pass ({why})")
 
     def finding(self, name: str) -> Any:

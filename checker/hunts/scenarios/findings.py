@@ -101,7 +101,7 @@ def never_judged_warning(name: str) -> Notice:
     text = f"no run came to rest, so none has judged {name}; raise --steps or --examples"
     if name in NEED_OWED_EVENT:  # one text for both reasons, since runs may differ in theirs
         text = (
-            f"no run both owed an event to a subscriber and came to rest, so none has judged"
+            f"no run came to rest with an event owed to an attached subscriber, so none has judged"
             f" {name}; raise --examples, --moves or --steps"
         )
     return Notice(Code.NEVER_JUDGED, text, name)

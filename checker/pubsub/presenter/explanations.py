@@ -117,6 +117,9 @@ def describe_last_location(evidence: Evidence, event: str) -> str:
     others = {each.name for each in evidence.config.scenario.subscribers} - {subscriber}
     onward = f" to {subscriber} or to another broker" if others else ""
     carried = [m for m in carriers_of(evidence, event) if m.receiver not in others]
+    last_arrival = max((m.ended_at or 0 for m in carried), default=0)
+    if removal := describe_removal(evidence, event, after=last_arrival):
+        return removal
     if not carried:
         return f"No broker has forwarded it{onward}."
     # Take the copy whose transit ended last. On a tie, prefer one that was not delivered.
@@ -142,6 +145,23 @@ def describe_last_location(evidence: Evidence, event: str) -> str:
         DROPPED: f"it was dropped with their link in step {last.ended_at}.",
         RETURNED: (f"their link went down, it was returned, and {last.sender} did not resend it."),
     }.get(last.fate, "it is still in flight.")
+
+
+def describe_removal(evidence: Evidence, event: str, after: int) -> str | None:
+    """Say when the event left the subscriber's queue unsent, if it did after that step."""
+    subscriber = SubscriberId(evidence.values["subscriber"])
+    states = evidence.trace.vectors
+    for step in range(len(states) - 1, after, -1):
+        for broker in states[step - 1]:
+            if not isinstance(broker, Broker) or event not in held_events(broker, subscriber):
+                continue
+            # A variant's message may carry the event without saying so.
+            if any(m.sent_at == step and event in strings_in(m.payload) for m in evidence.messages):
+                return None
+            return (
+                f"In step {step}, it left {broker.me}'s queue for {subscriber} without being sent."
+            )
+    return None
 
 
 def carriers_of(evidence: Evidence, event: str) -> list[TrackedMessage]:

@@ -6,10 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import check, load, replay
+from roamcheck import check, hunt, load, replay, variant
 from roamcheck.checker.pubsub.presenter import story as stories
 from roamcheck.checker.pubsub.presenter.trace import config_of
 from roamcheck.model.scenario.parser import parse_scenario
+from roamcheck.spec.repaired import mftr_alg2_events
 
 TRACES = Path(__file__).parents[3] / "traces"
 TWO_SUBSCRIBERS = """
@@ -42,6 +43,25 @@ def test_the_story_comes_before_the_steps(lost_event):
         " Publisher p3 publishes e1 at b3 (step 13). Event e1 never reaches subscriber s1."
         " Last seen in PUB(e1) from b3 to b2: b2 received it in step 15 and did not forward it."
     )
+
+
+def keep_newest(i, e, s, z, y, rules):
+    return mftr_alg2_events.retain(i.with_queue(s, ()), e, s, z, y, rules)
+
+
+def test_an_overflow_is_blamed_on_the_step_that_drops_the_event():
+    bounded = variant(
+        "mft-pubsub-r", name="bounded", replace={mftr_alg2_events.retain: keep_newest}
+    )
+    result = hunt(protocol=bounded, brokers=1, subscribers=1, kinds="client-move", first=True)
+    trace = result["delivered"].trace
+    (number,) = re.findall(
+        r"In step (\d+), it left b1's queue for s1", " ".join(str(trace).split())
+    )
+    event = dict(trace.violation.values)["event"]
+    around = trace.vectors[int(number) - 1 : int(number) + 1]
+    slot = trace.model.layout.index("b1")
+    assert [event in state[slot].queue("s1") for state in around] == [True, False]
 
 
 @pytest.mark.parametrize(

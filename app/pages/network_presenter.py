@@ -241,7 +241,8 @@ def describe_outcome(trace: Trace) -> tuple[str, str]:
     # `conjunct` is the text of the part of the property that failed.
     first, _, rest = violation.conjunct.strip("\n").partition("\n")
     subject = first.rstrip(":") or name
-    if violation != trace.violation:  # a built-in text, which does not name the property
+    # Only a built-in text is reworded, and that does not name the property.
+    if violation.conjunct != trace.violation.conjunct:
         subject = name
         values.insert(0, shown.conjunct[:1].upper() + shown.conjunct[1:])
     headline = f"Reachable: {name}." if trace.is_witness else f"Violated: {subject.rstrip('.')}."

@@ -136,6 +136,7 @@ def test_the_page_has_the_same_folds_and_every_step_can_be_shown():
     ("goal", "words"), [(is_empty, "is false for b"), (with_message, "b has a value")]
 )
 @pytest.mark.parametrize("within", [None, 2])
+@pytest.mark.in_ci
 def test_a_finite_trace_ends_with_what_is_false(goal, words, within):
     trace = run(network(goal=goal, converges_within=within), within and goal.__name__, length=15)
     assert words in trace.conclusion()[0]

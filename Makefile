@@ -141,8 +141,9 @@ endif
 
 # A process grows with the tests that it has run, so each folder gets its own. The long ones start first, so that none is left for the end.
 LONGEST_FOLDERS := tests/checker/cluster tests/repository tests/checker/distributed_search tests/checker/sweeps tests/programs tests/checker/core
-FOLDERS := $(LONGEST_FOLDERS) $(filter-out $(LONGEST_FOLDERS) tests/checker tests/support %/__pycache__, \
-	$(patsubst %/,%,$(wildcard tests/checker/*/ tests/checker/test_*.py tests/*/)))
+# They are found by their tests, since a renamed folder leaves its bytecode behind, and pytest fails where it finds no test.
+FOLDERS := $(LONGEST_FOLDERS) $(filter-out $(LONGEST_FOLDERS), \
+	$(sort $(shell find tests -name 'test_*.py' | grep -oE '^tests/(checker/)?[^/]+')))
 ON_ALL_CORES = $(MAKE) --no-print-directory --keep-going --jobs $$(getconf _NPROCESSORS_ONLN)
 
 check-all: lint types

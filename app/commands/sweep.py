@@ -70,9 +70,9 @@ STORED_AXES |= {name: name for name in ("readings", "in_flight", "bounce", "clie
 def sweep(models: tuple[str, ...], **flags: Any) -> None:
     """Check Python models, or scenarios, under every combination of options.
 
-    `bundled` names all bundled scenarios. Each configuration is explored up to --max-states; if it
-    has more, a random search for each seed follows. The results go to --out, which is required, and
-    `roamcheck report` summarizes them. Several Python models give a table with a row for each.
+    `bundled` names all bundled scenarios. Beyond --max-states, each seed makes a random search. The
+    results go to --out, which is required, for `roamcheck report`. Several Python models give a
+    table with a row for each.
 
     \b
     These options choose other kinds of job:

@@ -155,7 +155,7 @@ def sweep_report(
     except RoamcheckError as error:
         sys.exit(refuse(error))
     if not lines.quiet:
-        print_report(folder, summary)
+        print_report(folder, summary, has_verdict=verdict is not None)
     if obstacle:
         report.warn(f"note: the page lists a trace instead of drawing it: {obstacle}")
     for row in summary["errors"]:

@@ -44,7 +44,7 @@ MAX_WIDTH = 80
 DETAIL = " " * 6  # deeper than the continuation of the line above
 
 
-def print_report(location: str, summary: Row) -> None:
+def print_report(location: str, summary: Row, has_verdict: bool = False) -> None:
     """Print every section of the report, beginning with the result.
 
     `summary` holds the aggregated results of the sweep in the folder `location`. Its "questions" is
@@ -52,8 +52,7 @@ def print_report(location: str, summary: Row) -> None:
     parameters. Any other is a sweep of scenarios, unless it has "probabilities", "hunts" or
     "scopes".
     """
-    for sentence in summary["result"]:
-        print_text(sentence)
+    print_result(summary, has_verdict)
     if "table" in summary:
         print_matrix(summary["table"])
         print_matrix_traces(summary["table"]["traces"])
@@ -69,6 +68,15 @@ def print_report(location: str, summary: Row) -> None:
         written.append(f"page {summary['html']}")
     if written:
         report.say("\n".join(["", *written]))
+
+
+def print_result(summary: Row, has_verdict: bool) -> None:
+    """Print the opening sentences. If a verdict follows, the warnings are left to that."""
+    hunts = summary.get("hunts", ()) if has_verdict else ()
+    deferred = {text for hunt in hunts for text in hunt_overview.warning_sentences(hunt)}
+    for sentence in summary["result"]:
+        if sentence not in deferred:
+            print_text(sentence)
 
 
 def print_verdict(verdict: SweepVerdict | HuntsVerdict, is_quiet: bool) -> None:
@@ -470,8 +478,7 @@ def print_hunt_tables(store: Store) -> None:
 
     with report.status() as set_status:
         summary = hunt_summary(store, set_status, is_brief=True)
-    for sentence in summary["result"]:
-        print_text(sentence)
+    print_result(summary, has_verdict=True)
     if "table" in summary:
         print_matrix(summary["table"])
         return

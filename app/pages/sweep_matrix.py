@@ -8,8 +8,8 @@ from math import ceil, floor, log2
 from roamcheck.checker.core.support.html import escape
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.sweeps.report import hunt_overview, matrix
-from roamcheck.checker.sweeps.report.hunt_overview import shown_warnings
 from roamcheck.checker.sweeps.report.overview import Row
+from roamcheck.checker.sweeps.schema import shown_warnings
 
 from .hunt_page import BOTTOM, HEIGHT, LEFT, RIGHT, TOP, WIDTH, grid
 from .probability_plot import coordinates

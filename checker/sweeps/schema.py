@@ -169,6 +169,14 @@ def as_judged(row: JobRow, passing: Container[int]) -> JobRow:
     return row | {"passes_strict": True} if row["number"] in passing else row
 
 
+def stored_warnings(row: JobRow) -> list[Notice]:
+    """Return a row's warnings, without its notes."""
+    if (codes := row.get("warning_codes")) is None:
+        return [Notice.stored(None, text) for text in row["warnings"]]
+    entries = zip(row["warnings"], codes, row["warning_subjects"] or (), strict=True)
+    return [Notice.stored(f"{code}:{name or ''}", text) for text, code, name in entries if code]
+
+
 def shown_warnings(row: Mapping[str, Any]) -> list[str]:
     """Return a row's warnings as they are printed. Those of an older row have no codes."""
     pairs = zip_longest(row["warnings"], row.get("warning_codes") or ())

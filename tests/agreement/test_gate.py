@@ -213,11 +213,12 @@ def test_all_five_ways_agree(name, roamcheck, tmp_path):
     row = TABLE[name]
     done = command(*row.words(row.verb), "--workers=1")
     swept = command(*row.words("sweep"), "--master=none", "--out", tmp_path / "rows")
+    reported = report_of(row, tmp_path / "rows")
     codes = {
         "command": done.returncode,
         "python": getattr(api, row.verb)(row.model, strict=True, **row.options).exit_code,
         "sweep": swept.returncode,
-        "report": report_of(row, tmp_path / "rows").returncode,
+        "report": reported.returncode,
     }
     assert codes == dict.fromkeys(codes, row.code), (done, swept)
     assert passes_in_pytest(roamcheck, row) == (row.code == 0)
@@ -226,6 +227,18 @@ def test_all_five_ways_agree(name, roamcheck, tmp_path):
         assert "[unfinished-run]" in done.stderr
     for output in (done.stdout, swept.stdout):
         assert ("accepted: " in output) == name.endswith("accepted")
+    if name == "hunt-warned":
+        for each in (done, swept, reported):
+            assert (each.stdout + each.stderr).count("[unused-stub]") == 1
+
+
+def test_pytest_blames_no_property_for_the_warning_of_a_hunt(roamcheck):
+    row = TABLE["hunt-warned"]
+    with pytest.raises(pytest.fail.Exception) as failure:
+        roamcheck(row.model, strict=True, **row.options).holds()
+    headline = str(failure.value).splitlines()[0]
+    assert headline.endswith(": not passed: strict: the hunt has given a warning (unused-stub)")
+    assert "informed" not in headline
 
 
 def test_real_spark_agrees_and_its_rows_can_be_judged_again(tmp_path):

@@ -18,8 +18,8 @@ from roamcheck.checker.hunts.scenarios.cost_wording import cost_sentence
 from roamcheck.checker.hunts.sizes import drawn_bounds, refused_note
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.pubsub.presenter.labels import IN_FLIGHT, NOTICES
+from roamcheck.checker.sweeps.schema import shown_warnings
 from roamcheck.model.worlds import WORLDS
-from roamcheck.nodes.notices import Notice
 
 from .hunt_comparison import property_sentences, rate_phrase
 from .overview import Row, replay_command, variant_options
@@ -124,7 +124,7 @@ def outcome_sentences(summary: Row) -> list[str]:
         outcomes.append(outcome_sentence(hunt, causes))
         if never := hunt["never_judged"]:
             outcomes.append(f"But no seed of {hunt['label']} has judged {', '.join(never)}.")
-        outcomes += (f"Warning for {hunt['label']}: {text}." for text in shown_warnings(hunt))
+        outcomes += warning_sentences(hunt)
         outcomes += (f"Note for {hunt['label']}: {text}." for text in hunt["notes"])
         if hunt["exercised"] and not causes:
             outcomes += tested_sentences(hunt)
@@ -145,6 +145,10 @@ def outcome_sentences(summary: Row) -> list[str]:
     return outcomes
 
 
+def warning_sentences(hunt: Row) -> list[str]:
+    return [f"Warning for {hunt['label']}: {text}." for text in shown_warnings(hunt)]
+
+
 def tested_sentences(hunt: Row) -> Iterator[str]:
     label = hunt["label"]
     yield f"{label} has exercised {Peaks(**hunt['exercised']).describe()}."
@@ -156,12 +160,6 @@ def tested_sentences(hunt: Row) -> Iterator[str]:
         yield f"Note for {label}: {Unreached(**entry)}."
     if others := hunt["unreached"][MAX_SHOWN:]:
         yield f"{label} has {plural(len(others), 'more unreached place')}; --json lists all."
-
-
-def shown_warnings(record: Row) -> list[str]:
-    """Return the warnings of a configuration or a cell, each with its code."""
-    pairs = zip(record["warning_codes"], record["warnings"], strict=True)
-    return [Notice.stored(code, text).shown for code, text in pairs]
 
 
 def outcome_sentence(hunt: Row, causes: list[Row]) -> str:

@@ -17,8 +17,8 @@ import pyarrow as pa
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.gate import warnings_json
 from roamcheck.checker.hunts.evidence import distinct
-from roamcheck.checker.sweeps.plans.hunts.results import stored_warnings, tally
-from roamcheck.checker.sweeps.schema import JobRow, ViolationEntry
+from roamcheck.checker.sweeps.plans.hunts.results import tally
+from roamcheck.checker.sweeps.schema import JobRow, ViolationEntry, stored_warnings
 from roamcheck.checker.sweeps.stores.parquet import table_rows
 from roamcheck.checker.sweeps.stores.store import MODELS, Store
 from roamcheck.nodes.notices import Notice

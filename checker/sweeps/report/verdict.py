@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -22,7 +22,7 @@ from roamcheck.checker.core.verdicts.gate import Gate, warnings_json
 from roamcheck.checker.sweeps.plans.rows import OUTCOMES, GateFacts
 from roamcheck.checker.sweeps.plans.sweep import NETWORK, PROBABILITY, Plan
 from roamcheck.checker.sweeps.runners.answers import stored_conclusion
-from roamcheck.checker.sweeps.schema import JobRow, Row, has_violation
+from roamcheck.checker.sweeps.schema import JobRow, Row, has_violation, stored_warnings
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.checker.sweeps.stores.parquet import table_rows
 from roamcheck.checker.sweeps.stores.seed_record import planned_seeds
@@ -67,24 +67,14 @@ class Configuration:
         self.has_error |= row.get("outcome") == "error"
         facts = GateFacts(**json.loads(row.get("gate_facts") or "{}"))
         unlisted = (Notice.stored(label, text) for label, text in facts.unlisted)
-        self.notices = [*dict.fromkeys([*self.notices, *stored_warnings(row), *unlisted])]
+        warnings = [OLD_ROWS] if row.get("warning_codes") is None else stored_warnings(row)
+        self.notices = [*dict.fromkeys([*self.notices, *warnings, *unlisted])]
         self.doubted.update(facts.doubts, [OLD_ROWS.label])
         self.tested.update(facts.tested)
 
     @property
     def doubts(self) -> list[Notice]:
         return [each for each in self.notices if each.label in self.doubted]
-
-
-def stored_warnings(row: JobRow) -> Iterator[Notice]:
-    codes = row.get("warning_codes")
-    if codes is None:
-        yield OLD_ROWS
-        return
-    subjects = row["warning_subjects"] or ()
-    for text, code, subject in zip(row["warnings"], codes, subjects, strict=True):
-        if code:
-            yield Notice.stored(f"{code}:{subject or ''}", text)
 
 
 @dataclass(frozen=True)

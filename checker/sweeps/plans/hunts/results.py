@@ -18,7 +18,7 @@ from roamcheck.checker.hunts.evidence import Evidence, Peaks, RunFacts
 from roamcheck.checker.hunts.interface import SHRUNK_PER_KIND
 from roamcheck.checker.hunts.networks.runs import Shortfall
 from roamcheck.checker.hunts.networks.search import Convergence
-from roamcheck.checker.sweeps.schema import JOBS, JobRow, Row
+from roamcheck.checker.sweeps.schema import JOBS, JobRow, Row, stored_warnings
 from roamcheck.checker.sweeps.stores.local_store import FINDINGS, LocalStore
 from roamcheck.checker.sweeps.stores.parquet import table_rows
 from roamcheck.checker.sweeps.stores.store import Store
@@ -233,14 +233,6 @@ def old_facts(row: Row) -> RunFacts:
         refuted=row["refuted"] or (),
         unjudged={name: old(f"{name} was never judged") for name in row["unjudged"] or ()},
     )
-
-
-def stored_warnings(row: JobRow) -> list[Notice]:
-    """Return a row's warnings, without its notes."""
-    if (codes := row.get("warning_codes")) is None:
-        return [Notice.stored(None, text) for text in row["warnings"]]
-    entries = zip(row["warnings"], codes, row["warning_subjects"] or (), strict=True)
-    return [Notice.stored(f"{code}:{name or ''}", text) for text, code, name in entries if code]
 
 
 def tally(store: Store) -> Tally:

@@ -378,11 +378,19 @@ def origin(item: Any) -> tuple[str, str]:
     return str(getattr(owner, "__module__", None) or "builtins"), name
 
 
+# By module and name. Each check asks for the same few, and `object` may have thousands of
+# subclasses. A miss is not kept, since an import may yet define the type.
+HIDDEN_TYPES: dict[tuple[str, str], type] = {}
+
+
 def hidden_type(module: str, name: str) -> type | None:
     """Find a built-in type that its module does not export, such as `list_iterator`."""
+    if (module, name) in HIDDEN_TYPES:
+        return HIDDEN_TYPES[module, name]
     for base in (object, type({}.keys()), type({}.values()), type({}.items()), BuiltinFunctionType):
         for kind in type.__subclasses__(base):
             if kind.__name__ == name and kind.__module__ == module and is_native(kind):
+                HIDDEN_TYPES[module, name] = kind
                 return kind
     return None
 

@@ -102,18 +102,30 @@ endif
 	@echo 'The causes:       build/sweep/report.txt, build/sweep/report.html'
 
 # Each target records the duration of every test.
-PYTEST = $(BIN)/pytest -n auto --maxprocesses 8 --dist loadgroup --junitxml=build/durations/$@.xml
+PYTEST = $(BIN)/pytest --junitxml=build/durations/$@.xml
 
 # mypy uses one core, so it runs beside the tests.
 check: lint
 	@$(MAKE) --no-print-directory --jobs 2 types fast-tests
 
 fast-tests: $(VENV)/installed-for-work
-	$(PYTEST) -m 'not integration and not slow'
+	$(PYTEST) -n auto --maxprocesses 8 --dist loadgroup -m 'not integration and not slow'
+
+ON_ALL_CORES = $(MAKE) --no-print-directory --keep-going --jobs $$(getconf _NPROCESSORS_ONLN)
+# A check scans the modules, classes and libraries of its process, so it is slower after other folders' tests. Each of these gets a
+# fresh process, the longest first. The other folders share one, and with it their Spark servers.
+COSTLY_FOLDERS := $(addprefix tests/,programs repository checker/hunts checker/proofs model checker/core checker/scopes nodes app agreement pubsub)
+INTEGRATION = $(PYTEST) -q -m 'integration and not slow'
 
 check-integration: $(VENV)/installed-for-work
-	$(PYTEST) -m 'integration and not slow'
+	@+$(ON_ALL_CORES) integration-elsewhere $(COSTLY_FOLDERS:%=integration-in/%)
 	@$(MAKE) --no-print-directory check-newest
+
+integration-in/%: FORCE
+	$(INTEGRATION) $*
+
+integration-elsewhere: FORCE
+	$(INTEGRATION) $(COSTLY_FOLDERS:%=--ignore=%)
 
 # Nodes are frozen and guarded by reading bytecode and the interpreter's memory, which change with every version of Python.
 NEWEST_PYTHON := 3.15
@@ -144,7 +156,6 @@ LONGEST_FOLDERS := tests/checker/cluster tests/repository tests/checker/distribu
 # They are found by their tests, since a renamed folder leaves its bytecode behind, and pytest fails where it finds no test.
 FOLDERS := $(LONGEST_FOLDERS) $(filter-out $(LONGEST_FOLDERS), \
 	$(sort $(shell find tests -name 'test_*.py' | grep -oE '^tests/(checker/)?[^/]+')))
-ON_ALL_CORES = $(MAKE) --no-print-directory --keep-going --jobs $$(getconf _NPROCESSORS_ONLN)
 
 check-all: lint types
 	@+$(ON_ALL_CORES) $(FOLDERS:%=all-in/%)

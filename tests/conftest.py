@@ -62,6 +62,19 @@ def collectable_garbage(monkeypatch):
 
 
 @pytest.fixture(autouse=True)
+def collector_threshold(pytestconfig):
+    """Collect less often, and undo the threshold that a test's command has set for its process.
+
+    `-m ''`, as in `make check-all`, keeps Python's default, so that finalizers run at more moments.
+    """
+    thresholds = gc.get_threshold()
+    if pytestconfig.getoption("markexpr"):
+        gc.set_threshold(100_000)
+    yield
+    gc.set_threshold(*thresholds)
+
+
+@pytest.fixture(autouse=True)
 def no_leaked_tracer():
     """Blame the test that leaves a trace function, not the later one that misses lines."""
     previous = sys.gettrace()

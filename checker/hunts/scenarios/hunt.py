@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -27,6 +27,7 @@ LONG_MOVES = 400  # enough to take a queue or a version past 256, with other mov
 # One seed in so many is long, or wide. They are primes, since seeds also take their plans in turn.
 LONG_PERIOD = 83
 WIDE_PERIOD = 17
+NO_LONG_RUN = f"no run has made {LONG_MOVES} moves, so an overflow of a queue or a version can hide"
 DEFAULT_LOSSES = 3  # for each run, if the radio is unreliable
 # No protocol promises to survive the loss of a broker's state, and link-up needs heartbeats.
 UNPROMISED_KINDS = ("crash-volatile", "link-up")
@@ -91,6 +92,15 @@ class Hunt:
             condition = "" if self.max_steps is None else ", if --steps allows"
             lines.append(f"but {long}, and {wide}{condition}")
         return [*lines, f"moves: {', '.join(('publish', *self.kinds))}"]
+
+
+def misses_long_runs(settings: Mapping[str, Any], most_moves: int) -> bool:
+    """Return whether `Hunt.describe` promises long runs, and none has made all its moves.
+
+    There may be too few seeds, or `--steps` or an inherited failure may have ended each such run.
+    It takes `Hunt.settings`, since a report has only those.
+    """
+    return "long_and_wide_runs" in settings and most_moves < LONG_MOVES
 
 
 def make_hunt(

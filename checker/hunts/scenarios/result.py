@@ -16,7 +16,7 @@ from roamcheck.model.scenario import to_toml
 from roamcheck.spec.readings import AMENDED
 
 from .findings import SeedFinding
-from .hunt import Hunt
+from .hunt import NO_LONG_RUN, Hunt, misses_long_runs
 from .system import HuntSystem
 
 
@@ -55,7 +55,10 @@ class HuntResult(SeedResult[SeedFinding]):
     def exercised_lines(self) -> list[str]:
         if self.exercised is None or self.findings:
             return []
-        return [f"exercised: {self.exercised.describe()}"]
+        lines = [f"exercised: {self.exercised.describe()}"]
+        if misses_long_runs(self.hunt.settings(), self.exercised.moves):
+            lines.append(NO_LONG_RUN)
+        return lines
 
     def footer(self) -> list[str]:
         return [*super().footer(), *self.exercised_lines()]

@@ -15,6 +15,7 @@ from roamcheck.checker.core.wording.display import display_heading
 from roamcheck.checker.hunts.cause_wording import cause_sentence
 from roamcheck.checker.hunts.evidence import Peaks
 from roamcheck.checker.hunts.scenarios.cost_wording import cost_sentence
+from roamcheck.checker.hunts.scenarios.hunt import NO_LONG_RUN, misses_long_runs
 from roamcheck.checker.hunts.sizes import drawn_bounds, refused_note
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.pubsub.presenter.labels import IN_FLIGHT, NOTICES
@@ -127,7 +128,7 @@ def outcome_sentences(summary: Row) -> list[str]:
         outcomes += warning_sentences(hunt)
         outcomes += (f"Note for {hunt['label']}: {text}." for text in hunt["notes"])
         if hunt["exercised"] and not causes:
-            outcomes += tested_sentences(hunt)
+            outcomes += tested_sentences(summary, hunt)
         if slowest := hunt.get("slowest_convergence"):
             among = " in a passing run" if hunt["cut_short"] else ""
             outcomes.append(
@@ -149,13 +150,17 @@ def warning_sentences(hunt: Row) -> list[str]:
     return [f"Warning for {hunt['label']}: {text}." for text in shown_warnings(hunt)]
 
 
-def tested_sentences(hunt: Row) -> Iterator[str]:
+def tested_sentences(summary: Row, hunt: Row) -> Iterator[str]:
     label = hunt["label"]
-    yield f"{label} has exercised {Peaks(**hunt['exercised']).describe()}."
+    peaks = Peaks(**hunt["exercised"])
+    yield f"{label} has exercised {peaks.describe()}."
     runs = hunt["seeds"] - hunt["errors"]
     whole = runs - hunt["cut_short"]
     if partly := [f"{name} in {n:,}" for name, n in hunt["judged_runs"].items() if 0 < n < whole]:
         yield f"It has judged {' and '.join(partly)} of {plural(runs, 'run')}."
+    settings = summary["asked"]["configurations"][hunt["number"]]["settings"]
+    if misses_long_runs(settings, peaks.moves):
+        yield f"Note for {label}: {NO_LONG_RUN}."
     for entry in hunt["unreached"][:MAX_SHOWN]:
         yield f"Note for {label}: {Unreached(**entry)}."
     if others := hunt["unreached"][MAX_SHOWN:]:

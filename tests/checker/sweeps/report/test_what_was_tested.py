@@ -8,6 +8,7 @@ import pytest
 import roamcheck as api
 from roamcheck.checker.core.verdicts.unreached import MissedRange
 from roamcheck.checker.hunts.evidence import Evidence, RunFacts
+from roamcheck.checker.hunts.scenarios.hunt import LONG_PERIOD, NO_LONG_RUN
 from roamcheck.checker.pubsub.variants.starter import starter
 from support.commands import roamcheck
 
@@ -75,6 +76,21 @@ def test_a_hunt_without_events_does_not_pass_strictly(tmp_path):
     code, record = agreed(tmp_path, moves=1, seeds=1, says="--accept unused-function:retain")
     assert (code, record["warning_codes"]) == (3, [*["never-judged"] * 2, "unused-function"])
     assert hunt(tmp_path, SPILL, moves=1, examples=1).ok
+
+
+def test_a_pass_says_if_it_had_none_of_the_long_runs_of_its_heading(tmp_path):
+    def notes(folder, *options):
+        words = "--protocol=mft-pubsub-r", "--brokers=2", "--strategy=swarm", *options
+        commands = (
+            ("hunt", *words, "--examples=1"),
+            ("sweep", *words, "--seeds=1", "--master=none", "--out", tmp_path / folder),
+        )
+        return [NO_LONG_RUN in " ".join(roamcheck(*each).stdout.split()) for each in commands]
+
+    assert notes("usual") == [True, True]
+    assert notes("long", f"--seed={LONG_PERIOD - 1}") == [False, False]
+    assert notes("cut", f"--seed={LONG_PERIOD - 1}", "--steps=300") == [True, True]
+    assert notes("stated", "--moves=10-30") == [False, False]
 
 
 @needs_tracer

@@ -95,7 +95,7 @@ ifeq ($(PROTOCOL),mft-pubsub-r)
 	@echo 'Each broken configuration has silent loss, and both protocols lose events in it.'
 	@echo 'There, a lost MIG or BMIG also leaves the repair with wrong routes. Silent loss'
 	@echo 'needs acknowledged links: with --reading acknowledged-links=on, the repair'
-	@echo 'holds in all of them.'; echo
+	@echo 'holds in all of them. Without loss, it fails only where a crash erases state.'; echo
 endif
 	@echo 'In the hunt:'; sed '/^$$/q' build/sweep/report.txt
 	@echo 'Fixed and broken: build/sweep/comparison.txt, build/sweep/comparison.html'

@@ -11,6 +11,7 @@ import roamcheck
 from roamcheck.nodes.class_caches import forget_classes
 from roamcheck.nodes.values import identity as identities
 from roamcheck.nodes.values.identity import SERIAL, identity, referent
+from support.garbage import collect_garbage
 from support.sweeps import small_plan
 
 EXAMPLES = Path(__file__).parents[4] / "examples"
@@ -43,7 +44,7 @@ def model():
 def live_objects():
     for _ in range(2):  # freeing a class frees the sentinels of its module
         forget_classes()
-        gc.collect()
+        collect_garbage()
     return len(gc.get_objects())
 
 

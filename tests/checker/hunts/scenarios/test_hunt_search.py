@@ -20,6 +20,7 @@ from roamcheck.checker.hunts.scenarios.system import load_hunt
 from roamcheck.nodes.errors import ReplayMismatch
 from support.commands import press_ctrl_c
 from support.commands import roamcheck as command
+from support.garbage import collect_garbage
 
 REPAIR = {"protocol": "mft-pubsub-r", "brokers": 2, "moves": 3}
 LOSES_A_FAILURE = 7  # of 2–8 brokers: it has two failures with different causes
@@ -195,11 +196,11 @@ def test_most_failures_are_only_counted(monkeypatch):
     monkeypatch.setattr(findings.ScenarioHunter, "shrunk_per_kind", 1)
     result = search(brokers=3, examples=100, properties="no-routing-loop")
     assert result.shrunk_runs <= 3 < result.failing_runs["no-routing-loop"]
-    gc.collect()
+    collect_garbage()
     before = sum(type(value) is BrokerRun for value in gc.get_objects())
     longer = HuntSearch(result.system, examples=200)
     longer.run()
-    gc.collect()
+    collect_garbage()
     assert sum(type(value) is BrokerRun for value in gc.get_objects()) <= before + 3
 
 

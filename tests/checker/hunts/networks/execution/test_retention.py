@@ -1,6 +1,5 @@
 """A seed leaves nothing behind that later seeds pay for, and each graph's closures are watched."""
 
-import gc
 import weakref
 from dataclasses import dataclass, replace
 from functools import cache, partial
@@ -16,6 +15,7 @@ from roamcheck.checker.sweeps.plans.hunts.networks import plan_network_hunts
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards import barrier
 from support.contract import FOLDER
+from support.garbage import collect_garbage
 
 
 class Peer(Node):
@@ -122,7 +122,7 @@ def test_the_classes_of_earlier_graphs_are_freed(monkeypatch):
     run(hunter, [0])
     kind = weakref.ref(Peer.__subclasses__()[-1])
     run(hunter, range(5))
-    gc.collect()
+    collect_garbage()
     assert kind() is None
 
 

@@ -93,6 +93,11 @@ def test_a_pass_says_if_it_had_none_of_the_long_runs_of_its_heading(tmp_path):
     assert notes("stated", "--moves=10-30") == [False, False]
 
 
+def test_the_summary_of_pytest_gets_the_note_on_long_runs():
+    result = api.hunt(protocol="mft-pubsub-r", brokers=2, strategy="swarm", examples=1)
+    assert f"mft-pubsub-r: {NO_LONG_RUN}" in result.found.omissions()
+
+
 @needs_tracer
 def test_the_summary_of_pytest_gets_the_lines(tmp_path):
     lines = [*hunt(tmp_path, SPILL, moves=8, examples=12).found.omissions()]

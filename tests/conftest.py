@@ -9,6 +9,7 @@ from hypothesis import settings
 
 from roamcheck.nodes.recording import is_own_tracer
 from support.durations import report_durations
+from support.outside import find_program
 from support.tiers import assign_tiers, read_costs
 
 # A shell starts background jobs with these signals ignored, and subprocesses inherit that.
@@ -65,7 +66,7 @@ def collectable_garbage(monkeypatch):
 def collector_threshold(pytestconfig):
     """Collect less often, and undo the threshold that a test's command has set for its process.
 
-    `-m ''`, as in `make check-all`, keeps Python's default, so that finalizers run at more moments.
+    A run of all rows keeps Python's default, so that finalizers run at more moments.
     """
     thresholds = gc.get_threshold()
     if pytestconfig.getoption("markexpr"):
@@ -123,6 +124,12 @@ def pytest_collection():
 @pytest.hookimpl(tryfirst=True)  # before -m and -k select
 def pytest_collection_modifyitems(items):
     assign_tiers(items, read_costs())
+
+
+def pytest_runtest_setup(item):
+    for mark in item.iter_markers("needs"):
+        for name in mark.args:
+            find_program(name)
 
 
 def pytest_terminal_summary(terminalreporter, config):

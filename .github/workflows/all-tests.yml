@@ -11,7 +11,11 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 180
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4]
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
@@ -24,9 +28,9 @@ jobs:
           cache-dependency-path: pyproject.toml
       # The runner has Chromium already.
       - run: sudo apt-get update -q && sudo apt-get install -y -q mosquitto redis-server spin
-      - run: make check-all
+      - run: make check-all SHARD=${{ matrix.shard }}/4
       - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}
         with:
-          name: durations
+          name: durations-${{ matrix.shard }}
           path: build/durations/

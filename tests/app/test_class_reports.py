@@ -313,6 +313,7 @@ def adding(limit=9):
 """
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("option", "verdict"),
     [

@@ -13,7 +13,7 @@ ROOT = Path(__file__).parents[2]
 BUILD_WHEEL = "from setuptools import build_meta; build_meta.build_wheel('dist')"
 REQUIREMENTS = "import setup; print(*setup.compiler_requirements())"
 
-pytestmark = pytest.mark.skipif(shutil.which("cc") is None, reason="needs a C compiler")
+pytestmark = pytest.mark.needs("cc")
 
 
 @pytest.fixture

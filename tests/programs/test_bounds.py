@@ -95,6 +95,7 @@ def test_a_limit_that_cuts_nothing_is_no_bound(latency):
     assert result[done].cells()[0] == "holds"
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("kind", ["eventually_always", "when_quiescent"])
 @pytest.mark.parametrize("settings", [{"clock_limit": 1}, {"dormant_timers": ("nap",)}])
 def test_a_hang_names_the_bound_that_causes_it(kind, settings):

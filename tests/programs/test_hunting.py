@@ -156,6 +156,7 @@ def test_correct_programs_are_judged_whether_or_not_they_end(kind):
     assert [*result.judged_runs.values()] == [2, 2, 2]
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("kind", "keywords"),
     [

@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-import shutil
 import socket
 import subprocess
 import sys
@@ -172,10 +171,11 @@ def test_an_address_in_hosts_is_no_broadcast():
     assert_outcomes([[b"x"]], log, send, receive, hosts={"10.1.0.255": "server"})
 
 
+@pytest.mark.needs("unshare", "ip")
 def test_sockets_on_one_port_hear_what_real_ones_do(monkeypatch):
     isolated = ["unshare", "--map-root-user", "--net"]
     probe = [*isolated, "ip", "link", "add", "type", "veth"]
-    if not shutil.which("unshare") or subprocess.run(probe, capture_output=True).returncode != 0:
+    if subprocess.run(probe, capture_output=True).returncode != 0:
         pytest.skip("real broadcasts need a network namespace")
     command = [*isolated, sys.executable, shared_ports.__file__, "200"]
     real = json.loads(subprocess.run(command, capture_output=True, check=True).stdout)

@@ -287,6 +287,7 @@ async def cancelled_main(self):
     await asyncio.sleep(1)
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("script", "error"),
     [

@@ -52,6 +52,7 @@ def listener():
         yield server
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(("call", "name", "advice"), FORBIDDEN)
 def test_a_swallowed_call_is_refused_by_name_and_line(call, name, advice, tmp_path):
     program = OneProgram(swallowing(call))

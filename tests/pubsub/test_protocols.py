@@ -12,6 +12,7 @@ SMALL = {"brokers": 2, "moves": 1, "events": 1, "topics": "a"}
 NO_SERVICE = {"no_loss", "service_resumes"}
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("name", "params", "failures"),
     [
@@ -48,12 +49,14 @@ def hunted(name, folder, *options):
     return command("hunt", f"{MODELS}:{name}", *sizes, *options, cwd=folder)
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("name", ["home_agent", "soft_state"])
 def test_a_correct_protocol_passes_a_strict_hunt(name, tmp_path):
     done = hunted(name, tmp_path, "--strict")
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("name", ["mute", "counting", "escalating", "periodic_echoing"])
 def test_a_mute_or_restless_protocol_fails_a_plain_hunt(name, tmp_path):
     done = hunted(name, tmp_path, "--first")

@@ -50,6 +50,7 @@ def test_class_version_has_the_published_state_count(name, params, states):
     assert (result.ok, result.stats.states) == (True, states)
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("name", "params", "violated"),
     [

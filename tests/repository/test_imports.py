@@ -351,6 +351,7 @@ def test_no_python_file_exceeds_the_line_count_limit() -> None:
     assert {file for file, length in lengths.items() if length > MAX_FILE_LINES} == set()
 
 
+@pytest.mark.needs("git")
 def test_no_tracked_file_contains_a_machine_path() -> None:
     if not (ROOT / ".git").exists():
         pytest.skip("not a git checkout: which files are tracked is unknown")

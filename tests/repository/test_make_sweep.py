@@ -3,7 +3,6 @@
 import shlex
 import subprocess
 from pathlib import Path
-from shutil import which
 from unittest.mock import patch
 
 import pytest
@@ -21,7 +20,7 @@ test "$totals" = build/sweep/{failed}.json && echo '{{"failed": [{{"error": "x"}
 exit {code}
 """
 
-pytestmark = pytest.mark.skipif(which("make") is None, reason="needs make")
+pytestmark = pytest.mark.needs("make")
 
 
 def make_sweep(folder, *variables, code=1, failed=None):

@@ -185,6 +185,7 @@ def on_example(script, level):
     return asyncio.run(run())
 
 
+@pytest.mark.needs("mosquitto")
 @pytest.mark.in_ci
 @pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("level", [4, 5])
@@ -193,6 +194,7 @@ def test_the_replies_are_those_of_mosquitto(name, level):
     assert on_example(SCRIPTS[name], level) == on_mosquitto(SCRIPTS[name], level)
 
 
+@pytest.mark.needs("mosquitto")
 @pytest.mark.in_ci
 def test_a_silent_client_is_dropped_as_by_mosquitto():
     script = "a connect; a sub w=0; b connect will silent"

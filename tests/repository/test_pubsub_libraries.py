@@ -4,7 +4,6 @@ zmqtt is a development dependency. The other cases run if their releases are the
 a package named `tests`, which would hide ours.
 """
 
-import os
 import re
 import sys
 from pathlib import Path
@@ -16,7 +15,6 @@ from support.libraries import last_words, require
 
 ROOT = Path(__file__).parents[2]
 PAGE = ROOT / "docs" / "findings" / "libraries.md"
-SKIPPED = os.environ.get("ROAMCHECK_SKIP", "").replace(",", " ").split()
 
 
 def documented(library):
@@ -52,16 +50,14 @@ def test_a_client_fails_by_the_documented_command(library, violation, tmp_path, 
 
 @pytest.mark.in_ci
 @pytest.mark.parametrize(
-    ("library", "server", "right", "wrong"),
+    ("library", "right", "wrong"),
     [
-        ("gmqtt", "mosquitto", "1", "2"),
-        ("zmqtt", "mosquitto", "first", "second"),
-        ("aiomqtt", "mosquitto", "1,2", "2,1"),
-        ("broadcaster", "redis-server", "received", "missing"),
+        pytest.param("gmqtt", "1", "2", marks=pytest.mark.needs("mosquitto")),
+        pytest.param("zmqtt", "first", "second", marks=pytest.mark.needs("mosquitto")),
+        pytest.param("aiomqtt", "1,2", "2,1", marks=pytest.mark.needs("mosquitto")),
+        pytest.param("broadcaster", "received", "missing", marks=pytest.mark.needs("redis-server")),
     ],
 )
-def test_a_script_shows_the_failure_on_the_real_server(library, server, right, wrong):
+def test_a_script_shows_the_failure_on_the_real_server(library, right, wrong):
     _, script = documented(library)
-    if server in SKIPPED:
-        pytest.skip(f"ROAMCHECK_SKIP names {server}")
     assert last_words(script) == [right, wrong]

@@ -1,7 +1,6 @@
 """The Redis of `init --example redis` replies as a real server does, and can be checked."""
 
 import asyncio
-import os
 import re
 import runpy
 import shlex
@@ -11,7 +10,6 @@ import sys
 from functools import partial
 from importlib import import_module
 from pathlib import Path
-from shutil import which
 from types import SimpleNamespace
 
 import pytest
@@ -22,7 +20,6 @@ from support.commands import roamcheck
 ROOT = Path(__file__).parents[2]
 EXAMPLES = ROOT / "examples" / "programs"
 FEATURES = ROOT / "tests" / "programs" / "models" / "redis_features.py"
-SKIPPED = os.environ.get("ROAMCHECK_SKIP", "").replace(",", " ").split()
 
 # Each step is a client's name and its commands, which it sends in one write. `wait` lets 60 ms or
 # more pass. Each short duration ends within the waits that follow it.
@@ -91,12 +88,6 @@ SCRIPTS = {
 
 @pytest.fixture(scope="module")
 def real_port(tmp_path_factory):
-    if "redis-server" in SKIPPED:
-        pytest.skip("ROAMCHECK_SKIP names redis-server")
-    if not which("redis-server"):
-        pytest.fail(
-            "no redis-server is on the PATH; install it, or set ROAMCHECK_SKIP=redis-server"
-        )
     with socket.create_server(("127.0.0.1", 0)) as probe:
         port = probe.getsockname()[1]
     command = [
@@ -182,6 +173,7 @@ def normalized(data):
     return re.sub(rb"(?m)^(-[A-Z]+) [^\r]*", rb"\1", data).replace(b"*-1\r\n", b"$-1\r\n")
 
 
+@pytest.mark.needs("redis-server")
 @pytest.mark.in_ci
 @pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("protocol", [2, 3])

@@ -174,10 +174,9 @@ def test_failed_spin_search_raises_instead_of_returning_counts(pan):
     ) == (10, 11)
 
 
+@pytest.mark.needs("spin", "gcc")
 @pytest.mark.sampled_in_ci
 def test_spin_and_roamcheck_count_the_same_states_and_transitions(pan, tmp_path):
-    if pan.missing():
-        pytest.skip(pan.missing())
     (tmp_path / "small.toml").write_text(SMALL)
     counts = check(load(tmp_path / "small.toml", world="ideal")).stats
     pan.write_scenario_header(str(tmp_path / "small.toml"), tmp_path)

@@ -9,12 +9,22 @@ import pytest
 
 from support.measuring.choosing import cover, sample
 from support.measuring.recorder import Measurement, pack
-from support.tiers import RECORD, Cost, assign_tiers, key_of, read_costs, write_costs
+from support.outside import INSTALLED_BY_CI
+from support.tiers import (
+    RECORD,
+    Cost,
+    assign_tiers,
+    key_of,
+    read_costs,
+    row_of,
+    with_guarantees,
+    write_costs,
+)
 
 ROOT = Path(__file__).parents[2]
 CI_TOOLS = {
     "bash": "bash",
-    "dirname": "dirname",
+    **{name: name for name in ("chmod", "dirname", "mktemp", "rm")},
     "make": "true",
     "mosquitto": "true",
     "spin": "true",
@@ -30,6 +40,7 @@ CI_TOOLS = {
         ([Cost("slow", 9), Cost("slow", 3)], None, [["slow"], ["slow"]]),
         ([Cost("slow", 9), Cost("slow", 3)], "sampled_in_ci", [["slow"], ["integration"]]),
         ([Cost("slow", 9), Cost("slow", 3)], "in_ci", [["integration"], ["integration"]]),
+        ([Cost(), Cost("slow", 1)], "needs", [["integration"], ["slow"]]),
         ([Cost(), Cost("slow", 1)], "unfit_for_ci", [["slow"], ["slow"]]),
     ],
 )
@@ -43,6 +54,12 @@ def test_a_function_keeps_a_row_unless_it_is_costly_and_unmarked(recorded, mark,
             item.add_marker(mark)
     assign_tiers(items, dict(zip((key_of(item.nodeid) for item in items), recorded, strict=True)))
     assert [[m.name for m in item.own_markers if m.name != mark] for item in items] == tiers
+
+
+@pytest.mark.parametrize("protocol", ["any"])
+def test_a_table_over_protocols_needs_no_mark(protocol, request):
+    row = row_of(request.node)
+    assert with_guarantees([request.node], {row: Cost("slow", 99)})[row].tier == "integration"
 
 
 def test_the_record_names_each_function_and_is_read_as_it_was_written(tmp_path):
@@ -89,6 +106,7 @@ def run_with_only(tools, command, folder, skip):
     return subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True)
 
 
+@pytest.mark.needs("bash")
 @pytest.mark.parametrize(
     ("skip", "missing"),
     [("redis-server", ["chromium"]), ("chromium", ["redis-server"]), ("redis-server,chromium", [])],
@@ -99,6 +117,7 @@ def test_a_missing_program_fails_ci_unless_it_is_named(tmp_path, skip, missing):
     assert (done.returncode != 0) == bool(missing)
 
 
+@pytest.mark.needs("bash")
 @pytest.mark.parametrize(("user", "installer"), [(0, "apt-get"), (1001, "sudo")])
 def test_ci_installs_a_missing_program_as_root(tmp_path, user, installer):
     scripts = {"id": f"echo {user}", installer: f'echo "$@" >> {tmp_path}/calls'}
@@ -109,9 +128,34 @@ def test_ci_installs_a_missing_program_as_root(tmp_path, user, installer):
     assert re.search(r"install .* redis-server", (tmp_path / "calls").read_text())
 
 
-@pytest.mark.skipif(which("make") is None, reason="needs make")
+@pytest.mark.needs("bash", "make")
 @pytest.mark.parametrize(("skip", "fails"), [("chromium", True), ("chromium newest-python", False)])
 def test_missing_newest_python_fails_ci_unless_it_is_named(tmp_path, skip, fails):
     tools = {name: name for name in ("bash", "make", "mkdir", "grep", "tail", "echo")}
     done = run_with_only(tools, ["make", "check-newest", f"VENV={tmp_path}/venv"], tmp_path, skip)
     assert (done.returncode != 0, "ROAMCHECK_SKIP=newest-python" in done.stderr) == (fails, fails)
+
+
+@pytest.mark.needs("bash")
+@pytest.mark.parametrize("program", INSTALLED_BY_CI)
+def test_ci_hides_its_programs_from_make_check_only(tmp_path, program):
+    (tmp_path / "make").write_text(f'#!/bin/sh\n{program}; echo "$1 $?"\n')
+    (tmp_path / "make").chmod(0o755)
+    tools = CI_TOOLS | dict.fromkeys(INSTALLED_BY_CI, "true")
+    del tools["make"]
+    done = run_with_only(tools, ["bash", ".ci/run"], tmp_path, skip="")
+    assert done.stdout.splitlines() == ["check 127", "check-integration 0"]
+
+
+@pytest.mark.needs("make")
+def test_the_nightly_jobs_run_each_file_once():
+    workflow = "".join(path.read_text() for path in (ROOT / ".github/workflows").iterdir())
+    shards = re.search(r"shard: \[(.*)\]", workflow)[1].split(", ")
+    show = ["make", "-s", "-f", "Makefile", "-f", "-", "show"]
+    rule = "show:\n\t@echo $(SHARD_FOLDERS)\n"
+    folders = []
+    for shard in shards:
+        command = [*show, f"SHARD={shard}/{len(shards)}"]
+        folders += subprocess.check_output(command, cwd=ROOT, input=rule, text=True).split()
+    for file in (ROOT / "tests").rglob("test_*.py"):
+        assert sum(file.is_relative_to(ROOT / folder) for folder in folders) == 1, file

@@ -6,7 +6,7 @@ a tenth of a second.
 
 from collections import Counter
 
-SHOWN = 20
+SHOWN = 10
 
 
 def report_durations(reporter):

@@ -8,7 +8,6 @@ input is closed, so even a killed test leaves nothing behind.
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
@@ -41,8 +40,6 @@ def why_unavailable() -> str:
     """Return why this machine cannot make hosts, or an empty string."""
     if sys.platform != "linux" or os.geteuid() != 0:
         return "separate hosts need root on Linux"
-    if missing := [name for name in ("ip", "unshare", "nsenter", "java") if not shutil.which(name)]:
-        return f"separate hosts need {', '.join(missing)} on the PATH"
     trial = subprocess.run([*UNSHARE, "true"], capture_output=True, text=True, check=False)
     return f"separate hosts need namespaces: {trial.stderr.strip()}" if trial.returncode else ""
 

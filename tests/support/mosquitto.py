@@ -1,13 +1,13 @@
 """Start a real mosquitto on loopback, and exchange packets with it."""
 
-import os
 import socket
 import subprocess
 from contextlib import contextmanager
-from shutil import which
 from tempfile import NamedTemporaryFile
 
 import pytest
+
+from support.outside import find_program
 
 HOST = "127.0.0.1"
 TIMEOUT = 60  # seconds; only a failing test waits so long
@@ -21,16 +21,6 @@ SETTINGS = (
 )
 
 
-def executable():
-    if "mosquitto" in os.environ.get("ROAMCHECK_SKIP", "").replace(",", " ").split():
-        pytest.skip("ROAMCHECK_SKIP names mosquitto")
-    # Debian has /usr/sbin only on the PATH of root.
-    path = which("mosquitto") or which("/usr/sbin/mosquitto")
-    if not path:
-        pytest.fail("no mosquitto is on the PATH; install it, or set ROAMCHECK_SKIP=mosquitto")
-    return path
-
-
 @contextmanager
 def mosquitto(*settings):
     """Yield the port of a new mosquitto, whose configuration ends in the lines `settings`."""
@@ -39,7 +29,7 @@ def mosquitto(*settings):
             port = probe.getsockname()[1]
         with NamedTemporaryFile("w", encoding="utf-8") as file:
             print(f"listener {port} {HOST}", *SETTINGS, *settings, sep="\n", file=file, flush=True)
-            command = [executable(), "-c", file.name]
+            command = [find_program("mosquitto"), "-c", file.name]
             with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as server:
                 try:
                     log = ""

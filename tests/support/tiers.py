@@ -27,6 +27,8 @@ TIERS = QUICK, INTEGRATION, SLOW = "quick", "integration", "slow"
 SAMPLE_SECONDS = 2  # CI spends so much on any function
 # Each function in these keeps a row at any cost, as if it were marked `sampled_in_ci`.
 SAMPLED_FOLDERS = ("tests/agreement/", "tests/checker/scopes/", "tests/compat/")
+# The rows of a table over these run the same branches, but each guards another verdict.
+UNSAMPLED_PARAMETERS = {"prop", "invariant", "protocol", "rule", "reading", "readings", "layer"}
 
 
 class Row(NamedTuple):
@@ -95,8 +97,11 @@ def with_guarantees(items, recorded):
         if item.get_closest_marker("unfit_for_ci"):
             costs[row] = cost._replace(tier=SLOW)
             continue
-        is_moved = cost.tier == SLOW and is_required(item)
-        costs[row] = cost._replace(tier=INTEGRATION) if is_moved else cost
+        if cost.tier == SLOW and is_required(item):
+            cost = cost._replace(tier=INTEGRATION)
+        if cost.tier == QUICK and item.get_closest_marker("needs"):
+            cost = cost._replace(tier=INTEGRATION)
+        costs[row] = cost
         by_function[row.file, row.function][row] = item
     for rows in by_function.values():
         if all(costs[row].tier == SLOW for row in rows):
@@ -114,6 +119,8 @@ def assign_tiers(items, recorded):
 
 
 def is_required(item):
+    if hasattr(item, "callspec") and UNSAMPLED_PARAMETERS & item.callspec.params.keys():
+        return True
     return item.nodeid.startswith("tests/regression/") or bool(item.get_closest_marker("in_ci"))
 
 

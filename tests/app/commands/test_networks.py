@@ -111,6 +111,7 @@ def test_counts_flag_lists_transitions_by_action_and_moves_never_taken(tmp_path:
     assert "moves never taken: walk(s, b2, b1)\n" in output
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("disabled_rule", "length"), [("keeps", 10), ("raises", 10), ("remembers", 11), (None, None)]
 )

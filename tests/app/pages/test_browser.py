@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import os
 import re
-import shutil
 import threading
 from collections.abc import Iterator
 from dataclasses import replace
@@ -20,20 +18,17 @@ from roamcheck.app.pages.server import serve
 from roamcheck.checker.core.storage.files import write_text
 from support.deviating import deviating_trace
 from support.fault_traces import eventful_trace
+from support.outside import find_program
 
-CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "chrome"))), None)
-SKIPPED = os.environ.get("ROAMCHECK_SKIP", "").replace(",", " ").split()
-pytestmark = pytest.mark.skipif("chromium" in SKIPPED, reason="ROAMCHECK_SKIP names chromium")
+pytestmark = pytest.mark.needs("chromium")
 
 
 @pytest.fixture(scope="module")
 def browser() -> Iterator[Any]:
     from playwright.sync_api import sync_playwright
 
-    if CHROMIUM is None:
-        pytest.fail("no Chromium is on the PATH; install it, or set ROAMCHECK_SKIP=chromium")
     with sync_playwright() as driver:
-        chromium = driver.chromium.launch(executable_path=CHROMIUM)
+        chromium = driver.chromium.launch(executable_path=find_program("chromium"))
         yield chromium
         chromium.close()
 

@@ -226,6 +226,7 @@ def test_invalid_fixture_call_fails_without_traceback(pytester, call, message):
 # ---- the marker ----------------------------------------------------------------------------------
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("marker_args", "passes"),
     [

@@ -68,6 +68,7 @@ def findings(out):
     return {path.name: path.read_text() for path in (out / "findings").iterdir()}
 
 
+@pytest.mark.needs("ip", "unshare", "nsenter", "java")
 def test_hunt_that_loses_its_workers_resumes_to_the_rows_without_spark(hosts):
     master, driver, first, second, spare = hosts
     out, log = driver.disk / "hunt.d", driver.disk / "hunt.log"

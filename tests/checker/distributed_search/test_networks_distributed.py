@@ -181,6 +181,7 @@ def test_exception_in_handler_violates_no_exception():
     assert result["no_exception"].trace.length == 4
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("keyword", ["always", "at_rest", "at_last", "within"])
 def test_exception_in_property_is_a_model_error(keyword):
     def positive(a):

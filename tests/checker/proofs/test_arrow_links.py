@@ -51,6 +51,7 @@ def two_neighbours(monkeypatch):
     link_states.cache_clear()
 
 
+@pytest.mark.in_ci
 @pytest.mark.usefixtures("two_neighbours")
 @pytest.mark.parametrize(
     ("mutant", "reaction", "conjunct"),

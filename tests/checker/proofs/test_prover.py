@@ -259,6 +259,7 @@ def test_client_messages_preserve_well_formed_and_timestamp_invariants(bounded):
     assert result.queries > 0
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("mutant", "steps", "name", "violates_property"),
     [

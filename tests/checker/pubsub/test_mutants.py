@@ -141,6 +141,7 @@ def test_every_guard_in_the_published_pseudocode_has_a_killed_mutant(
 # ---- killed and equivalent mutants ---------------------------------------------------------------
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("name", KILLED)
 def test_mutant_is_still_killed_by_its_recorded_scenario_and_property(name: str) -> None:
     kill = MUTANTS[name].killed_by

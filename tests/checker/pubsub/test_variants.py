@@ -211,6 +211,7 @@ def test_assignment_to_a_module_is_warned_about_and_not_shipped(monkeypatch):
         roamcheck.sweep(FAR)
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("module", ALGORITHMS)
 def test_unedited_starter_behaves_as_the_original(module, tmp_path):
     file = tmp_path / "starter.py"

@@ -113,6 +113,7 @@ def test_the_publisher_stays_if_a_handler_asks_for_it():
     assert close(1, 1, ["publisher-move", "client-move"], handlers={Mig: on_mig}).exit_code == 1
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "keywords",
     [

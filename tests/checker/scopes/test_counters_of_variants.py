@@ -90,6 +90,7 @@ def test_a_bug_beyond_any_resolution_names_its_line(close):
     assert "mine.py:17 compares a counter" in result.scopes[0].refuted[Reduction.COUNTERS]
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("drops", ["len(i.seen) > 99", "'e700' in i.seen", "i.seen & {'e700'}"])
 def test_a_set_of_events_may_only_be_asked_for_one_in_play(close, drops):
     assert not close(**SEEN, drops=drops).passes_strict

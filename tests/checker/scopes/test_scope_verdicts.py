@@ -185,6 +185,7 @@ def drops_other_events(i, z, m, rules):
     return on_pub_of_publisher(i, z, m, rules) if m.event == "e1" else Reaction(i)
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "replaced", [{clients.on_filters: counts_events}, {on_pub_of_publisher: drops_other_events}]
 )

@@ -111,6 +111,7 @@ FAULTS_OF_RECORDS = {
 }
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("name", FAULTS_OF_RECORDS)
 def test_the_normal_form_erases_no_violation(name):
     """The step that violates a property may also finish its event."""

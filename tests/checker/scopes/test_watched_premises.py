@@ -129,6 +129,7 @@ def test_a_use_of_a_name_is_seen(close, expression):
     assert "the name" in why_refuted(close(ON_EVENT.format(f"x = {expression}")), Reduction.EVENTS)
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "statement",
     [
@@ -198,6 +199,7 @@ def test_a_look_up_of_a_sequence_number_is_seen(close, condition):
     )
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "condition", ["t in {0}", "len({t, i.number(s), 0, 1}) > LIMIT", "{(s, t): 8}[s, t] != 8"]
 )
@@ -217,6 +219,7 @@ protocol = variant(BASE, replace={frames.receive: receive})
     assert "compares 800 with a frame number" in why_refuted(result, Reduction.FRAMES)
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("condition", "reduction"),
     [

@@ -139,11 +139,13 @@ def test_state_behaves_as_in_plain_python(name, tmp_path):
     assert len(result.warnings) == (name == "mutating getter")
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("name", VIOLATED)
 def test_violation_is_found(name, tmp_path):
     assert is_violated(VIOLATED[name].check(tmp_path))
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("expected", [True, False])
 @pytest.mark.parametrize("name", DISTINCT)
 def test_states_that_compare_equal_stay_distinct(name, expected, tmp_path):

@@ -99,6 +99,7 @@ NODES = {"a": Frozen(), "b": Frozen()}
 B = NODES["b"]
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "keywords",
     [
@@ -118,6 +119,7 @@ def test_a_property_that_ignores_the_state_is_vacuous(keywords):
     assert VACUOUS in warnings(Network(NODES, moves=MOVES, **keywords))
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "keywords",
     [
@@ -305,6 +307,7 @@ def appends(before, after):
     return True
 
 
+@pytest.mark.in_ci
 @each_run
 @pytest.mark.parametrize(
     "keywords",

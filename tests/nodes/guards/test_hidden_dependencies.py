@@ -240,6 +240,7 @@ def test_change_to_shared_state_is_reported(run, kind, module, body, path):
         assert any(path in warning for warning in result.warnings)
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(("kind", "module", "body"), cases(REMEMBERING, PROPERTIES))
 def test_property_that_depends_on_earlier_calls_is_refused(run, kind, module, body):
     with pytest.raises(ModelError, match=r"is_\w+ depends on earlier calls \(case.*monitor"):
@@ -251,6 +252,7 @@ def test_property_may_memoize_in_a_dict(run, kind):
     assert run(kind, "X = {}", "if n not in X: X[n] = n < 9\nif not X[n]: return False").ok
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(("kind", "module", "body", "name"), cases(EXTERNAL, KINDS))
 def test_clock_randomness_and_process_are_reported(run, kind, module, body, name):
     is_of_process = name in ("os.getpid", "os.getppid", "os.putenv")
@@ -271,6 +273,7 @@ def test_hazard_is_found_after_many_calls(run, kind, hazard):
     assert "os.getpid() is called at case.py" in warning
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(("kind", "module", "body"), cases(FILES, KINDS))
 def test_use_of_files_is_reported(run, kind, module, body):
     if kind == "class":
@@ -288,6 +291,7 @@ def test_state_in_a_file_is_refused(run, kind):
         run(kind, module, "if n == 2: FLAG.touch()\nelif n < 2 and FLAG.exists(): return False")
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(("kind", "module", "body", "text"), cases(UNSEEN, KINDS))
 def test_dependency_that_cannot_be_watched_gets_a_warning(run, kind, module, body, text):
     (warning,) = run(kind, module, body).warnings

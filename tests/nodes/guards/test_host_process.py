@@ -11,7 +11,7 @@ from importlib.util import find_spec
 import pytest
 
 pytestmark = [
-    pytest.mark.skipif(shutil.which("cc") is None, reason="needs a C compiler"),
+    pytest.mark.needs("cc"),
     pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="needs glibc"),
 ]
 

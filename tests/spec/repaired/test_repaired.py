@@ -63,6 +63,7 @@ EXPECTED_COUNTS = {  # (states, transitions) from an independent exploration
 }
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("scenario", SCENARIOS)
 def test_repaired_protocol_satisfies_required_properties(scenario: str) -> None:
     result = check(load(scenario, protocol=REPAIRED, world="ideal"))

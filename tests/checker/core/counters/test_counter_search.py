@@ -148,6 +148,7 @@ def test_each_kind_of_property_is_judged_as_with_ints(rule, engine):
     assert statuses(check(network, engine=engine)) == statuses(check(replace(network, at_most=3)))
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(("deadline", "holds"), [(1, False), (3, True)])
 def test_a_deadline_is_judged(deadline, holds):
     keywords = {"latency": 2, "converges_within": deadline, "concurrent_moves": 1}

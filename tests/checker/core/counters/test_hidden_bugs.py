@@ -98,6 +98,7 @@ def agree(a, b):
     return a.n == b.n or f"a has {a.n}, but b has {b.n}"
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("kind", [Window, Ignoring, Seen, Ordered, Defaults, Typed, Encoding])
 def test_a_late_bug_is_found_and_its_twin_holds(kind):
     for bug in False, True:

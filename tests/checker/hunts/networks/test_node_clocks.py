@@ -153,6 +153,7 @@ def test_time_passes_at_rest(kind, prop):
     assert hunt(gates, low=5000, limit=6000, kind=kind, prop=prop)[prop].failed
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("kind", ["eventually_always", "leads_to"])
 def test_a_suspicion_names_the_limit_that_clears_it(kind):
     prop = (is_open, is_closed) if kind == "leads_to" else is_closed

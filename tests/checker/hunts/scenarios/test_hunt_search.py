@@ -109,6 +109,7 @@ def test_the_printed_commands_reproduce_the_failure(options, body, codes):
     assert {words[0]: command(*words).returncode for words in printed_commands(process)} == codes
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("options", "body", "base", "words"),
     [
@@ -172,11 +173,11 @@ def test_an_endless_run_violates_both_liveness_properties():
     assert all(result[name].failed and result[name].trace.loop_start is not None for name in names)
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("found", "implied"),
     [("delivered", "eventual-delivery"), ("no-routing-loop", "routing-converged")],
 )
-@pytest.mark.sampled_in_ci
 def test_the_fixture_passes_no_property_that_a_finding_violates(roamcheck, found, implied):
     answer = roamcheck(brokers="2-8", examples=12).violated(found)
     with pytest.raises(pytest.fail.Exception, match=f"{implied} is violated"):

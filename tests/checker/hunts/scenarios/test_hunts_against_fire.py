@@ -159,6 +159,7 @@ def test_every_reading_agrees(protocol, name, value):
     compare(protocol=protocol, reading={name: value})
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("values", "protocol", "layers"),
     [
@@ -177,6 +178,7 @@ def test_all_assumptions_agree(values, protocol, layers):
     )
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "name", [name for name, info in PROPERTIES.items() if not info.only and not info.reading]
 )

@@ -158,6 +158,7 @@ def test_renamed_and_added_messages_are_no_regression(examples):
     assert result.inherited_runs == result.cut_short_runs > 0
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("variant", "name", "base"),
     [("demanding", "short_queues", "lacks"), ("crashing", "no_exception", "holds")],

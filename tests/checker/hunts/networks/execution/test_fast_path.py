@@ -421,6 +421,7 @@ def is_early(n00):
     return n00.hour < 2
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("kind", "options", "name", "is_lasso"),
     [

@@ -137,6 +137,7 @@ def test_a_property_that_no_run_judges_gets_a_caveat(kind, keywords):
     assert_never_judged(hunt(kind, keywords))
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("kind", "keywords"),
     [
@@ -300,6 +301,7 @@ def test_a_step_property_sees_the_former_state_of_a_node_that_cannot_be_copied()
     assert hunt(Lazy, {"every_step": [never_counts]})["never_counts"].failed
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("kind", [Beacon, Clock])
 def test_a_step_property_is_asked_only_about_steps_that_change_a_node(kind):
     def refuses(before, after):

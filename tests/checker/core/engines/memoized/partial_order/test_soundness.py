@@ -166,6 +166,7 @@ RACES = {
 }
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize("direction", [1, -1])
 @pytest.mark.parametrize("name", RACES)
 def test_goal_behind_a_race_is_reached(name, direction):

@@ -3,7 +3,7 @@
 # make check              lint, types and the cheap tests
 # make check-integration  the other tests that CI runs, as tests/costs.txt lists them; then check-newest
 # make check-newest       the tests of the extension, nodes, guards and prover on the newest supported Python, which is installed if it is missing
-# make check-all          every test, in a fresh process for each folder
+# make check-all          every test, in a fresh process for each folder; the first quarter of the folders: SHARD=1/4
 # make measure            record what each new test costs and covers, and choose the tiers; to measure again: AGAIN='tests/spec'
 # make bench              time whole commands beside Spin and a naive BFS; options: ARGS='--help'
 # make docs               build the documentation in build/site; a broken link is an error
@@ -31,17 +31,19 @@ DEPENDENCIES := $(BIN)/python -c 'import sys, tomllib; project = tomllib.load(op
 	print(*project["dependencies"], *(name for extra in sys.argv[1:] for name in project["optional-dependencies"][extra]))'
 
 # $(call install,EXTRAS). The extension is compiled while pip installs the dependencies.
-# The last line does what pip does for packages that are not linked: the first start is as fast as the next.
+# Bytecode makes the first start as fast as the next. pip would write it on one core, and for the libraries' own tests too.
 define install
+@compiler=$$($(BIN)/python -B -c 'import setup; print(*setup.compiler_requirements())') && { test -z "$$compiler" || $(PIP) install $$compiler; }
 @$(BIN)/python -B -c 'import setup; setup.compile_ahead()' > /dev/null 2>&1 & \
-$(PIP) install $$($(DEPENDENCIES) $(1)) && wait
+$(PIP) install --no-compile $$($(DEPENDENCIES) $(1)) && wait
 @$(PIP) $(EDITABLE) . --no-deps
-@$(BIN)/python -m compileall -q build
+@$(BIN)/python -m compileall -qq -j 0 -x '/tests/' build $(VENV)/lib || true
+@touch $(VENV)/installed-for-demo
 endef
 
 .PHONY: demo sweep check check-integration check-newest check-all measure bench docs install clean lint types fast-tests FORCE
 
-demo: $(VENV)/installed-for-use
+demo: $(VENV)/installed-for-demo
 	@echo '$$ roamcheck check client-then-broker --property delivered'
 	@$(BIN)/roamcheck check client-then-broker --property delivered; code=$$?; \
 	case $$code in \
@@ -49,6 +51,7 @@ demo: $(VENV)/installed-for-use
 	0) echo; echo 'Exit code 0, but this scenario has violations to find: something is wrong.'; exit 1 ;; \
 	*) exit $$code ;; \
 	esac
+	@$(MAKE) --no-print-directory --silent $(VENV)/installed-for-use
 
 # What the published protocol is compared with: a name, or the file of a variant.
 PROTOCOL := mft-pubsub-r
@@ -104,14 +107,24 @@ endif
 # Each target records the duration of every test.
 PYTEST = $(BIN)/pytest --junitxml=build/durations/$@.xml
 
-# mypy uses one core, so it runs beside the tests.
-check: lint
-	@$(MAKE) --no-print-directory --jobs 2 types fast-tests
-
-fast-tests: $(VENV)/installed-for-work
-	$(PYTEST) -n auto --maxprocesses 8 --dist loadgroup -m 'not integration and not slow'
-
 ON_ALL_CORES = $(MAKE) --no-print-directory --keep-going --jobs $$(getconf _NPROCESSORS_ONLN)
+
+# Each worker of pytest-xdist would collect every file, which takes as long as its share of the quick tests. So the folders are divided.
+LARGE_FOLDERS := $(addprefix tests/,checker nodes programs model)
+QUICK = $(PYTEST) -q -m 'not integration and not slow'
+
+check: lint
+	@+$(ON_ALL_CORES) $(if $(filter output-sync,$(.FEATURES)),--output-sync) types fast-tests
+	@echo 'Lint, types and the quick tests have passed.'
+
+fast-tests: quick-elsewhere $(LARGE_FOLDERS:%=quick-in/%)
+
+quick-in/%: $(VENV)/installed-for-work FORCE
+	$(QUICK) $*
+
+quick-elsewhere: $(VENV)/installed-for-work FORCE
+	$(QUICK) $(LARGE_FOLDERS:%=--ignore=%)
+
 # A check scans the modules, classes and libraries of its process, so it is slower after other folders' tests. Each of these gets a
 # fresh process, the longest first. The other folders share one, and with it their Spark servers.
 COSTLY_FOLDERS := $(addprefix tests/,programs repository checker/hunts checker/proofs model checker/core checker/scopes nodes app agreement pubsub)
@@ -157,12 +170,19 @@ LONGEST_FOLDERS := tests/checker/cluster tests/repository tests/checker/distribu
 FOLDERS := $(LONGEST_FOLDERS) $(filter-out $(LONGEST_FOLDERS), \
 	$(sort $(shell find tests -name 'test_*.py' | grep -oE '^tests/(checker/)?[^/]+')))
 
+# The folders are dealt out in turn, so that each shard gets some of the long ones.
+SHARD := 1/1
+SHARD_FOLDERS = $(shell printf '%s\n' $(FOLDERS) | awk '(NR - 1) % $(notdir $(SHARD)) + 1 == $(subst /,,$(dir $(SHARD)))')
+
 check-all: lint types
-	@+$(ON_ALL_CORES) $(FOLDERS:%=all-in/%)
+	@test -n '$(SHARD_FOLDERS)' || { echo 'SHARD=$(SHARD) has no folder; write it as in SHARD=1/4.' >&2; exit 2; }
+	@+$(ON_ALL_CORES) $(SHARD_FOLDERS:%=all-in/%)
+ifneq ($(filter 1/%,$(SHARD)),)
 	@$(MAKE) --no-print-directory check-newest NEWEST_SELECTION=
+endif
 
 all-in/%: FORCE
-	$(BIN)/pytest -q -m '' --hypothesis-profile random --junitxml=build/durations/$*.xml $*
+	$(BIN)/pytest -q --hypothesis-profile random --junitxml=build/durations/$*.xml $*
 
 # From this version on, sys.monitoring reports each way of a branch by itself.
 MEASURING_PYTHON := 3.14
@@ -179,11 +199,11 @@ measure:
 	@echo 'import roamcheck_probe; roamcheck_probe.start_if_asked()' > '$(MEASURING_PACKAGES)/roamcheck_probe.pth'
 	@cd tests && $(MEASURE) -c 'from support.measuring import branches; branches.number_branches()'
 	@+$(ON_ALL_CORES) $(addprefix measure-in/,$(or $(AGAIN),$(FOLDERS)))
-	@$(MEASURE) -m pytest -qqq -m '' --collect-only -p support.measuring.choosing
+	@$(MEASURE) -m pytest -qqq --collect-only -p support.measuring.choosing
 
 # roamcheck is a plugin of pytest, which would rewrite each function with an `assert`. The probe would not recognize those.
 measure-in/%: FORCE
-	$(MEASURE) -m pytest -q --assert=plain -m '' -p support.measuring.recorder $(if $(AGAIN),--again) $*
+	$(MEASURE) -m pytest -q --assert=plain -p support.measuring.recorder $(if $(AGAIN),--again) $*
 
 lint: $(VENV)/installed-for-work
 	$(BIN)/ruff check
@@ -220,8 +240,15 @@ clean:
 	rm -rf $(VENV) build dist native/*.so *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis
 	find . -name .git -prune -o -name __pycache__ -type d -prune -exec rm -rf {} +
 
+# The demo's check is small, so its result need not wait for the compiler.
+$(VENV)/installed-for-demo: export ROAMCHECK_EXTENSION := none
+$(VENV)/installed-for-demo: $(INSTALL_INPUTS)
+	@echo 'Installing roamcheck into $(VENV) …'
+	@$(PIP) $(EDITABLE) . --no-compile
+	@touch $@
+
 $(VENV)/installed-for-use: $(INSTALL_INPUTS)
-	@echo 'Compiling roamcheck and installing it into $(VENV) …'
+	@echo 'Compiling the C extension, which makes large checks fast (about a minute) …'
 	$(call install,)
 	@touch $@
 
@@ -245,7 +272,6 @@ $(VENV)/installed-for-docs: $(VENV)/made pyproject.toml
 # What an isolated build would install for every run.
 $(VENV)/build-tools: $(VENV)/made pyproject.toml setup.py
 	@$(PIP) install $$($(BIN)/python -c 'import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["build-system"]["requires"])')
-	@compiler=$$($(BIN)/python -B -c 'import setup; print(*setup.compiler_requirements())') && { test -z "$$compiler" || $(PIP) install $$compiler; }
 	@touch $@
 
 # The list of source files, rewritten only when it differs.

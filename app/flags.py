@@ -38,6 +38,16 @@ class Flag(click.Option):
         return {}  # a range such as [0<=x<=9223372036854775807] is left to the error
 
 
+verbose_option = click.option(
+    "-v",
+    "--verbose",
+    is_flag=True,
+    expose_value=False,
+    callback=lambda context, _, is_given: context.meta.update({report.VERBOSE: is_given}),
+    help="Print the details too.",
+)
+
+
 def flag_settings(about: Option) -> dict[str, Any]:
     """Return the keywords of `click.Option`. It has no default, since that depends on the kind."""
     if about.form == SWITCH:
@@ -108,7 +118,8 @@ class QuestionCommand(click.Command):
 
     def __init__(self, name: str, *, everyday: str, **settings: Any) -> None:
         super().__init__(name, **settings)
-        self.everyday = [*everyday.split(), "--help-all", "--help"]
+        self.everyday = [*everyday.split(), "--verbose", "--help-all", "--help"]
+        verbose_option(self)
         self.entry = Entry(name, COMMAND)
         for field, about in self.entry.options().items():
             self.params.append(Flag([about.spelled(field), field], **flag_settings(about)))

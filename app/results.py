@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
@@ -13,18 +12,21 @@ from roamcheck.checker.core.results.early import EarlyViolation
 from roamcheck.checker.core.results.result import COLUMNS, PropertyResult, Result
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.storage.files import FileError, exists, require_writable_folder
+from roamcheck.checker.core.support.facts import detail
 from roamcheck.checker.core.support.output import HandlerOutput, output_shown
-from roamcheck.checker.core.support.text import ITEM, plural, shell_command, text_width
+from roamcheck.checker.core.support.text import plural, shell_command, text_width, wrap_lines
 from roamcheck.checker.core.support.time_limit import TimeLimitReached
-from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
+from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.core.verdicts.verdict import Unconfirmed
+from roamcheck.checker.core.wording.closing import outcome_lines
 from roamcheck.checker.loader import takes_params
 from roamcheck.checker.questions.question import Question
 from roamcheck.nodes.errors import RoamcheckError
 
 from . import report
+from .next_steps import accepting, again, overall, replay_command, replay_options
 from .output import print_message
 
 if TYPE_CHECKING:
@@ -60,6 +62,8 @@ class Reporter:
         self.folder: TraceFolder | None = None  # None: traces are not saved
         self.codes: list[ExitCode] = []  # of the targets so far, and of failures to save
         self.has_printed = False  # whether the next heading needs a blank line before it
+        self.endings: list[Ending] = []  # of the targets so far
+        self.pending: Ending | None = None  # the last of them, until it is printed
         self.saved: list[SavedTrace] = []
         # The violations that have been announced and are in no result yet, with their files.
         self.announced: dict[str, Path | None] = {}
@@ -93,12 +97,17 @@ class Reporter:
         targets: Sequence[str],
         params: Sequence[str],
         run: Callable[[str, Sequence[str]], ExitCode],
+        afterwards: Callable[[], None] = lambda: None,
     ) -> ExitCode:
         """Call `run` with each target and its `--set` values, and return the worst exit code.
 
-        A bad target is reported, and the others still run.
+        A bad target is reported, and the others still run. `afterwards` is called before the last
+        closing block is printed.
         """
         for target in targets:
+            if self.pending is not None:
+                self.print_pending()
+                report.say("")
             # Only Python models take `--set`. If the targets include one, scenarios ignore it.
             is_skipped = params and not takes_params(target) and any(map(takes_params, targets))
             if is_skipped:
@@ -117,29 +126,57 @@ class Reporter:
                 break
         if self.output.has_output and not self.has_shown_trace:
             report.warn("note: the handlers' output is hidden; check --debug shows it")
-        self.lines.close()
-        return worst(self.codes)
+        try:
+            self.lines.close()
+            afterwards()
+        finally:
+            code = worst(self.codes)
+            if self.endings and len(targets) > 1:
+                self.print_pending()
+                self.pending = overall(self.endings, len(targets))
+            if self.pending is not None:
+                report.print_ending(self.pending._replace(exit_code=code))
+        return code
+
+    def conclude(self, ending: Ending) -> None:
+        """End a target's output with this block. It waits for any notes that are still to come."""
+        if self.lines.quiet:
+            return
+        if not ending.commands and not report.is_verbose():
+            ending = ending.adding(commands=[again("-v", purpose="for the details")])
+        self.print_pending()
+        self.endings.append(ending)
+        self.pending = ending
+
+    def print_pending(self) -> None:
+        if self.pending is not None:
+            report.print_ending(self.pending)
+        self.pending = None
 
     def answer_each(
-        self, question: Q, run: Callable[[Q], ExitCode], name: str = "hunt"
+        self,
+        question: Q,
+        run: Callable[[Q], ExitCode],
+        name: str = "hunt",
+        afterwards: Callable[[], None] = lambda: None,
     ) -> ExitCode:
         """Put the question about each of its targets. Without any, errors go by `name`."""
         if not question.asked.targets:
-            return self.for_each([name], (), lambda *_: run(question))
+            return self.for_each([name], (), lambda *_: run(question), afterwards)
 
         def run_one(target: str, params: Sequence[str]) -> ExitCode:
             skipped: dict[str, Any] = {} if params else {"params": None}
             return run(replace(question, target=target, **skipped))
 
         names = [*question.values("params").get("params", ())]
-        return self.for_each(question.asked.targets, names, run_one)
+        return self.for_each(question.asked.targets, names, run_one, afterwards)
 
     def report_no_result(self, target: str, reached: TimeLimitReached) -> ExitCode:
         """Report a target that was still being loaded when the time was up."""
         names = {"scenario": None, "network": None, "name": target, "file": target}
         self.lines.add(names | {"complete": False, "time_limit": reached.seconds, "properties": {}})
-        if not self.lines.quiet:
-            self.print_heading([f"{target}: UNDECIDED; {reached}"])
+        longer = again("--seconds", f"{10 * reached.seconds:g}", purpose="to give it more time")
+        self.conclude(Ending(Word.UNDECIDED, f"{target}: {reached}", commands=[longer]))
         return ExitCode.UNDECIDED
 
     def announce(
@@ -213,7 +250,7 @@ class Reporter:
         is_secondary = name_world and system.world != "real"  # its traces are not printed
         for name, path in paths.items():
             if name in result.traces:
-                priority = is_secondary, *trace_priority(result, name)
+                priority = is_secondary, *result.relevance(name)
                 self.saved.append(SavedTrace(priority, path, result.traces[name]))
         paths |= runs
         self.emit(result, paths, extra, name_world)
@@ -254,18 +291,41 @@ class Reporter:
         report.paragraphs(lines)
 
     def print_result(self, result: Result, paths: Mapping[str, Path]) -> None:
-        self.print_heading(result.heading())
-        report.property_table(COLUMNS, result.rows(), [*map(paths.get, result.row_names())])
-        report.prose("\n".join([*result.footer(), *self.stale_trace_notes(result)]))
-        for line in result.gate_lines():
-            report.say(line)
+        """Print the verdict on each property."""
+        if report.is_verbose():
+            report.property_table(COLUMNS, result.rows(), [*map(paths.get, result.row_names())])
+        else:
+            for line in outcome_lines(result.outcomes()):
+                report.say(line)
+
+    def ending(
+        self,
+        result: Result,
+        paths: Mapping[str, Path],
+        commands: Sequence[Command] = (),
+        others: Sequence[Result] = (),
+    ) -> Ending:
+        """Return the result's ending, with the commands that deal with it, then `commands`."""
+        ending = result.ending(others=others).adding(*self.stale_trace_notes(result))
+        culprit = result.culprit()
+        urgent = []
+        optional = []
         for name, path in paths.items():
             if name in result.warning_traces:
-                command = ["roamcheck", "replay", str(path), *replay_options(result.system)]
-                report.say(f"to replay the trace of the warning:\n{wrap_command(command)}")
-            elif result[name].unconfirmed_run is not None and not result.disagreements:
-                command = ["roamcheck", "replay", str(path), *replay_options(result.system)]
-                report.say(f"to confirm the failure of {name}:\n{wrap_command(command)}")
+                system = result.warning_traces[name].system
+                urgent.append(replay_command(path, system, "to replay the trace of the warning"))
+            elif (trace := result[name].trace) is None:
+                if not result.disagreements:
+                    words = "replay", path, *replay_options(result.system)
+                    urgent.append(Command.of(*words, purpose=f"to confirm the failure of {name}"))
+            elif name == culprit:
+                urgent.insert(0, replay_command(path, trace.system))
+            else:
+                command = replay_command(path, trace.system, f"to see the trace of {name}")
+                (urgent if result[name].suspected else optional).append(command)
+        if result.is_refused and not urgent:
+            ending = accepting(ending, result)
+        return ending.adding(commands=[*urgent, *commands, *optional])
 
     def stale_trace_notes(self, result: Result) -> Iterator[str]:
         """Point out old counterexamples of properties that now hold. They are never deleted."""
@@ -277,7 +337,7 @@ class Reporter:
             path = self.folder.path / (safe_stem(f"{stem}.{name}") + ".jsonl")
             if prop.status == "holds" and exists(str(path)):
                 origin = "an earlier check, whose settings may differ"
-                yield f"note: {name} holds here; {path} is from {origin}"
+                yield detail("old trace", f"{name} holds here; {path} is from {origin}")
 
     def print_worlds(self, real: Result, ideal: Result, paths: Mapping[str, Path]) -> None:
         """Print the verdicts in the two worlds side by side.
@@ -285,15 +345,6 @@ class Reporter:
         The two ends of a link detect a disconnect separately in the real world, and at once in the
         ideal one. `paths` has the real world's trace files, by property.
         """
-        assumed = {result.system.world: result.heading()[1:] for result in (real, ideal)}
-        common = [line for line in assumed["real"] if line in assumed["ideal"]]
-        own = [
-            f"{world}: {line.removeprefix(ITEM)}"
-            for world, lines in assumed.items()
-            for line in lines
-            if line not in common
-        ]
-        self.print_heading([real.summary(), *common, *own])
         names = [*dict.fromkeys([*real, *ideal])] if real.model else []
         rows = []
         for name in names:
@@ -304,44 +355,38 @@ class Reporter:
             rows.append((real.system.label(name), *verdicts, remark + real[name].cells()[2]))
         columns = ("property", "real", "ideal", "details (real)")
         report.property_table(columns, rows, [paths.get(name) for name in names])
-        for result in (real, ideal):
-            report.paragraphs(f"{result.system.world}: {line}" for line in result.footer())
-        for line in real.gate_lines(others=[ideal]):
-            report.say(line)
 
     def print_traces(self, result: Result) -> None:
-        """Print the most relevant trace and every exception's, or as many as `--tell` says."""
+        """Print the trace of the failure and of every exception, or as many as `--tell` says."""
+        if not self.shows_traces(result):
+            return
         traces = result.traces
-        options = replay_options(result.system)
-        names = sorted(traces, key=partial(trace_priority, result))
+        names = sorted(traces, key=result.relevance)
         if self.tell == "shortest":
             names = [n for n in names if not (result[n].ok and traces[n].has_hidden_property)]
+            if not report.is_verbose():
+                names = [name for name in names if result[name].required and not result[name].ok]
             names = [name for name in names if name == names[0] or result[name].failure]
-        for name in () if self.tell == "none" else names:
+        for name in names:
             self.print_trace(name, result[name])
-            for saved in self.saved:
-                if options and saved.trace is traces[name]:
-                    command = ["roamcheck", "replay", str(saved.path), *options]
-                    report.say("to replay it:\n" + wrap_command(command))
-        if self.tell == "all" or (self.tell == "shortest" and not names):
+        if self.tell == "all" or not names:
             for name, trace in result.warning_traces.items():
                 report.prose(f"\n{name}: the trace of the warning\n{trace}")
+
+    def shows_traces(self, result: Result) -> bool:
+        if self.tell == "shortest":
+            return report.is_verbose() or not result.ok
+        return self.tell == "all"
 
     def print_trace(self, name: str, prop: PropertyResult) -> None:
         assert prop.trace is not None
         with prop.trace.system.imports():  # or else each step of a long trace sets up the guards
-            text = str(prop.trace)
-        report.prose(f"\n{name}: {prop.caption()}\n{text}")
+            text = prop.trace.text(report.is_verbose())
+        for line in wrap_lines(["", f"{name}: {prop.caption()}", *text.split("\n")]):
+            print(report.paint(line, "bold red") if line.startswith("◆") else line)
         self.has_shown_trace = True
         if self.output.has_output:
             print_output(prop.trace)
-
-
-def replay_options(system: System) -> list[str]:
-    """Return what `replay` must be given; nothing if the trace files are self-contained."""
-    files = system.trace_files
-    required = {"--model": files.required_target, "--protocol": files.required_protocol}
-    return [word for flag, value in required.items() if value for word in (flag, value)]
 
 
 def print_output(trace: Trace) -> None:
@@ -370,17 +415,6 @@ def trace_folder(traces: str | None, lines: report.JsonLines) -> str | None:
     if traces is not None:
         return traces
     return None if lines.quiet else DEFAULT_FOLDER
-
-
-def trace_priority(result: Result, name: str) -> tuple[int, ...]:
-    """Return a sort key: what `--property` names, exceptions, required violations; worst first."""
-    prop = result[name]
-    # False sorts first. `failure` is a handler's exception. A property that is `ok` and has a trace
-    # is a goal that was reached.
-    length = result.traces[name].length
-    is_asked = name in result.system.selected and not prop.ok
-    group = not is_asked, prop.failure is None, prop.ok, not prop.required, prop.suspected
-    return *group, -result.system.severity(name), length
 
 
 def save_traces(

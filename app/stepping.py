@@ -23,6 +23,7 @@ from roamcheck.checker.core.results.replay import Execution, build_trace, execut
 from roamcheck.checker.core.results.result import PropertyName, property_name
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.traces.outlook import LIVENESS_KINDS, SUPPORTED_KINDS
 from roamcheck.checker.core.traces.trace import (
     StateView,
     Trace,
@@ -32,7 +33,6 @@ from roamcheck.checker.core.traces.trace import (
 )
 from roamcheck.checker.core.traces.violations import finite_violations
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.explorer.outlook import LIVENESS_KINDS, SUPPORTED_KINDS
 from roamcheck.checker.explorer.sampling.lazy_graph import HandlerRaised, LazyGraph, StateNode
 from roamcheck.checker.loader import Target, load
 from roamcheck.model.interface import Model, Step

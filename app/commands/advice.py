@@ -1,15 +1,17 @@
-"""The commands that `check` suggests after its verdict."""
+"""What `check` adds to the ending of a result, such as the commands that it suggests."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 
-from roamcheck.app import report
-from roamcheck.app.results import Reporter, wrap_command
+from roamcheck.app.next_steps import again
 from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.support.facts import Fact, as_fact
 from roamcheck.checker.core.support.options import as_sizes
 from roamcheck.checker.core.support.output import output_hidden
+from roamcheck.checker.core.verdicts.ending import Command, Ending
 from roamcheck.checker.questions.checks import Check, Deviations, GraphScopes
 from roamcheck.nodes.errors import ModelError, UsageError
 
@@ -25,22 +27,49 @@ def model_flags(question: Check | Deviations | GraphScopes, result: Result) -> l
     return [word for flag, given in values.items() for value in given for word in (flag, value)]
 
 
-def print_racing_check(
-    reporter: Reporter, question: Check | Deviations | GraphScopes, result: Result
-) -> None:
+def further_checks(question: Check | Deviations, result: Result) -> Iterator[Command]:
+    """Yield a command that covers more than this check has, if one is known."""
+    stats = result.stats
+    variant = result.system.trace_files.required_protocol
+    if result.ok and variant:
+        words = ["hunt", "--protocol", variant, "--regressions"]
+        yield Command.of(*words, purpose="to try other networks")
+    elif result.ok and stats.deviations is not None:
+        yield again("--deviations", str(stats.deviations + 1), purpose="to go one level deeper")
+    elif not stats.complete and stats.states and result.system.trace_files.required_target:
+        words = ["search", str(question.target), *model_flags(question, result)]
+        yield Command.of(*words, purpose="to go deeper, sample runs instead")
+
+
+def with_ideal_world(ending: Ending, ideal: Result) -> Ending:
+    """Add to the real world's ending, which decides, whatever differs in the ideal world."""
+    other = ideal.ending()
+    known = {*ending.facts, *ideal.gate_facts(is_command=True)}
+    own = (as_fact(line) for line in other.facts if line not in known)
+    return ending._replace(headline=f"{ending.headline}, in the real world").adding(
+        Fact("ideal", f"{other.word.lower()}: {ideal.tallies()}; {ideal.extent()}"),
+        *(Fact("ideal", fact, is_detail=fact.is_detail) for fact in own),
+    )
+
+
+def with_races(
+    ending: Ending, question: Check | Deviations | GraphScopes, result: Result
+) -> Ending:
     """After a pass, say how to turn races on. To do so unasked fails designs that exclude them."""
-    if reporter.lines.quiet or not result.ok or not (settings := result.system.racing_settings()):
-        return
+    if not result.ok or not (settings := result.system.racing_settings()):
+        return ending
     racing = replace(question, params={**(question.params or {}), **settings})
     # The user's own function may wrap the library's, and refuse or ignore these parameters.
     with suppress(ModelError, UsageError):
         with output_hidden():
             system = replace(racing, world=result.system.world).load()
         if system.fault_model_lines() == result.system.fault_model_lines():
-            return
-        words = ["roamcheck", "check", str(question.target), *model_flags(racing, result)]
+            return ending
+        words = ["check", str(question.target), *model_flags(racing, result)]
         if isinstance(question, GraphScopes):
             sizes = as_sizes("--nodes", question.nodes) or ()
             words += ["--nodes", f"{min(sizes)}-{max(sizes)}"]
-        command = wrap_command([*words, "--first"])
-        report.say(f"note: by default, moves do not race; to check with races on:\n{command}")
+        command = Command.of(*words, "--first", purpose="to check with races on")
+        ending = ending.adding(Fact("untested", "by default, moves do not race"))
+        return ending._replace(commands=[command, *ending.commands])
+    return ending

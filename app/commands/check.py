@@ -5,28 +5,28 @@ from __future__ import annotations
 import sys
 from dataclasses import replace
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Any
 
 import click
 
 from roamcheck.app import report
 from roamcheck.app.flags import QuestionCommand, ask
-from roamcheck.app.results import Reporter, wrap_command
+from roamcheck.app.results import Reporter
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.core.support.facts import Fact
 from roamcheck.checker.core.support.options import (
     EngineOptions,
 )
-from roamcheck.checker.core.support.text import shell_command
 from roamcheck.checker.core.support.time_limit import TimeLimitReached
-from roamcheck.checker.core.verdicts.exit_code import worst
+from roamcheck.checker.core.verdicts.ending import Command
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.questions.checks import Check, Deviations, Enumeration, GraphScopes, Scopes
 from roamcheck.checker.questions.question import BOTH_WORLDS
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import UsageError
 
-from .advice import model_flags, print_racing_check
+from .advice import further_checks, model_flags, with_ideal_world, with_races
 
 
 @click.command(
@@ -60,17 +60,20 @@ def check(models: tuple[str, ...], without: tuple[str, ...], **flags: Any) -> No
     assert isinstance(question, Check | Deviations | Scopes | GraphScopes)
     reporter = Reporter(question.json, question.traces, question.tell)
     reporter.hides_output = not question.debug
+
+    def show_pages() -> None:
+        if question.pages:
+            reporter.codes.append(write_pages(reporter))
+        if question.open:
+            open_printed_trace(reporter)
+
     if isinstance(question, Scopes | GraphScopes):
         from .scopes import check_sizes
 
-        code = reporter.answer_each(question, partial(check_sizes, reporter), "closure")
-    else:
-        code = reporter.answer_each(question, partial(check_target, reporter))
-    if question.pages:
-        code = worst([code, write_pages(reporter)])
-    if question.open:
-        open_printed_trace(reporter)
-    sys.exit(code)
+        sys.exit(
+            reporter.answer_each(question, partial(check_sizes, reporter), "closure", show_pages)
+        )
+    sys.exit(reporter.answer_each(question, partial(check_target, reporter), afterwards=show_pages))
 
 
 def write_pages(reporter: Reporter) -> ExitCode:
@@ -148,7 +151,7 @@ def check_target(reporter: Reporter, question: Check | Deviations) -> ExitCode:
     for each, command in zip(results, commands, strict=True):
         extra = costs | (coverage(each) if has_counts else {})
         if command:
-            extra["next_command"] = shell_command(*command.words)
+            extra["next_command"] = command.line
         paths.append(reporter.record(each, extra, name_world=has_both))
     if not reporter.lines.quiet:
         if is_both:
@@ -160,37 +163,35 @@ def check_target(reporter: Reporter, question: Check | Deviations) -> ExitCode:
         if costs:
             print_cost(costs["cost"])
         reporter.print_traces(result)
-        if command := next(filter(None, commands), None):
-            report.say(f"{command.purpose}:\n{wrap_command(command.words)}")
-        print_racing_check(reporter, question, result)
+        steps = [*filter(None, commands), *further_checks(question, result)]
+        ending = reporter.ending(result, paths[0], steps, others=results[1:])
+        if result.exit_code is ExitCode.VIOLATED and commands[0]:  # its trace may mislead
+            ending = ending.adding(Fact("advice", f"{commands[0].purpose}: `{commands[0].line}`"))
+        ending = with_races(ending, question, result)
+        reporter.conclude(with_ideal_world(ending, results[1]) if is_both else ending)
         # Advice is for a person; in a log it is noise.
         if report.is_terminal() and is_violated_by_loss(result):
             report.warn("note: how likely is that? `roamcheck probability` takes a rate of loss")
     return ExitCode.INTERRUPTED if results[-1].stats.interrupted else result.exit_code
 
 
-class NextCommand(NamedTuple):
-    purpose: str
-    words: list[str]
-
-
-def next_command(result: Result, target: str, question: Check | Deviations) -> NextCommand | None:
+def next_command(result: Result, target: str, question: Check | Deviations) -> Command | None:
     """Return a command that gets past an unlikely counterexample, a limit or Ctrl-C, if any."""
     flags = model_flags(question, result)
     for name, trace in result.traces.items():
         level = trace.system.presenter.advised_deviations(trace) if result[name].failed else None
         if level is not None:
-            words = ["roamcheck", "check", target, *flags, "--deviations", str(level)]
+            words = ["check", target, *flags, "--deviations", str(level)]
             if question.first:
                 words.append("--first")
-            return NextCommand("to check only the likely executions", words)
+            return Command.of(*words, purpose="to check only the likely executions")
     stats = result.stats
     is_cut_short = stats.interrupted or (stats.time_limit is not None and stats.states > 0)
     is_stopped = not stats.complete and (is_cut_short or stats.diagnosis is not None)
     engine = result.system.runtime.deeper_engine
     if not is_stopped or not engine or stats.deviations is not None:
         return None
-    return NextCommand("to go deeper, sample runs instead", ["roamcheck", engine, target, *flags])
+    return Command.of(engine, target, *flags, purpose="to go deeper, sample runs instead")
 
 
 def is_violated_by_loss(result: Result) -> bool:

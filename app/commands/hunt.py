@@ -10,12 +10,15 @@ import click
 
 from roamcheck.app import report
 from roamcheck.app.flags import QuestionCommand, ask
+from roamcheck.app.next_steps import again
 from roamcheck.app.options import debug_option
 from roamcheck.app.results import Reporter
+from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.verdicts.ending import Command
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
-from roamcheck.checker.questions.samples import AnyHunt, GraphHunt
+from roamcheck.checker.questions.samples import AnyHunt, GraphHunt, Sample
 
 PROGRESS_WIDTH = 66  # 80 columns, less the spinner and the elapsed time
 LOG_WIDTH = 80
@@ -54,7 +57,7 @@ def hunt_target(reporter: Reporter, question: AnyHunt) -> ExitCode:
         system: Any = limit.run(question.load)
     output: FindingOutput[Any]
     if isinstance(question, GraphHunt):
-        from .network_hunt import GraphOutput, print_wider_hunt
+        from .network_hunt import GraphOutput, wider_hunts
 
         output = GraphOutput(reporter, question.first)
     else:
@@ -73,10 +76,21 @@ def hunt_target(reporter: Reporter, question: AnyHunt) -> ExitCode:
             show(progress_text(system.name, done))
 
         result = question.examine(system, limit, show_progress, output.announce)
-    output.finish(result)
-    if isinstance(question, GraphHunt) and result.ok and not reporter.lines.quiet:
-        print_wider_hunt(question, system)
+    wider = wider_hunts(question, system) if isinstance(question, GraphHunt) and result.ok else []
+    if ending := output.finish(result, [*wider, *more_runs(question, result)]):
+        reporter.conclude(ending)
     return result.exit_code
+
+
+def more_runs(question: AnyHunt | Sample, result: Result) -> list[Command]:
+    """Return the command for a sample that is ten times as large, unless this one has failed."""
+    if result.exit_code not in (ExitCode.HOLDS, ExitCode.UNDECIDED):
+        return []
+    if question.seconds is not None and result.stats.examples != question.examples:
+        option = "--seconds", f"{10 * question.seconds:g}"
+    else:
+        option = "--examples", str(10 * max(result.stats.examples, 1))
+    return [again(*option, purpose="to sample more runs")]
 
 
 class ProgressLog:

@@ -9,10 +9,13 @@ from pathlib import Path
 from typing import Generic
 
 from roamcheck.app import report
+from roamcheck.app.next_steps import replay_command
 from roamcheck.app.options import refuse
 from roamcheck.app.results import Reporter, SavedTrace, save_traces
 from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.core.support.facts import Fact
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
+from roamcheck.checker.core.verdicts.ending import Command, Ending
 from roamcheck.checker.hunts.interface import F, FindingFiles
 from roamcheck.checker.hunts.result import SeedResult
 
@@ -73,7 +76,8 @@ class FindingOutput(ABC, Generic[F]):
             self.reporter.codes.append(refuse(error))
             return None
 
-    def finish(self, result: SeedResult[F]) -> None:
+    def finish(self, result: SeedResult[F], commands: Sequence[Command] = ()) -> Ending | None:
+        """Save and print the result. Return its ending, unless JSON takes the place of text."""
         reporter = self.reporter
         paths = {name: path for name in result if (path := self.trace_file(result, name))}
         goals = {name: result[name] for name in result.traces if result[name].ok}
@@ -83,20 +87,38 @@ class FindingOutput(ABC, Generic[F]):
             reporter.codes.append(refuse(error))
         findings = [finding.to_json(self.saved(finding)) for finding in result.findings]
         reporter.emit(result, paths, {"findings": findings})
-        if not reporter.lines.quiet:
-            self.print_result(result, paths)
         for finding in result.findings:  # for `--pages` and `--open`
             if finding.trace is not None and (saved := self.saved(finding).trace):
                 reporter.saved.append(SavedTrace(finding.priority(), saved, finding.trace))
-
-    def print_result(self, result: SeedResult[F], paths: dict[str, Path]) -> None:
-        reporter = self.reporter
+        if reporter.lines.quiet:
+            return None
         reporter.print_result(result, paths)
-        self.print_causes(result.findings)
-        traced = [finding for finding in result.findings if finding.trace is not None]
-        for finding in {"all": traced, "shortest": traced[:1], "none": []}[reporter.tell]:
-            reporter.print_trace(finding.name, finding.outcome)
-            self.print_commands(finding)
+        if report.is_verbose():
+            self.print_causes(result.findings)
+        shown = self.print_traces(result)
+        # A finding that gives no verdict, as when its blame is open, has no entry in `paths`.
+        steps = []
+        for finding in shown:
+            path = self.saved(finding).trace
+            if path is not None and path not in paths.values():
+                steps.append(replay_command(path, finding.result.system))
+            steps += self.checks_of(finding)
+        ending = reporter.ending(result, paths, [*steps, *commands])
+        causes = len({finding.cause.key for finding in result.findings})
+        if causes > 1:
+            ending = ending.adding(Fact("found", f"{causes} causes in all, which -v lists"))
+        return ending
+
+    def print_traces(self, result: SeedResult[F]) -> list[F]:
+        """Print the trace that the ending is about, or as `--tell` says. Return their findings."""
+        leading = result.finding(result.culprit() or "")
+        findings = sorted(result.findings, key=lambda each: each is not leading)
+        traced = [finding for finding in findings if finding.trace is not None]
+        chosen = traced if self.reporter.tell == "all" else traced[:1]
+        if self.reporter.shows_traces(result):
+            for finding in chosen:
+                self.reporter.print_trace(finding.name, finding.outcome)
+        return chosen
 
     @abstractmethod
     def save(self, finding: F, folder: TraceFolder) -> FindingFiles:
@@ -106,4 +128,5 @@ class FindingOutput(ABC, Generic[F]):
     def print_causes(self, findings: Sequence[F]) -> None: ...
 
     @abstractmethod
-    def print_commands(self, finding: F) -> None: ...
+    def checks_of(self, finding: F) -> list[Command]:
+        """Return the command that checks the finding's network exhaustively, if one would end."""

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from roamcheck.app import report
-from roamcheck.app.results import replay_options, trace_stem, wrap_command
+from roamcheck.app.results import trace_stem
+from roamcheck.checker.core.support.text import shell_command
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
+from roamcheck.checker.core.verdicts.ending import Command
 from roamcheck.checker.hunts.interface import FindingFiles
 from roamcheck.checker.hunts.networks.coverage.graph_use import built_links
 from roamcheck.checker.hunts.networks.findings import GraphFinding
@@ -33,20 +35,18 @@ class GraphOutput(FindingOutput[GraphFinding]):
             if (path := self.saved(finding).trace) is not None:
                 report.say(f"  {path}")
 
-    def print_commands(self, finding: GraphFinding) -> None:
-        if (path := self.saved(finding).trace) is not None:
-            command = ["roamcheck", "replay", str(path), *replay_options(finding.result.system)]
-            report.say("to replay it:\n" + wrap_command(command))
-        if finding.is_worth_checking:
-            subject = "scope" if finding.seed is None else "graph"
-            report.say(f"to check its {subject}:\n" + wrap_command(finding.check_command()))
+    def checks_of(self, finding: GraphFinding) -> list[Command]:
+        if not finding.is_worth_checking:
+            return []
+        subject = "scope" if finding.seed is None else "graph"
+        return [Command(shell_command(*finding.check_command()), f"to check its {subject}")]
 
 
-def print_wider_hunt(question: GraphHunt, system: GraphSystem) -> None:
+def wider_hunts(question: GraphHunt, system: GraphSystem) -> list[Command]:
     if not system.wider_settings:
-        return
+        return []
     hunt = system.hunt
-    command = ["roamcheck", "hunt", str(question.target)]
+    command = ["hunt", str(question.target)]
     if question.graph is None:
         command += ["--nodes", f"{hunt.nodes[0]}-{hunt.nodes[-1]}"]
     else:
@@ -57,4 +57,4 @@ def print_wider_hunt(question: GraphHunt, system: GraphSystem) -> None:
         command += [f"--{name}", str(value)]
     for name in hunt.selected:
         command += ["--property", system.label(name)]
-    report.say("to hunt with those bounds:\n" + wrap_command(command))
+    return [Command.of(*command, purpose="to hunt with those bounds")]

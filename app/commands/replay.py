@@ -288,7 +288,7 @@ def print_trace(trace: Trace, step: int | None, form: str, path: Path) -> None:
         if form == "steps":
             text = str(replace(trace, shows_every_step=True))
         else:
-            text = str(trace) if step is None else export.format_step(trace, step)
+            text = trace.text(is_verbose=True) if step is None else export.format_step(trace, step)
     (report.prose if form in ("text", "steps") else report.say)(text)
     is_whole_text = form == "steps" or (form == "text" and step is None)
     if is_whole_text and (output := trace.system.presenter.hidden_output(trace)):

@@ -7,6 +7,7 @@ from typing import Any
 
 from roamcheck.app import report
 from roamcheck.app.results import Reporter
+from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.verdict import Progress
 from roamcheck.checker.questions.checks import GraphScopes, Scopes
@@ -14,13 +15,13 @@ from roamcheck.checker.questions.question import BOTH_WORLDS
 from roamcheck.checker.scopes.verdict import AnyScope
 from roamcheck.model.worlds import WORLDS
 
-from .advice import print_racing_check
+from .advice import with_ideal_world, with_races
 from .hunt_output import FindingOutput
 
 
 def check_sizes(reporter: Reporter, question: Scopes | GraphScopes) -> ExitCode:
     """Check the scopes in one world or in both; with both, the real one decides the exit code."""
-    codes: list[ExitCode] = []
+    real: Result | None = None
     for world in WORLDS if question.world == BOTH_WORLDS else (question.world,):
         limit = question.time_limit()
         with report.redirect_model_output():
@@ -38,13 +39,22 @@ def check_sizes(reporter: Reporter, question: Scopes | GraphScopes) -> ExitCode:
             result = question.examine(
                 system, limit, lambda *done: show(progress_text(*done)), output.announce
             )
-        output.finish(result)
-        if isinstance(question, GraphScopes) and not codes:
-            print_racing_check(reporter, question, result)
-        codes.append(result.exit_code)
+        if question.world == BOTH_WORLDS and not reporter.lines.quiet:
+            report.say(f"in the {world} world:")
+        own_ending = output.finish(result)
+        if real is None:
+            real = result
+            ending = own_ending
+            if ending and isinstance(question, GraphScopes):
+                ending = with_races(ending, question, result)
+        elif ending:
+            ending = with_ideal_world(ending, result)
         if result.stats.interrupted:
-            return ExitCode.INTERRUPTED
-    return codes[0]
+            break
+    assert real is not None
+    if ending:
+        reporter.conclude(ending)
+    return ExitCode.INTERRUPTED if result.stats.interrupted else real.exit_code
 
 
 def progress_text(scope: AnyScope, snapshot: Progress) -> str:

@@ -20,7 +20,7 @@ from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.questions.samples import AnyHunt, Costs, Generation, Reach, Sample
 
-from .hunt import hunt_target, progress_text
+from .hunt import hunt_target, more_runs, progress_text
 
 
 @click.command(
@@ -64,7 +64,8 @@ def search(models: tuple[str, ...], **flags: Any) -> None:
         sys.exit(ExitCode.UNDECIDED)
     scenario, violated = failing
     by_swarm = replace(question, strategy="swarm", database=None, targets=True)
-    sys.exit(search_target(reporter, replace(by_swarm, target=scenario, properties=violated)))
+    sample = replace(by_swarm, target=scenario, properties=violated)
+    sys.exit(reporter.answer_each(sample, partial(search_target, reporter), "search"))
 
 
 def search_target(reporter: Reporter, question: Sample) -> ExitCode:
@@ -81,8 +82,10 @@ def search_target(reporter: Reporter, question: Sample) -> ExitCode:
     paths = reporter.record(result)
     if not reporter.lines.quiet:
         reporter.print_result(result, paths)
-        print_discoveries(result)
+        if report.is_verbose() or "compare" in question.asked.given:
+            print_discoveries(result)
         reporter.print_traces(result)
+        reporter.conclude(reporter.ending(result, paths, more_runs(question, result)))
     return result.exit_code
 
 

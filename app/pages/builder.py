@@ -18,12 +18,15 @@ from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import Fold, Trace, TraceStep
 from roamcheck.checker.core.traces.tracking import TrackedMessage, consume_message
 from roamcheck.checker.core.wording.display import LATENESS
-from roamcheck.checker.explorer.outlook import Lookahead
+from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
 from roamcheck.model.interface import Model, Property, PropertyKind, State
 
 from .view import INITIAL_ROW, Arrow, Passage, Row, Table, Topology, TraceView
 
 MAX_LIFELINES = 9  # lifelines that fit on a page
+# For finding the critical step. Whoever asks for a page can wait longer than a check should.
+MAX_CRITICAL_STATES = 20_000
+MAX_CPU_SECONDS = 3
 
 
 class Captions(NamedTuple):
@@ -77,12 +80,6 @@ class PagePresenter(ABC):
     def commands(self, file_name: str) -> list[str]:
         """Return the commands that reproduce the trace, which is stored in `file_name`."""
 
-    def critical_step(self) -> int | None:
-        """Return the first step after which the violation is unavoidable, if it is known."""
-        if (prop := property_of(self.trace)) is None:
-            return None
-        return Lookahead(self.trace.model, prop).point_of_no_return(self.trace.vectors)
-
     def annotate(self, view: TraceView) -> TraceView:
         """Return the finished view, with the fields that only this family of models has."""
         return view
@@ -111,7 +108,8 @@ def build_view(presenter: PagePresenter, next_steps: Sequence[TraceStep] | None)
     title, sentence, detail, setting = presenter.captions(messages)
     # The critical step is the first after which the violation is unavoidable.
     critical_row = None
-    if (critical_step := presenter.critical_step()) is not None:
+    critical_step = trace.critical_step(LazyGraph, MAX_CRITICAL_STATES, MAX_CPU_SECONDS)
+    if critical_step is not None:
         critical_row = row_of(numbers, critical_step)
         detail += f" Unavoidable after step {critical_step}: {rows[critical_row].headline}."
     view = TraceView(

@@ -34,11 +34,12 @@ from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system.system import T
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.traces.outlook import LIVENESS_KINDS, SUPPORTED_KINDS
 from roamcheck.checker.core.traces.trace import Trace, TraceStep, live_node, with_times
 from roamcheck.checker.core.traces.widened import ImpossibleTiming, extended
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.verdict import Violated
-from roamcheck.checker.explorer.outlook import LIVENESS_KINDS, SUPPORTED_KINDS, Lookahead, Prospect
+from roamcheck.checker.explorer.outlook import Lookahead, Prospect
 from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
 from roamcheck.model.interface import (
     Disabled,
@@ -341,7 +342,7 @@ class Explorer:
             return Prospect.UNKNOWN
         if self.builder.system.learned.clock_readers:  # other readings may lead elsewhere
             return Prospect.UNKNOWN if outlook.violation_distance is None else Prospect.CAN_FAIL
-        return outlook.label
+        return Prospect.of(outlook)
 
     def with_progress_headline(
         self, view: TraceView, trace: Trace, selected: str, marks: list[Prospect]

@@ -211,12 +211,6 @@ class NetworkPagePresenter(PagePresenter):
         model = target.name if target.is_absolute() else target
         return [shell_command("roamcheck", "replay", file_name, "--model", model)]
 
-    def critical_step(self) -> int | None:
-        """Return the step that makes the violation unavoidable; None if unknown or for a cycle."""
-        if self.trace.has_plain_clock:  # its short waits give a search too many states
-            return None
-        return super().critical_step() if self.trace.loop_start is None else None
-
 
 def along_links(names: tuple[str, ...], links: tuple[tuple[str, str], ...]) -> tuple[str, ...]:
     """Return the nodes depth first. On a circle, no two links of a tree or a ring then cross."""

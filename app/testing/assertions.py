@@ -36,6 +36,7 @@ from roamcheck.checker.core.results.result import (
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.storage.files import FileError, read_text, write_text
 from roamcheck.checker.core.storage.manifests import NewerVersionError
+from roamcheck.checker.core.support.facts import Fact
 from roamcheck.checker.core.support.output import HandlerOutput, output_shown
 from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.support.time_limit import TimeLimit
@@ -43,6 +44,7 @@ from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.spaces import ReferenceSpace
 from roamcheck.checker.core.traces.stored.folder import read_header
 from roamcheck.checker.core.traces.trace import Evidence, Trace
+from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.checker.core.verdicts.gate import Gate
@@ -52,6 +54,9 @@ from roamcheck.checker.core.verdicts.verdict import (
     Violated,
     is_outcome_decided,
 )
+from roamcheck.checker.core.wording.closing import closing_text, help_lines
+from roamcheck.checker.core.wording.display import display_heading
+from roamcheck.checker.core.wording.keywords import as_keywords
 from roamcheck.checker.loader import Target
 from roamcheck.checker.questions.checks import Deviations, StoresStates
 from roamcheck.checker.questions.question import LocalQuestion, Traced
@@ -121,7 +126,7 @@ class ModelAssertions:
         gate = self._question.gate if isinstance(self._question, AnyHunt) else result.gate
         self._record_accepts(gate, result.notices, result.exit_code)
         for warning in filterfalse(gate.accepts, result.warnings):
-            text = escape_controls(f"{self.system.name}: {warning.shown}", keep="\n")
+            text = escape_controls(f"{self.system.name}: {as_keywords(warning.shown)}", keep="\n")
             warn = partial(warn_explicit, text, RoamcheckWarning, str(item.path), line)
             try:
                 warn()
@@ -217,11 +222,15 @@ class ModelAssertions:
         doubtful = [verdict.name for verdict in chosen if result.doubts(verdict)]
         if not chosen or not all(map(result.passes, chosen)):
             traces = []
+            commands = []
             for name in sorted(result.traces, key=self.system.severity, reverse=True):
                 trace = result.traces[name]
                 path = self._save(name, trace, is_failure=True)
-                traces.append(self._failure_text(str(trace), trace, path))
-            fail(item, result.with_traces(traces), *result.traces.values())
+                traces.append(
+                    "\n".join([trace.text(self._is_verbose), *self._remarks(trace, path)])
+                )
+                commands += self._replay_commands(trace, path)
+            fail(item, result.with_traces(traces, commands), *result.traces.values())
         item.user_properties.extend((DOUBTFUL, name) for name in doubtful)
         return self
 
@@ -234,7 +243,7 @@ class ModelAssertions:
             fail(self._item, 'no_regressions() needs a hunt: pass brokers="2-32", regressions=True')
         result = cast("HuntResult", self.result)
         names = dict.fromkeys(finding.name for finding in result.findings)
-        self._assert(names, result.why_regression)
+        self._assert(names, result.why_regression, expects_pass=True)
         required = [name for name in result if result[name].required and result[name].undecided]
         return self._assert(required or [NO_EXCEPTION], self._why_not_holds, expects_pass=True)
 
@@ -316,8 +325,8 @@ class ModelAssertions:
         if limit is None or stats.states < limit:
             return []
         lines = [
-            f"the search stopped at max_states={limit:,}; to raise it, pass max_states=N",
-            "to the fixture or marker, or run pytest with --roamcheck-max-states N",
+            f"the search stopped at max_states={limit:,}; to raise it, pass max_states=N"
+            " to the fixture or marker, or run pytest with --roamcheck-max-states N",
         ]
         if engine := self.system.runtime.deeper_engine:
             lines.append(f'to sample runs instead, pass engine="{engine}"')
@@ -368,7 +377,7 @@ class ModelAssertions:
             yield BY_DEVIATIONS, f"{name}: {result.stats.levels}"
         if isinstance(self._question, AnyHunt):
             for line in cast("SeedResult[Any]", result).omissions():
-                yield OMITTED, escape_controls(f"{self.system.name}: {line}")
+                yield OMITTED, escape_controls(f"{self.system.name}: {as_keywords(line)}")
         has_strict_mode = not isinstance(self._question, Sample)
         if has_strict_mode and self._verdict.strict().why_not_holds(name):
             yield DOUBTFUL, name
@@ -386,30 +395,30 @@ class ModelAssertions:
     ) -> Self:
         """Save the counterexamples, and fail with every problem that `why_not` reports."""
         names = [*names]
-        texts: dict[str, str] = {}
-        is_undecided = False
+        problems: dict[str, str] = {}
+        paths: dict[str, Path | None] = {}
         for name in names:
             prop = self.result[name]
             with self._muted():  # describing a trace may call the model's code
                 problem = why_not(name)
-                trace = None if prop.ok else prop.trace
-                path = self._save(name, trace, is_failure=problem is not None) if trace else None
+                if prop.trace and not prop.ok:
+                    paths[name] = self._save(name, prop.trace, is_failure=problem is not None)
             if problem is not None:
-                if trace and texts and isinstance(self._question, Hunt):
-                    from roamcheck.checker.pubsub.presenter.folding import abridged
-
-                    problem = abridged(problem, [*texts.values()])
-                texts[name] = self._failure_text(problem, prop.trace, path)
-                is_undecided |= prop.undecided
+                problems[name] = as_keywords(problem)
+        if not problems:
+            return self
+        verdict = self._verdict
         with self._muted():
-            problems, traces = self.result.evidence(texts)
-        if is_undecided and (reason := self._why_stopped()):
-            problems.append("\n".join(reason))
-        if problems and expects_pass and (advice := self._verdict.assertion_advice(names)):
-            problems = [problems[0], advice]  # the others would repeat the same warnings
-        if problems:
-            fail(self._item, "\n\n".join(problems), *traces)
-        return self
+            text = verdict.assertion_text(problems, self._is_verbose)
+            ending = verdict.assertion_ending(problems, names if expects_pass else ())
+        if any(self.result[name].undecided for name in problems):
+            ending = ending.adding(*(Fact("stopped", line) for line in self._why_stopped()))
+        saved = [(self.result.traces[name], paths[name]) for name in problems if name in paths]
+        fail(self._item, self._failure_text(text, ending, saved), *verdict.evidence(problems))
+
+    @property
+    def _is_verbose(self) -> bool:
+        return bool(self._item.config.getoption("verbose", 0) > 0)
 
     @classmethod
     def _save_failure(cls, item: pytest.Item, trace: Trace) -> str:
@@ -417,21 +426,35 @@ class ModelAssertions:
         saver = cls(item, lambda: None, {})
         with saver._output.diverted():
             path = saver._save(trace.property or "run", trace, is_failure=True)
-        return saver._failure_text("", trace, path).strip()
+            whole = [str(trace)] if saver._is_verbose and str(trace) != trace.text() else []
+        commands = saver._replay_commands(trace, path)
+        return "\n".join([*whole, *saver._remarks(trace, path), *help_lines(commands)])
 
-    def _failure_text(self, problem: str, trace: Trace | None, path: Path | None) -> str:
-        """Return the problem, the handlers' output and how to replay it. Stop at breakpoints."""
-        lines = [problem, *self._handler_output(trace)]
-        if trace is None or path is None:
-            return "\n".join(lines)
-        from .replay_commands import replay_command  # slow to import
+    def _failure_text(
+        self, text: str, ending: Ending, saved: Sequence[tuple[Trace, Path | None]]
+    ) -> str:
+        """Return `text`, the handlers' output and the closing block, which says how to replay."""
+        lines = [text]
+        for trace, path in saved:
+            lines += self._remarks(trace, path)
+            ending = ending.adding(commands=self._replay_commands(trace, path))
+        return "\n".join([*lines, "", closing_text(ending, self._is_verbose)])
 
-        if self._breakpoints.places:
+    def _remarks(self, trace: Trace, path: Path | None) -> list[str]:
+        """Return the handlers' output in a trace, and stop at its breakpoints."""
+        lines = self._handler_output(trace)
+        if path is not None and self._breakpoints.places:
             from roamcheck.checker.core.audit.debugging import debug
 
             lines += filter(None, [debug(trace)])
-        command = replay_command(self._item, cast(System, trace.system), path)
-        return "\n".join([*lines, f"trace: {path}", "to replay it:", f"  {command}"])
+        return lines
+
+    def _replay_commands(self, trace: Trace, path: Path | None) -> list[Command]:
+        if path is None:
+            return []
+        from .replay_commands import replay_command  # slow to import
+
+        return [Command(replay_command(self._item, cast(System, trace.system), path))]
 
     @property
     def _folder(self) -> str | None:
@@ -512,8 +535,12 @@ class ModelAssertions:
         if trace.property == name and not trace.is_witness:
             with self._muted():
                 self._publish(trace, path)
-                problem = f"{name} is still violated by the saved counterexample\n{trace}"
-            fail(self._item, self._failure_text(problem, trace, path))
+                problem = f"{name} is still violated by the saved counterexample"
+                text = f"{problem}\n{trace.text(self._is_verbose)}"
+                title, *facts = map(display_heading, trace.system.heading())
+                cause = trace.violation_line
+                ending = Ending(Word.FAILED, f"{title}: {problem}", cause, trace.places(), facts)
+            fail(self._item, self._failure_text(text, ending, [(trace, path)]))
 
 
 class LogAssertions:

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck.app.results import replay_options
+from roamcheck.app.next_steps import replay_options
 from roamcheck.checker.core.networks.loading import split_target
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.support.text import shell_command
@@ -49,7 +49,7 @@ def replay_command(item: pytest.Item, system: System, path: Path) -> str:
             options[index] = os.path.abspath(file) + options[index].removeprefix(file)
         elif isinstance(system, NetworkSystem) and system.project is not None:  # a module's name
             folders += system.project.roots
-    command = shell_command(*program("roamcheck"), "replay", path, *options)
+    command = shell_command(*program("roamcheck"), "replay", path, *options, "--open")
     if not folders:
         return command
     folders += filter(None, [os.environ.get("PYTHONPATH")])

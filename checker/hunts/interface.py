@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, Generic, NamedTuple, Self, TypeVar
 
 from roamcheck.checker.core.results.result import Discovery, PropertyResult, Result
+from roamcheck.checker.core.support.facts import Fact
 from roamcheck.checker.core.support.text import wrap_lines
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.nodes.guards.purity import Guards
@@ -128,6 +129,10 @@ class Finding(ABC):
     @abstractmethod
     def origin(self) -> str:
         """Return the seed, and how far its run was shrunk."""
+
+    def facts(self) -> list[str]:
+        """Return its rows of the closing block."""
+        return [Fact("cause", self.cause_sentence()), Fact("found", self.origin())]
 
     def cause_sentence(self) -> str:
         return cause_sentence(self.cause.text, self.name, is_suspected=not self.outcome.failed)

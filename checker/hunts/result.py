@@ -8,14 +8,12 @@ from pathlib import Path
 from typing import Any, Generic
 
 from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.support.facts import Fact, detail, labelled
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.stats import Stats
-from roamcheck.checker.core.verdicts.verdict import HoldsWithin
 
 from .interface import F, FindingFiles, best_finding
 from .samples import Sample
-
-LEAST_SHARING = 3  # to merge fewer rows saves too little for the loss of their names
 
 
 @dataclass(frozen=True)
@@ -27,6 +25,11 @@ class HuntStats(Stats):
         runs = f"{plural(self.examples, 'run')} {self.sampling.method}"
         steps = f"{plural(self.transitions, 'step')}, the longest run {self.depth:,}"
         return f"{runs}, seed {self.sampling.seed}: {steps}"
+
+    def summary(self) -> list[str]:
+        """The counts are a detail, since the heading has the bounds of each run."""
+        counts, *others = super().summary()
+        return [detail("searched", counts), *others]
 
 
 @dataclass(frozen=True, repr=False, kw_only=True)
@@ -80,26 +83,26 @@ class SeedResult(Result, Generic[F]):
     def cells_of(self, name: str) -> tuple[str, str, str]:
         verdict, length, details = super().cells_of(name)
         if name in self.samples:  # the footer says once how many runs were cut short
-            details = str(self.samples[name])
+            details = f"{self.samples[name].seen.shown} in {self.sampled_runs(name)}"
         return verdict, length, details
 
-    def sharing_row(self) -> list[str]:
-        """Return the properties whose equal rows would bury a violation, as after `--first`."""
-        if not any(self[name].failed for name in self):
-            return []
-        names = [name for name in self if isinstance(self[name].verdict, HoldsWithin)]
-        are_equal = len({self.cells_of(name) for name in names}) == 1
-        return names if are_equal and len(names) >= LEAST_SHARING else []
+    def sampled_runs(self, name: str) -> str:
+        """Return the runs on which a property's row rests. For a pass, those that judged it."""
+        sample = self.samples[name]
+        judged = self.judged_runs.get(name, self.stats.examples)
+        if sample.is_of_goal or judged == self.stats.examples:
+            return sample.runs
+        return f"{judged:,} of {sample.runs}"
 
-    def row_names(self) -> list[str]:
-        sharing = self.sharing_row()
-        return [name for name in super().row_names() if name not in sharing]
+    def culprit(self) -> str | None:
+        """Follow the order of the findings, of which the first is the one to be shown."""
+        names = (each.name for each in self.findings if each.name in self.properties)
+        failed = (name for name in names if self[name].failed and self[name].required)
+        return next(failed, None) or super().culprit()
 
-    def rows(self) -> list[tuple[str, ...]]:
-        rows = super().rows()
-        if sharing := self.sharing_row():
-            rows.append((f"{len(sharing)} others", *self.cells_of(sharing[0])))
-        return rows
+    def failure_facts(self, name: str) -> list[str]:
+        finding = self.finding(name) or best_finding(self.findings, name)
+        return [*(finding.facts() if finding else ()), *super().failure_facts(name)]
 
     def omissions(self) -> Iterator[str]:
         """Yield the lines of pytest's summary on what a pass has left untested."""
@@ -110,16 +113,28 @@ class SeedResult(Result, Generic[F]):
         if self.failing_runs:
             total = plural(self.cut_short_runs - self.inherited_runs, "run")
             counts = ", ".join(f"{name} in {count:,}" for name, count in self.failing_runs.items())
-            lines.append(f"{total} failed ({counts}); {self.shrunk_runs:,} shrunk")
+            lines.append(detail("runs", f"{total} failed ({counts}); {self.shrunk_runs:,} shrunk"))
             if self.samples:
-                lines.append("a run ends at its first failure, which can hide others")
-        return [*lines, *self.judged_lines(), *self.blame_lines(), *self.notes]
+                lines.append(
+                    labelled(
+                        "runs",
+                        f"{total} failed; a run ends at its first failure, which can hide others",
+                    )
+                )
+        lines += (labelled("runs", line) for line in self.blame_lines())
+        return [*lines, *self.judged_lines(), *self.notes]
 
     def judged_lines(self) -> Iterator[str]:
         runs = self.stats.examples
+        by_count: dict[int, list[str]] = {}
         for name, count in self.judged_runs.items():
             if 0 < count < runs - self.cut_short_runs:
-                yield f"{self.system.label(name)} was judged in {count:,} of {runs:,} runs"
+                by_count.setdefault(count, []).append(self.system.label(name))
+        for count, names in by_count.items():
+            subject = ", ".join(names)
+            verb = "was" if len(names) == 1 else "were"
+            share = f"in {count:,} of {runs:,} runs"
+            yield Fact("judged", f"{subject} {share}", f"{subject} {verb} judged {share}")
 
     def blame_lines(self) -> list[str]:
         return []

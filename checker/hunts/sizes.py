@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 
+from roamcheck.checker.core.support.facts import Fact
 from roamcheck.nodes.errors import UsageError
 
 MAX_SPANS = 5  # more would not fit into a heading
@@ -40,7 +41,7 @@ def step_limit(max_steps: int | None) -> str:
 
 
 def drawn_bounds(sizes: Sequence[int], max_steps: int | None) -> str:
-    return f"each run: a connected graph of {node_counts(sizes)}{step_limit(max_steps)}"
+    return Fact("each run", f"a connected graph of {node_counts(sizes)}{step_limit(max_steps)}")
 
 
 def refused_note(graphs: str = "some graphs") -> str:

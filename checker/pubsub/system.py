@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Self
 from roamcheck.checker.core.loading.projects import model_errors
 from roamcheck.checker.core.loading.watchdog import watch_user_code
 from roamcheck.checker.core.storage.filenames import TraceFiles
+from roamcheck.checker.core.support.facts import Fact, labelled
 from roamcheck.checker.core.system.system import (
     Deployment,
     ModelBuilder,
@@ -116,12 +117,14 @@ class ScenarioSystem(System):
         config = self.config
         variant = config.variant
         source = KNOWN_PROTOCOLS[config.protocol].source if variant is None else variant.summary()
+        protocol = f"{config.protocol_name} ({source}), readings {readings_text(config)}"
+        title = config.scenario.title
         return [
             self.name,
-            *([config.scenario.title] if config.scenario.title else []),
-            f"protocol {config.protocol_name} ({source}), readings {readings_text(config)}",
-            f"assumes: {'; '.join(assumed(config, self.unlimited_losses))}",
-            *([] if self.mutant is None else [f"with the mutant {self.mutant}"]),
+            *([labelled("scenario", title)] if title else []),
+            Fact("protocol", protocol, f"protocol {protocol}"),
+            Fact("assumes", "; ".join(assumed(config, self.unlimited_losses))),
+            *([labelled("protocol", f"with the mutant {self.mutant}")] if self.mutant else []),
         ]
 
     def why_not_applicable(self) -> str | None:

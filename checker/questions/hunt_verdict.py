@@ -6,18 +6,23 @@ yes or a no, though. So `hunt` passes it, and leaves the verdict on each propert
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any
 
+from roamcheck.checker.core.results.result import PropertyResult, Result
+from roamcheck.checker.core.support.facts import Fact, labelled
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.core.verdicts.gate import Gate
+from roamcheck.checker.core.verdicts.gate import NOT_STRICT, Gate
 from roamcheck.checker.core.verdicts.verdict import ExitCode, HoldsWithin
 from roamcheck.checker.hunts.result import SeedResult
 from roamcheck.checker.hunts.rule import HuntOutcome
+from roamcheck.checker.hunts.samples import Seen
 from roamcheck.nodes.notices import Notice
+
+MAX_NAMED = 6  # of the properties that a passing hunt has not seen to fail; more need `-v`
 
 
 @dataclass(frozen=True, repr=False, kw_only=True)
@@ -99,21 +104,52 @@ class HuntVerdict(SeedResult[Any]):
         why = self.objection(name)
         if why and isinstance(self[name].verdict, HoldsWithin):
             # The objection is to the whole hunt, so to name this property would mislead.
-            return "\n".join([f"not passed: {why}", *self.system_heading(), *self.stats.summary()])
+            return f"not passed: {why}"
         return why and self.explain(name, f"and does not pass ({why})")
 
     def finding(self, name: str) -> Any:
         return self.found.finding(name)
 
-    def explain(self, name: str, expectation: str) -> str:
-        return self.found.explain(name, expectation)
+    def explained_by(self, name: str) -> PropertyResult:
+        return self.found.explained_by(name)
+
+    def assertion_text(self, problems: Mapping[str, str], is_verbose: bool = False) -> str:
+        return self.found.assertion_text(problems, is_verbose)
 
     def outcome_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:
         verdict = {"passes_strict": self.passes_strict, "exit_code": int(self.exit_code)}
         return self.found.outcome_json(paths) | self.gate.to_json(self.notices) | verdict
 
-    def summary(self) -> str:
-        return f"{super().summary()}, which is not a proof" if self.ok else super().summary()
+    def extent(self) -> str:
+        return f"{super().extent()}, which is not a proof" if self.ok else super().extent()
+
+    def headline(self, culprit: str | None) -> str:
+        seen = {sample.seen for sample in self.samples.values()}
+        if self.ok and not self.findings and Seen.NO_REGRESSION in seen:
+            return f"{self.title}: {Seen.NO_REGRESSION.shown}; {self.extent()}"
+        return super().headline(culprit)
+
+    def cause(self, name: str) -> str:
+        prop = self.explained_by(name)
+        if prop.failed or prop.suspected:
+            return super().cause(name)
+        if self.stats.interrupted:
+            return "no violation was confirmed before the interrupt"
+        return self.first_objection() or super().cause(name)
+
+    def gate_facts(self, is_command: bool, others: Sequence[Result] = ()) -> list[str]:
+        facts = super().gate_facts(is_command, others)
+        if self.ok and not self.accepting_all().ok:  # as with a suspicion, which is no warning
+            facts.append(labelled("strict", f"{NOT_STRICT}: a property is suspected or unknown"))
+        return facts
+
+    def outcomes(self) -> list[Fact]:
+        """A long list of properties without a failure says no more than the ending does."""
+        clean = [name for name, sample in self.samples.items() if not sample.is_of_goal]
+        if not self.ok or len(clean) <= MAX_NAMED:
+            return super().outcomes()
+        labels = {self.cells_of(name)[0] for name in clean}
+        return [row for row in super().outcomes() if row.label not in labels]
 
     def tallies(self) -> str:
         return "no violation" if self.ok and not self.findings else super().tallies()
@@ -126,10 +162,8 @@ class HuntVerdict(SeedResult[Any]):
         verdict, length, details = super().cells_of(name)
         sample = self.samples.get(name)
         if sample is not None and (self.ok or self.is_reached(name)):
-            return sample.seen.cell, length, f"in {sample.runs}"
+            return sample.seen.cell, length, f"in {self.sampled_runs(name)}"
         return verdict, length, details
 
     def footer(self) -> list[str]:
-        if self.exit_code is not ExitCode.UNDECIDED:
-            return self.found.footer()
-        return [*self.found.footer(), f"not passed: {self.first_objection()}"]
+        return self.found.footer()

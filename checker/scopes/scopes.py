@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from itertools import product
 from typing import Any, NamedTuple
 
+from roamcheck.checker.core.support.facts import Fact, labelled
 from roamcheck.checker.core.support.options import as_sizes
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.hunts.scenarios.hunt import Hunt
@@ -97,10 +98,10 @@ class ScopesSystem(HuntSystem):
         sizes = map(counted, ranges, ("broker", "subscriber", "filter", "event"))
         return [
             *ScenarioSystem.stored_heading(self),
-            f"every network of {', '.join(sizes)} in play at a time",
-            *dict.fromkeys(map(describe_bound, self.scopes)),
-            f"moves: {', '.join(moves_of(self.hunt))}",
-            *limits_of(self.scopes[-1].sizes),
+            labelled("covers", f"every network of {', '.join(sizes)} in play at a time"),
+            *dict.fromkeys(labelled("covers", describe_bound(each)) for each in self.scopes),
+            Fact("moves", ", ".join(moves_of(self.hunt))),
+            *(labelled("bounds", line) for line in limits_of(self.scopes[-1].sizes)),
         ]
 
 

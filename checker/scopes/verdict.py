@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Generic, Protocol, TypeVar
 
+from roamcheck.checker.core.support.facts import detail, labelled
 from roamcheck.checker.core.support.options import require_integer
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.stats import Stats
@@ -57,11 +58,12 @@ class SearchedScope(ABC, Generic[S]):
     def remarks(self) -> Iterator[str]: ...
 
     def lines(self) -> Iterator[str]:
-        yield f"{'closed (fully explored)' if self.is_closed else 'not closed'}: {self.scope}"
-        yield f"  {self.counts()}; {self.seconds:.1f} s"
-        yield from (f"  {text}" for text in self.remarks())
+        state = "closed (fully explored)" if self.is_closed else "not closed"
+        yield labelled("scopes", f"{state}: {self.scope}")
+        yield detail("searched", f"{self.scope.label()}: {self.counts()}; {self.seconds:.1f} s")
+        yield from (labelled("scopes", f"  {text}") for text in self.remarks())
         if not self.is_closed:
-            yield f"  {self.why_open}"
+            yield labelled("scopes", f"  {self.why_open}")
 
     def to_json(self) -> dict[str, Any]:
         return self.scope.to_json() | {
@@ -87,15 +89,14 @@ class ScopesStats(Stats):
         return self.coverage()
 
     def summary(self) -> list[str]:
-        lines = [f"{self.extent()}, {plural(self.transitions, 'transition')}; {self.seconds:.2f} s"]
+        counts = f"{self.extent()}, {plural(self.transitions, 'transition')}; {self.seconds:.2f} s"
+        lines = [detail("searched", counts)]
         if self.reductions:
             tested = ", each tested on every handler call" if self.has_tested_reductions else ""
-            lines.append(
-                f"reductions that merge equivalent states{tested}: {', '.join(self.reductions)}"
-            )
-        if self.collision_bound:
-            lines.append(f"fingerprints collide with probability < {self.collision_bound:.0e}")
-        return [*lines, *self.notes]
+            line = f"reductions that merge equivalent states{tested}: {', '.join(self.reductions)}"
+            lines.append(labelled("reduced", line))
+        advice = self.diagnosis.facts() if self.diagnosis else ()
+        return [*lines, *self.collision_facts(), *self.notes, *advice]
 
 
 def stats_of(
@@ -135,7 +136,7 @@ class ListsScopes(SeedResult[Any]):
     def footer(self) -> list[str]:
         lines = [line for scope in self.scopes for line in scope.lines()]
         if self.unfired:
-            lines.append(f"moves that never fired: {', '.join(self.unfired)}")
+            lines.append(labelled("untested", f"moves that never fired: {', '.join(self.unfired)}"))
         return [*lines, *super().footer()]
 
     def outcome_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:

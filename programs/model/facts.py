@@ -16,6 +16,7 @@ from typing import Any
 
 from roamcheck.checker.core.networks.assumptions import assumed as network_assumptions
 from roamcheck.checker.core.networks.system import NetworkSystem, RuntimeFacts
+from roamcheck.checker.core.support.facts import Fact, labelled
 from roamcheck.checker.core.support.hash_seed import RANDOM, hash_seed
 from roamcheck.checker.core.support.text import ITEM
 from roamcheck.checker.core.traces.elapsed import format_seconds
@@ -120,8 +121,8 @@ class ProgramFacts(RuntimeFacts):
         phrases = *network_assumptions(system.network, system.learned), *self.assumed
         return [
             *self.lines(compares_states=not system.learned.has_common_clock),
-            "assumes:",
-            *(ITEM + each for each in phrases),
+            Fact("assumes", "", "assumes:"),
+            *(Fact("assumes", each, ITEM + each) for each in phrases),
         ]
 
     def lines(self, compares_states: bool) -> Iterator[str]:
@@ -141,9 +142,12 @@ class ProgramFacts(RuntimeFacts):
         for phrase, names in owners.items():
             groups.setdefault((*names,), []).append(phrase)
         for group, shared in groups.items():
-            yield f"program{'s' * (len(group) > 1)} {', '.join(group)}: {'; '.join(shared)}"
+            line = f"program{'s' * (len(group) > 1)} {', '.join(group)}: {'; '.join(shared)}"
+            yield labelled("settings", line)
         releases = (f"{name} {version}" for name, version in self.libraries.items())
-        yield f"on {', '.join([f'Python {platform.python_version()}', *releases])}"
+        yield labelled(
+            "runs", f"on {', '.join([f'Python {platform.python_version()}', *releases])}"
+        )
         # Only one order of each set was tried, and without a fixed seed it is not reproducible.
         if ONE_ORDER in self.assumed and self.hash_seed == RANDOM:
             yield UNSEEDED

@@ -8,9 +8,11 @@ from pathlib import Path
 
 from roamcheck.app import report
 from roamcheck.app.commands.hunt_output import FindingOutput
-from roamcheck.app.results import Reporter, replay_options, wrap_command
+from roamcheck.app.next_steps import replay_options
+from roamcheck.app.results import Reporter
 from roamcheck.checker.core.storage.files import read_text, write_text
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
+from roamcheck.checker.core.verdicts.ending import Command
 from roamcheck.checker.hunts.interface import FindingFiles
 from roamcheck.checker.hunts.scenarios.findings import SeedFinding
 from roamcheck.checker.hunts.scenarios.system import HuntSystem
@@ -18,9 +20,9 @@ from roamcheck.model.scenario import to_toml
 
 BLAMES = {
     None: "",
-    "own": " (a regression)",
+    "own": " (a regression: the base does not fail so)",
     "inherited": " (inherited from the base protocol)",
-    "undecided": " (perhaps a regression)",
+    "undecided": " (perhaps a regression: the base is undecided)",
 }
 
 
@@ -60,19 +62,16 @@ class HuntOutput(FindingOutput[SeedFinding]):
                 if (path := self.saved(finding).scenario) is not None:
                     report.say(f"    {path}")
 
-    def print_commands(self, finding: SeedFinding) -> None:
-        files = self.saved(finding)
-        options = replay_options(self.system)
-        if files.trace is not None:
-            command = ["roamcheck", "replay", str(files.trace), *options]
-            report.say("to replay it:\n" + wrap_command(command))
+    def checks_of(self, finding: SeedFinding) -> list[Command]:
+        scenario = self.saved(finding).scenario
         # The scenario of a cycle with rising numbers has no last state, so a check would not end.
-        if files.scenario is not None and not (finding.trace and finding.trace.has_rising_numbers):
-            command = ["roamcheck", "check", str(files.scenario), *options]
-            if self.system.mutant is not None:
-                command += ["--mutant", self.system.mutant]
-            command += ["--property", finding.name, "--first"]
-            report.say("to check its scenario:\n" + wrap_command(command))
+        if scenario is None or (finding.trace and finding.trace.has_rising_numbers):
+            return []
+        words = ["check", str(scenario), *replay_options(self.system)]
+        if self.system.mutant is not None:
+            words += ["--mutant", self.system.mutant]
+        words += ["--property", finding.name, "--first"]
+        return [Command.of(*words, purpose="to check its scenario")]
 
 
 def save_scenario(text: str, folder: Path, stem: str) -> Path:

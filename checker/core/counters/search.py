@@ -17,6 +17,7 @@ from roamcheck.checker.core.engines.symmetry.applicability import SymmetryUnavai
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.search.context import SearchContext
 from roamcheck.checker.core.search.normal_reference import NormalReferenceSearch
+from roamcheck.checker.core.support.facts import Fact
 from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.support.time_limit import never_forced
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
@@ -263,5 +264,7 @@ class CounterSearch:
         if not self.options.reduce:
             notes.append("--no-reduction still renumbers them; at_most makes them plain ints")
         if self.twin.shares_fairness:
-            notes.append("assumes: for fairness, messages that differ only in counters are one")
+            notes.append(
+                Fact("assumes", "for fairness, messages that differ only in counters are one")
+            )
         return notes

@@ -5,16 +5,18 @@ from __future__ import annotations
 import re
 import sys
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self, TypeAlias
 
-from roamcheck.checker.core.support.text import format_table, text_width, wrap_lines
+from roamcheck.checker.core.support.facts import Fact
+from roamcheck.checker.core.support.text import plural, wrap_lines
 from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.verdicts.ending import Ending, Word
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, format_error, original
-from roamcheck.checker.core.verdicts.gate import Gate, warnings_json
+from roamcheck.checker.core.verdicts.gate import NOT_STRICT, Gate, warnings_json
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.unreached import (
     Unreached,
@@ -34,7 +36,9 @@ from roamcheck.checker.core.verdicts.verdict import (
     Verdict,
     Violated,
 )
+from roamcheck.checker.core.wording.closing import closing_text, outcome_lines
 from roamcheck.checker.core.wording.display import display_heading
+from roamcheck.checker.core.wording.keywords import as_keywords
 from roamcheck.model.compiler.predicates.properties import function_label
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import UsageError
@@ -67,7 +71,6 @@ OUTCOMES = {
     ExitCode.DISAGREES: "ERROR",
     ExitCode.INTERRUPTED: "INTERRUPTED",
 }
-NOT_STRICT = "would fail --strict"
 # What the summary line counts, the worst first.
 TALLIES = (
     "violated",
@@ -306,7 +309,7 @@ class StepFailure:
 
 @record(frozen=True)
 class Result:
-    """What `check` or `search` found. It is true if `ok` is, and prints as the command's table.
+    """What `check` or `search` found. It is true if `ok` is, and prints as the command's verdict.
 
     `result[name]` is the result for one property, given its name or function.
 
@@ -473,33 +476,31 @@ class Result:
             before_strict=self.lenient,
         )
 
-    def gate_lines(self, is_command: bool = True, others: Sequence[Result] = ()) -> list[str]:
-        """Return the needless entries of `accept`, and how to pass if only warnings prevent it.
+    @property
+    def is_refused(self) -> bool:
+        """Whether nothing but warnings keeps it from passing in strict mode, which is on."""
+        return self.gate.is_strict and not self.ok and self.accepting_all().ok
+
+    def gate_facts(self, is_command: bool, others: Sequence[Result] = ()) -> list[str]:
+        """As `Gate.facts`. Here a warning only matters if it concerns a required property.
 
         `others` are results that are shown with this one, such as that of the other world.
         """
         results = [self, *others]
-        # A search that has failed or stopped may not have come to the accepted warning.
-        if not all(each.ok or each.accepting_all().ok for each in results):
-            return []
-        lines = [*self.gate.unused_notes([n for each in results for n in each.notices])]
-        if not all(results):
+        notices = [notice for each in results for notice in each.notices]
+        warnings = [warning for each in results for warning in each.warnings]
+        facts = [*self.gate.assumptions(notices), *self.gate.warning_facts(warnings)]
+        if all(each.ok or each.is_refused for each in results):
+            facts += self.gate.unused_notes(notices)
+        if self.ok or self.is_refused:
             doubts = [doubt for each in results for doubt in each.doubts]
-            lines += self.gate.advice(doubts, is_command=is_command)
-        return lines
+            facts += self.gate.advice(doubts, is_command=is_command)
+        return facts
 
     def accepting_all(self) -> Result:
         """Return the strict result with each warning accepted, to see whether that would help."""
         labels = tuple(each.label for each in self.notices)
         return replace(self.lenient, gate=replace(self.gate, accept=labels)).strict()
-
-    def assertion_advice(self, names: Sequence[str]) -> str:
-        """Return how to make these properties pass, or "" unless only warnings prevent it."""
-        if not self.gate.is_strict or any(map(self.accepting_all().why_not_holds, names)):
-            return ""
-        objections = [*dict.fromkeys(each for n in names for each in self.objections_to(n))]
-        warnings = [line for each in objections for line in f"warning: {each.shown}".split("\n")]
-        return "\n".join([*wrap_lines(warnings), *self.gate.advice(objections, is_command=False)])
 
     # ---- JSON ------------------------------------------------------------------------------------
 
@@ -542,33 +543,55 @@ class Result:
         __tracebackhide__ = True
         chosen = self.names_to_assert(*names)
         if problems := {name: why for name in chosen if (why := self.why_not_holds(name))}:
-            raise self._assertion_error(problems, self.assertion_advice(chosen))
+            raise self._assertion_error(problems, chosen)
         return self
 
-    def _assertion_error(self, problems: Mapping[str, str], advice: str = "") -> AssertionError:
+    def _assertion_error(
+        self, problems: Mapping[str, str], must_hold: Sequence[str] = ()
+    ) -> AssertionError:
         from roamcheck.checker.core.traces.trace import assertion_error  # slow to import
 
-        texts, traces = self.evidence(problems)
-        return assertion_error("\n\n".join([*texts, advice]).rstrip(), *traces)
+        block = closing_text(self.assertion_ending(problems, must_hold))
+        text = f"{self.assertion_text(problems)}\n\n{block}"
+        return assertion_error(text, *self.evidence(problems))
 
-    def evidence(self, problems: Mapping[str, str]) -> tuple[list[str], list[Trace]]:
-        """Return the texts and traces of a failed assertion, given each property's message.
+    def evidence(self, names: Iterable[str]) -> list[Trace]:
+        """Return the traces of a failed assertion. Hypothesis adds much, so there it is one."""
+        found = (self.explained_by(name).trace for name in names)
+        traces = [*{id(trace): trace for trace in found if trace}.values()]
+        return traces[:1] if is_hypothesis_example() else traces
 
-        Hypothesis adds much to a message, so there only the first trace is shown.
-        """
-        texts: list[str] = []
-        traces: dict[str, Trace] = {}
-        for name, text in problems.items():
-            shown = self._explained_by(name)
-            if shown.trace and traces and is_hypothesis_example():
-                texts[-1] += "\n" + text.partition("\n")[0]
-                continue
-            texts.append(text)
-            if shown.trace:
-                traces[shown.trace.property or name] = shown.trace
-        return texts, [*traces.values()]
+    def assertion_text(self, problems: Mapping[str, str], is_verbose: bool = False) -> str:
+        """Return what precedes the closing block, given the problem with each property."""
+        lines = [*dict.fromkeys(problems.values())]
+        traces = self.evidence(problems)
+        for trace in traces:
+            name = next(name for name in problems if self.explained_by(name).trace is trace)
+            prop = self.explained_by(name)
+            if is_verbose or trace is traces[0] or prop.failure:
+                title = self.system.label(trace.property or name)
+                lines += "", f"{title}: {prop.caption()}", trace.text(is_verbose)
+        if not traces:
+            lines += self.warning_lines()
+        return "\n".join(lines)
 
-    def _explained_by(self, name: str) -> PropertyResult:
+    def assertion_ending(self, problems: Mapping[str, str], must_hold: Sequence[str]) -> Ending:
+        """Return the ending of a failed assertion, whatever the other properties' verdicts are."""
+        name = min(problems, key=lambda name: self.explained_by(name).trace is None)
+        prop = self[name]
+        facts = [*self.gate.assumptions(self.notices), *self.gate.warning_facts(self.warnings)]
+        word = Word.UNDECIDED if prop.undecided and not self.failure else Word.FAILED
+        ending = self.ending_about(name, word).adding(*facts)
+        if not (must_hold and (prop.failed or prop.undecided)):
+            ending = ending._replace(headline=f"{self.title}: {problems[name]}")
+        if not (must_hold and self.gate.is_strict):
+            return ending
+        if any(map(self.accepting_all().why_not_holds, must_hold)):
+            return ending
+        doubts = [each for name in must_hold for each in self.objections_to(name)]
+        return self.as_refused(ending, doubts).adding(*self.gate.advice(doubts, is_command=False))
+
+    def explained_by(self, name: str) -> PropertyResult:
         """Return the property or, if an exception has left it undecided, `no_exception`."""
         prop = self[name]
         return self[NO_EXCEPTION] if prop.undecided and self.failure and not prop.trace else prop
@@ -621,7 +644,7 @@ class Result:
         )
 
     def explain(self, name: str, expectation: str) -> str:
-        """Return the message of a failed assertion, with the counterexample if there is one.
+        """Return the sentence with which a failed assertion begins.
 
         `expectation` continues the sentence about the property `name`, as in "and was expected to
         hold".
@@ -630,31 +653,112 @@ class Result:
         phrases = {"holds": "holds", "holds-within": "is neither proved nor refuted"}
         phrase = phrases.get(prop.status, f"is {prop.cells()[0].replace('-', ' ')}")
         reason = f": {prop.reason}" if prop.reason and (prop.suspected or not prop.trace) else ""
-        shown = self._explained_by(name)
-        evidence = (
-            [f"{shown.caption()}:", str(shown.trace)]
-            if shown.trace
-            else [*self.stats.summary(), *self.audit_lines()]
+        return f"{name} {phrase}, {expectation}{reason}"
+
+    # ---- the ending ------------------------------------------------------------------------------
+
+    def ending(self, is_command: bool = True, others: Sequence[Result] = ()) -> Ending:
+        """Return the closing block's data, without commands. See `gate_facts` for `others`."""
+        code = self.exit_code
+        has_failed = any(prop.failed and prop.required for prop in self.properties.values())
+        word = Word.of(code, has_failed=has_failed) if self.is_applicable else Word.UNDECIDED
+        ending = self.ending_about(self.culprit(), word)
+        if self.is_refused:
+            ending = self.as_refused(ending, self.doubts)
+        ending = ending._replace(exit_code=code, exit_reason="nothing has failed")
+        return ending.adding(*self.gate_facts(is_command, others))
+
+    def ending_about(self, name: str | None, word: Word) -> Ending:
+        """Return an ending whose cause is that property, with all facts but the gate's."""
+        if not self.is_applicable:
+            why = f"nothing was checked: {self.system.why_not_applicable()}"
+            return Ending(word, f"{self.title}: not applicable", why, facts=self.assumed)
+        ending = Ending(word, self.headline(name), facts=(*self.assumed, *self.footer()))
+        if name is None:
+            return ending
+        prop = self.explained_by(name)
+        places = prop.trace.places() if prop.trace and prop.failed else ()
+        facts = *self.failure_facts(name), *ending.facts
+        return ending._replace(cause=self.cause(name), places=places, facts=facts)
+
+    def as_refused(self, ending: Ending, doubts: Sequence[Notice]) -> Ending:
+        """Return `ending` for a run that would pass without these warnings."""
+        objections = self.gate.objections(doubts)
+        return ending._replace(
+            word=Word.NOT_PASSED,
+            refused=self.gate.refused(objections),
+            headline=self.accepting_all().headline(None),
+            cause=objections[0].partition("\n")[0] if objections else ending.cause,
         )
-        return "\n".join(
-            [f"{name} {phrase}, {expectation}{reason}", *self.system_heading(), *evidence]
-        )
+
+    def relevance(self, name: str) -> tuple[int, ...]:
+        """Return a sort key: what `--property` names, exceptions, violations; the worst first."""
+        prop = self[name]
+        is_asked = name in self.system.selected and prop.failed
+        # False sorts first. A property that is `ok` and has a trace is a goal that was reached.
+        group = not is_asked, prop.failure is None, prop.ok, not prop.required, not prop.failed
+        length = prop.trace.length if prop.trace else 0
+        return *group, prop.trace is None, -self.system.severity(name), length
+
+    def culprit(self) -> str | None:
+        """Return the property that best explains why the result does not pass, unless it does."""
+        if self.ok:
+            return None
+        names = (n for n, p in self.properties.items() if p.required and (p.failed or p.undecided))
+        return min(names, key=self.relevance, default=NO_EXCEPTION)
+
+    def headline(self, culprit: str | None) -> str:
+        outcome = self.tallies()
+        if culprit is not None and self[culprit].failed:
+            outcome = f"{self.system.label(culprit)} is {display_status(self[culprit].status)}"
+            if more := sum(self[n].failed and self[n].required for n in self if n != culprit):
+                outcome += f", and {more} more {'fails' if more == 1 else 'fail'}"
+        return f"{self.title}: {outcome}; {self.extent()}"
+
+    def cause(self, name: str) -> str:
+        """Return in one sentence why this property does not pass."""
+        prop = self.explained_by(name)
+        stats = self.stats
+        if prop.failed:
+            return prop.cells()[2] or f"no explored state satisfies {self.system.label(name)}"
+        if stats.diagnosis is not None:
+            return stats.diagnosis.cause()
+        if isinstance(prop.verdict, HoldsWithin) and stats.sampling is not None:
+            return "no run has violated a property, but a sample is not a proof"
+        if isinstance(prop.verdict, HoldsWithin):
+            return f"{self.system.label(name)} was checked only in part: {prop.reason}"
+        return f"{self.system.label(name)}: {prop.reason}" if prop.undecided else ""
+
+    def failure_facts(self, name: str) -> list[str]:
+        """Return what else is known about the failure of this property."""
+        diagnosis = self.stats.diagnosis
+        # Without a failure, this is the cause.
+        return [Fact("size", diagnosis.cause())] if diagnosis and self[name].failed else []
 
     # ---- display ---------------------------------------------------------------------------------
 
     def system_heading(self) -> list[str]:
         return [*map(display_heading, self.system.heading())]
 
+    @property
+    def title(self) -> str:
+        return self.system_heading()[0]
+
+    @property
+    def assumed(self) -> list[str]:
+        return self.system_heading()[1:]
+
     def summary(self) -> str:
         """Return the answer in one line: the outcome, the verdicts and the extent of the search."""
-        title = self.system_heading()[0]
         if not self.is_applicable:
-            return f"{title}: NOT APPLICABLE"
+            return f"{self.title}: NOT APPLICABLE"
         outcome = display_outcome(self.exit_code, self.passes_strict)
-        summary = f"{title}: {outcome} ({self.tallies()}); {self.stats.coverage()}"
-        if self.stats.time_limit is not None:
-            summary += f"; out of time at {self.stats.time_limit:g} s"
-        return summary
+        return f"{self.title}: {outcome} ({self.tallies()}); {self.extent()}"
+
+    def extent(self) -> str:
+        if self.stats.time_limit is None:
+            return self.stats.coverage()
+        return f"{self.stats.coverage()}; out of time at {self.stats.time_limit:g} s"
 
     def tallies(self) -> str:
         """Return the counts of the verdicts, such as "2 hold, 1 violated"."""
@@ -668,7 +772,7 @@ class Result:
 
     def heading(self) -> list[str]:
         """Return the summary line, followed by what the verdicts assume."""
-        return [self.summary(), *self.system_heading()[1:], *self.gate.assumptions(self.notices)]
+        return [self.summary(), *self.assumed, *self.gate.assumptions(self.notices)]
 
     def tally_of(self, name: str) -> str:
         return self[name].tally
@@ -683,6 +787,28 @@ class Result:
     def rows(self) -> list[tuple[str, ...]]:
         return [(self.system.label(name), *self.cells_of(name)) for name in self.row_names()]
 
+    def outcomes(self) -> list[Fact]:
+        """Return the short form of `rows`, in which properties with one outcome share a row."""
+        groups: dict[tuple[str, str], list[str]] = {}
+        culprit = self.culprit()
+        for name in self.row_names():
+            prop = self[name]
+            verdict, length, details = self.cells_of(name)
+            label = self.system.label(name)
+            if length:
+                label += f" in {plural(int(length), 'step')}"
+            if name == culprit and prop.failed:
+                details = ""  # they are the ending's cause
+            groups.setdefault((verdict, details), []).append(label)
+        return [
+            Fact(verdict, ", ".join(labels) + (details and f": {details}"))
+            for (verdict, details), labels in groups.items()
+        ]
+
+    def warning_lines(self) -> list[str]:
+        texts = (f"warning: {as_keywords(warning.shown)}" for warning in self.warnings)
+        return wrap_lines(line for text in texts for line in text.splitlines())
+
     def footer(self) -> list[str]:
         why = self.system.why_not_applicable()
         if why is not None:
@@ -693,16 +819,15 @@ class Result:
         return [] if self.audit is None else self.audit.lines()
 
     def __repr__(self) -> str:
-        table = format_table(COLUMNS, self.rows(), text_width())
-        warnings = [f"warning: {warning.shown}" for warning in self.warnings]
-        notes = (line for text in (*self.footer(), *warnings) for line in text.splitlines())
-        advice = self.gate_lines(is_command=False)
-        return "\n".join([*wrap_lines(self.heading()), *table, *wrap_lines(notes), *advice])
+        lines = [*self.warning_lines(), *outcome_lines(self.outcomes())]
+        return "\n".join([*lines, "", closing_text(self.ending(is_command=False))]).lstrip("\n")
 
     def _repr_html_(self) -> str:
         from roamcheck.checker.core.support.html import html_details, html_table
 
         footer = [*self.footer(), *(each.shown for each in self.warnings)]
+        if self.stats.diagnosis is not None:
+            footer.insert(0, self.stats.diagnosis.cause())
         return html_table(self.heading(), COLUMNS, self.rows(), footer) + "".join(
             html_details(f"{name}: {self[name].caption()}", trace._repr_html_())
             for name, trace in self.traces.items()

@@ -139,6 +139,17 @@ class StateSpace(ABC, Generic[S]):
         return self.fairness_classes[node, index]
 
 
+class StateGraph(StateSpace[S]):
+    """A state space that can be searched from any state."""
+
+    @abstractmethod
+    def node_of(self, state: State) -> S: ...
+
+    @abstractmethod
+    def successors(self, node: S) -> Sequence[tuple[int, S]]:
+        """Return (step index, target) for each step that can fire. Raises if a handler does."""
+
+
 class ReferenceSpace(StateSpace[State]):
     """States as vectors, evaluated with the reference semantics (`fire`)."""
 
@@ -168,3 +179,24 @@ class ReferenceSpace(StateSpace[State]):
 
     def evaluate(self, predicate: Predicate, node: State) -> Violation | None:
         return predicate.check(tuple(node[slot] for slot in predicate.reads))
+
+
+class ReferenceGraph(ReferenceSpace, StateGraph[State]):
+    """For a search of so few states that an engine's tables would not pay for themselves."""
+
+    def __init__(self, model: Model) -> None:
+        super().__init__(model)
+        self.targets: dict[State, dict[int, State]] = {}
+
+    def node_of(self, state: State) -> State:
+        return ExactTuple(state)
+
+    def successors(self, node: State) -> Sequence[tuple[int, State]]:
+        if node not in self.targets:
+            results = enumerate(fire(self.model, step, node) for step in self.model.steps)
+            self.targets[node] = {k: to for k, to in results if not isinstance(to, Disabled)}
+        return [*self.targets[node].items()]
+
+    def enabled(self, node: State) -> Iterable[int]:
+        steps = self.model.steps
+        return [k for k, to in self.successors(node) if not steps[k].needs_effect or to != node]

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
 from dataclasses import field, replace
 from functools import partial
+from inspect import unwrap
 from pathlib import Path
 from textwrap import wrap
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
@@ -25,6 +26,7 @@ from roamcheck.checker.core.verdicts.failures import (
     NO_EXCEPTION,
     Cause,
     summarize,
+    tested_frames,
     user_frames,
 )
 from roamcheck.checker.core.wording.changes import SlotChange, display_value
@@ -39,6 +41,7 @@ from roamcheck.model.hooks import ModelHooks
 from roamcheck.model.interface import Model, Property, PropertyKind, SlotSpec, State, Step, Value
 from roamcheck.model.network import TERMINATES
 from roamcheck.model.text import stable_str
+from roamcheck.nodes.analysis.origins import is_user_code, library_root, location, short_path
 from roamcheck.nodes.errors import HandlerError, ModelError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.learned import Learned
@@ -49,6 +52,7 @@ from roamcheck.nodes.violation import Violation
 from .elapsed import format_seconds, is_tick, seconds_taken
 from .histories import history_slots
 from .links import LinkSlots
+from .spaces import ReferenceGraph, ReferenceSpace, StateGraph
 
 if TYPE_CHECKING:
     from roamcheck.checker.core.verdicts.deviation import Deviation, DeviationText
@@ -65,6 +69,11 @@ CYCLE_FAILURES = {
     PropertyKind.LEADS_TO: "the goal is never reached",
 }
 UNFOLDING = "roamcheck replay --to steps shows each step in full"
+CRITICAL = "◆"
+# The search for the critical step must not slow a small check. Counts keep the text the same on
+# every machine, and the CPU time only guards against slow handlers.
+LOOKAHEAD_STEPS = 5_000  # that it tries, enabled or not
+LOOKAHEAD_SECONDS = 0.5
 
 SUSPECTED_KINDS = {*CYCLE_FAILURES, PropertyKind.TERMINATION}
 HANGS = {
@@ -86,6 +95,22 @@ def note_lines(note: str) -> list[str]:
         break_long_words=False,
         break_on_hyphens=False,
     )
+
+
+def marked_lines(step: TraceStep, lines: Sequence[str]) -> list[str]:
+    """Mark the lines of the critical step. A fold may have taken their place."""
+    if not lines or not lines[0].startswith(f"{step.label:>4}  "):
+        return [*lines, f"{CRITICAL}     after step {step.number}, the violation is unavoidable"]
+    first, *rest = *wrap_lines(lines[:1]), *lines[1:]
+    meaning = f"{INDENT}from here on, the violation is unavoidable"
+    return [CRITICAL + first.removeprefix(" "), *rest, meaning]
+
+
+def property_places(functions: Iterable[Any]) -> list[str]:
+    """Return where the user has defined these functions of a property."""
+    plain = (unwrap(getattr(each, "func", each)) for each in functions)  # of a `partial`
+    codes = (each.__code__ for each in plain if hasattr(each, "__code__") and is_user_code(each))
+    return [f"{location(code, None)} ({code.co_name})" for code in codes]
 
 
 def remembering(describe: Callable[[Any], T]) -> Callable[[Any], T]:
@@ -281,6 +306,7 @@ class Trace:
     period: float | None = None  # in a widened model, the seconds that the cycle takes
     deviations: tuple[Deviation, ...] | None = None  # known only to a search by deviations
     shows_every_step: bool = False  # whether its text folds nothing
+    marked_step: int | None = None  # the number of the step that its text marks as critical
 
     def __post_init__(self) -> None:
         """Give each step what depends on those before it, such as the names of connections."""
@@ -576,8 +602,6 @@ class Trace:
         """Return what is still false at the end of a run that violates nothing, as a suspicion."""
         if self.time is None or not self.has_plain_clock:
             return []
-        from .spaces import ReferenceSpace
-
         space = ReferenceSpace(self.model)
         lines = []
         for prop in self.model.properties:
@@ -682,6 +706,50 @@ class Trace:
             *(line for note in self.notes for line in note_lines(note)),
         ]
 
+    def text(self, is_verbose: bool = False) -> str:
+        """Return the trace as a result shows it, with "◆" at the critical step if that is found.
+
+        A scenario's trace has only the changes that bear on its violation, unless `is_verbose`.
+        """
+        presenter = self.system.presenter
+        max_states = min(presenter.lookahead_states, LOOKAHEAD_STEPS // (len(self.model.steps) + 1))
+        step = self.critical_step(ReferenceGraph, max_states, LOOKAHEAD_SECONDS)
+        marked = self if step is None else replace(self, marked_step=step)
+        with self.system.imports():  # or else each step of a long trace sets up the guards
+            return str(marked) if is_verbose else presenter.summary(marked)
+
+    def critical_step(
+        self, graph: Callable[[Model], StateGraph[Any]], max_states: int, seconds: float
+    ) -> int | None:
+        """Return the step after which the violation is unavoidable, if such a search finds it."""
+        prop = next((p for p in self.model.properties if p.name == self.property), None)
+        if prop is None or self.violation is None or any(step.error for step in self.steps[-1:]):
+            return None
+        if self.has_plain_clock:  # its short waits give a search too many states
+            return None
+        if self.loop_start is not None and not self.model.is_scenario:
+            return None  # whether a network can leave its cycle depends on fairness
+        from .outlook import OutlookSearch
+
+        with suppress(ModelError), self.system.imports():
+            search = OutlookSearch(graph(self.model), prop, max_states)
+            return search.point_of_no_return(self.vectors, seconds)
+        return None
+
+    def places(self) -> list[str]:
+        """Return the lines of the user's code that the violation concerns, as "FILE:LINE …"."""
+        if self.violation is None:
+            return []
+        if cause := self.exit_cause:
+            return [f"{short_path(cause.path)}:{cause.number} ({cause.function})"]
+        error = self.steps[-1].error if self.steps else None
+        frames = [] if error is None else tested_frames(error)
+        if not frames:
+            return self.system.presenter.places(self)
+        # If a library raises, the user's call of it is the line to look at.
+        *_, frame = [each for each in frames if library_root(each.filename) is None] or frames
+        return [f"{short_path(frame.filename)}:{frame.lineno} ({frame.name}), step {self.length}"]
+
     def dumps(self) -> str:
         """Return the contents of the trace file (JSON Lines)."""
         return self.system.trace_files.encode(self)
@@ -748,6 +816,8 @@ class Fold(NamedTuple):
 
 class Presenter(ABC):
     """Describes the states and steps of one family of models."""
+
+    lookahead_states = 50  # in which `Trace.text` seeks the critical step
 
     @abstractmethod
     def nodes(self, model: Model, state: State) -> dict[str, Any]:
@@ -943,6 +1013,14 @@ class Presenter(ABC):
         """Return a remark if the violation recurs although the trace is finite."""
         return None
 
+    def places(self, trace: Trace) -> list[str]:
+        """Return `Trace.places` for a violation without a traceback."""
+        return []
+
+    def summary(self, trace: Trace) -> str:
+        """Return the trace without the details that need `-v`."""
+        return str(trace)
+
     def explain(self, trace: Trace) -> str:
         """Return the whole trace as text."""
         return self.join(trace, [self.step_lines(step) for step in trace.merged_steps])
@@ -957,8 +1035,9 @@ class Presenter(ABC):
         """
         lines: list[str] = []
         cycle_row = trace.cycle_row
-        for row, step_lines in enumerate(steps):
+        for row, (step, step_lines) in enumerate(zip(trace.merged_steps, steps, strict=False)):
             if row == cycle_row:
                 lines.append(f"     ---- cycle: {trace.repetition} ----")
-            lines += step_lines
+            is_marked = trace.marked_step in numbers_of([step])
+            lines += marked_lines(step, [*step_lines]) if is_marked else step_lines
         return "\n".join(map(escape_controls, [*lines, *(conclusion or trace.conclusion())]))

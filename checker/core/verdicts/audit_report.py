@@ -5,6 +5,7 @@ from __future__ import annotations
 from textwrap import wrap
 from typing import Any
 
+from roamcheck.checker.core.support.facts import Fact, labelled
 from roamcheck.nodes.records import record
 
 WIDTH = 80
@@ -37,18 +38,21 @@ class Audit:
         if found is None:
             steps = f"{self.steps:,} step{'s' * (self.steps != 1)}"
             verb = "agrees" if self.steps == 1 else "agree"
-            line = f"audit: {steps} rerun {way} {verb} with the search"
-            return [f"{line}; interrupted" if self.interrupted else line]
-        lines = [f"audit: an execution {way} disagrees with the search"]
+            line = f"{steps} rerun {way} {verb} with the search"
+            if self.interrupted:
+                return [Fact("audit", f"{line}; interrupted")]
+            return [Fact("audit", line, is_detail=True)]
+        lines = []
         for number, step in enumerate(found.execution):
             lines += indented(f"{number:>4}  ", step)
-        return [
-            *lines,
+        lines += [
             *indented("  differs:   ", found.subject),
             *indented("  executed:  ", found.live),
             *indented("  searched:  ", found.searched),
             "  roamcheck has misjudged this model; please report it with these lines",
         ]
+        title = Fact("audit", f"an execution {way} disagrees with the search")
+        return [title, *(labelled("audit", line) for line in lines)]
 
     def to_json(self) -> dict[str, Any]:
         found = self.disagreement

@@ -53,7 +53,16 @@ def summarize(error: BaseException) -> str:
 
 def user_frames(error: BaseException) -> list[str]:
     """Return an indented line for each distinct traceback frame of the code under test."""
-    lines = []
+    lines = (
+        f"{INDENT}{cell_or_path(frame.filename)}:{frame.lineno} in {frame.name}: {frame.line}"
+        for frame in tested_frames(error)
+    )
+    return list(dict.fromkeys(lines))
+
+
+def tested_frames(error: BaseException) -> list[traceback.FrameSummary]:
+    """Return the traceback frames of the code under test, outermost first."""
+    frames = []
     runtimes = {PACKAGE_FOLDER.parent.joinpath(*name.split(".")) for name in RUNTIME_PACKAGES}
     is_in_runtime = False
     for frame in traceback.extract_tb(original(error).__traceback__):
@@ -61,9 +70,8 @@ def user_frames(error: BaseException) -> list[str]:
         is_in_runtime |= not runtimes.isdisjoint(path.parents)
         # The server's code is under test if a runtime calls it. Otherwise it is what runs a node.
         if is_shown(path) or (is_in_runtime and SERVER_FOLDER in path.parents):
-            place = f"{cell_or_path(frame.filename)}:{frame.lineno}"
-            lines.append(f"{INDENT}{place} in {frame.name}: {frame.line}")
-    return list(dict.fromkeys(lines))
+            frames.append(frame)
+    return frames
 
 
 def is_shown(path: Path) -> bool:

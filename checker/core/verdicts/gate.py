@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
+from roamcheck.checker.core.support.facts import Fact, labelled
 from roamcheck.checker.core.support.text import shell_command
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.notices import Code, Effect, Notice
@@ -17,6 +18,8 @@ from roamcheck.nodes.records import record
 
 from .exit_code import ExitCode
 
+NOT_STRICT = "would fail --strict"
+OR_ACCEPT = "or accept"  # the label of that advice
 # Most warnings end in their remedy. Some of these codes only say what has happened.
 REMEDIES = {
     Code.VACUOUS: "add the move, fault or node that puts the property to the test",
@@ -113,29 +116,55 @@ class Gate:
     def assumptions(self, notices: Iterable[Notice]) -> list[str]:
         """Return the line of a verdict's heading that lists what was accepted, if anything was."""
         labels = self.accepted(notices)
-        return [f"accepted: {', '.join(labels)}"] if labels else []
+        return [Fact("accepted", ", ".join(labels))] if labels else []
 
     def unused_notes(self, notices: Sequence[Notice]) -> Iterator[str]:
         for label in self.unused(notices):
-            yield f"note: {label} is accepted, but there was no such warning"
+            yield Fact("note", f"{label} is accepted, but there was no such warning")
+
+    def refused(self, notices: Iterable[Notice]) -> list[str]:
+        """Return the codes of the warnings that strict mode has refused, if it is on."""
+        return codes_of(self.objections(notices)) if self.is_strict else []
+
+    def facts(
+        self, notices: Sequence[Notice], has_passed: bool, is_command: bool = True
+    ) -> list[str]:
+        """Return the rows of a closing block on these warnings, whose texts stand above it.
+
+        `has_passed` says whether the run passes if its warnings are set aside. A search that has
+        failed or stopped may not have come to an accepted warning.
+        """
+        facts = [*self.assumptions(notices), *self.warning_facts(notices)]
+        if has_passed:
+            facts += [*self.unused_notes(notices), *self.advice(notices, is_command=is_command)]
+        return facts
+
+    def warning_facts(self, notices: Iterable[Notice]) -> list[str]:
+        codes = codes_of(each for each in notices if not self.accepts(each))
+        return [Fact("warnings", ", ".join(codes))] if codes else []
 
     def advice(self, notices: Iterable[Notice], *, is_command: bool = True) -> list[str]:
-        """Return what to print after the warnings, if nothing but they have failed the gate."""
+        """Return how a run would pass in strict mode, if only these warnings prevent that."""
         objections = self.objections(notices)
+        if objections and not self.is_strict:
+            return [labelled("strict", f"{NOT_STRICT} ({', '.join(codes_of(objections))})")]
         if not objections or any(each.code.effect is Effect.BLOCKS for each in objections):
             return []
         labels = [*dict.fromkeys(each.label for each in objections)]
         if is_command:
-            options = [f"  --accept {shell_command(label)}" for label in labels]
+            options = [f"--accept {shell_command(label)}" for label in labels]
         else:
-            options = [f"  accept={[*self.accept, *labels]!r}"]
+            options = [f"accept={[*self.accept, *labels]!r}"]
         codes = dict.fromkeys(each.code for each in objections)
+        remedies = (f"{code}: {REMEDIES.get(code, 'do as the warning says')}" for code in codes)
         return [
-            "to pass in strict mode:",
-            *(f"  {code}: {REMEDIES.get(code, 'do as the warning says')}" for code in codes),
-            "or accept what you know to be harmless:",
-            *options,
+            *(Fact("to pass", remedy) for remedy in remedies),
+            Fact(OR_ACCEPT, "\n".join(["what you know to be harmless:", *options])),
         ]
+
+
+def codes_of(notices: Iterable[Notice]) -> list[str]:
+    return [*dict.fromkeys(str(each.code) for each in notices)]
 
 
 def covers(label: str, notice: Notice) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from roamcheck.checker.core.support.facts import labelled
 from roamcheck.checker.core.support.text import plural
 from roamcheck.nodes.records import record
 
@@ -50,7 +51,7 @@ class Levels:
             yield f"the programs run for ever, and {which} tried only at {stretches(self.times)}"
         if self.times is not None:
             yield "limits within libraries, C code and SQL were not watched"
-        yield f"executions ended: {endings or 'none'}"
+        yield labelled("searched", f"executions ended: {endings or 'none'}")
 
     def to_json(self) -> dict[str, Any]:
         return {

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import field
 from typing import TYPE_CHECKING, Any
 
+from roamcheck.checker.core.support.facts import Fact, labelled
 from roamcheck.checker.core.support.options import SamplingOptions
 from roamcheck.checker.core.support.text import plural
 from roamcheck.nodes.records import record
@@ -138,38 +139,43 @@ class Stats:
         return f"{states}, {transitions}, depth {self.depth}, {self.quiescent:,} quiescent"
 
     def summary(self) -> list[str]:
-        """Return the counts, the collision odds and the reductions as lines of text."""
-        lines = [f"{self.extent()}; {self.seconds:.2f} s"]
+        """Return the counts, the collision odds and the reductions as facts."""
+        counts = f"{self.extent()}; {self.seconds:.2f} s"
+        # The length of sampled runs is a bound, and so is the depth at which a search has stopped.
+        is_bound = self.sampling is not None or not self.complete
+        lines: list[str] = [Fact("searched", counts, counts, is_detail=not is_bound)]
         if self.levels is not None and self.deviations is not None:
-            lines.append(f"bounded by {self.bounds}: executions beyond that were not explored")
+            lines.append(self.bound_fact("executions beyond that were not explored"))
             return [*lines, *self.notes, *self.levels.ending_lines()]
         if self.levels is not None:
-            lines.append(f"{'among them' if self.sampling else 'also explored'}: {self.levels}")
+            which = "among them" if self.sampling else "also explored"
+            lines.append(labelled("searched", f"{which}: {self.levels}"))
         if self.sampling is not None:
             return lines
-        if self.collision_bound:
-            lines.append(f"fingerprints collide with probability < {self.collision_bound:.0e}")
+        lines += self.collision_facts()
         if self.bounds == NO_EXCEPTION:
-            lines.append(f"bounded by {NO_EXCEPTION}: an execution ends where a handler raises")
+            lines.append(self.bound_fact("an execution ends where a handler raises"))
         elif self.bounded:
-            lines.append(f"bounded by {self.bounds}: states beyond it were not explored")
-        if self.reductions == (SYMMETRY,):
-            lines.append(
-                "symmetry reduction skipped renamings of explored states; the symmetry was verified"
-                " (--no-reduction explores every state)"
-            )
-        elif self.reductions not in ((), (COUNTERS,)):  # that one has a note
-            lines.append(
-                f"{', '.join(self.reductions)} reduction skipped states that cannot change a"
-                " verdict; shorter traces may exist (--no-reduction explores every state)"
-            )
+            lines.append(self.bound_fact("states beyond it were not explored"))
+        if self.reductions not in ((), (COUNTERS,)):  # that one has a note
+            skipped = "states that cannot change a verdict; shorter traces may exist"
+            if self.reductions == (SYMMETRY,):
+                skipped = "renamings of explored states; the symmetry was verified"
+            line = f"{', '.join(self.reductions)} reduction skipped {skipped}"
+            lines.append(labelled("reduced", f"{line} (--no-reduction explores every state)"))
         if self.diagnosis is not None:
-            lines += self.diagnosis.lines()
+            lines += self.diagnosis.facts()
         if self.unfair_cycles:
-            lines.append(
-                f"{self.unfair_cycles:,} unfair cycles were ignored: each starves a channel"
-            )
-        return [*lines, *(line for note in self.notes for line in note.splitlines())]
+            line = f"{self.unfair_cycles:,} unfair cycles were ignored: each starves a channel"
+            lines.append(labelled("fairness", line))
+        return [*lines, *self.notes]
+
+    def bound_fact(self, consequence: str) -> Fact:
+        return labelled("bounds", f"bounded by {self.bounds}: {consequence}")
+
+    def collision_facts(self) -> list[str]:
+        line = f"fingerprints collide with probability < {self.collision_bound:.0e}"
+        return [labelled("hashing", line)] if self.collision_bound else []
 
     def to_json(self) -> dict[str, Any]:
         common: dict[str, Any] = {

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal, NamedTuple
 
+from roamcheck.checker.core.support.facts import Fact
 from roamcheck.model.interface import Property
 from roamcheck.nodes.analysis.origins import short_path
 from roamcheck.nodes.notices import Code, Notice
@@ -78,8 +79,9 @@ def unreached_lines(unreached: Sequence[Unreached]) -> Iterator[str]:
     """Yield a short list for the report, with the most serious entries first."""
     if not unreached:
         return
-    yield "unreached:"
+    yield Fact("unreached", "", "unreached:")
     for entry in sorted(unreached, key=lambda entry: not entry.is_vacuous)[:MAX_SHOWN]:
-        yield f"  {entry}"
+        yield Fact("unreached", str(entry), f"  {entry}")
     if len(unreached) > MAX_SHOWN:
-        yield f"  and {len(unreached) - MAX_SHOWN} more; --json lists all"
+        rest = f"and {len(unreached) - MAX_SHOWN} more; --json lists all"
+        yield Fact("unreached", rest, f"  {rest}")

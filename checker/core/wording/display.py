@@ -6,6 +6,7 @@ cannot change. They are translated here, for display only.
 
 import re
 
+from roamcheck.checker.core.support.facts import Fact
 from roamcheck.nodes.violation import Violation
 
 LATENESS = "time past the deadline"  # the stored name of a value of a violation
@@ -65,6 +66,9 @@ def display_text(stored: str) -> str:
 
 def display_heading(line: str) -> str:
     """Spell out the terse phrases in a line of a heading, which JSON and sweeps store."""
+    if isinstance(line, Fact):
+        text = display_heading(str(line.text))
+        return Fact(line.label, text, display_heading(str(line)), line.is_detail)
     for stored, shown in _HEADING_PHRASES.items():
         line = line.replace(stored, shown)
     return line

@@ -18,7 +18,7 @@ from roamcheck.checker.core.engines.memoized.memo_tables import (
     Row,
     memoize,
 )
-from roamcheck.checker.core.traces.spaces import ReferenceSpace, StateSpace
+from roamcheck.checker.core.traces.spaces import ReferenceSpace, StateGraph
 from roamcheck.model.interface import (
     Measure,
     Model,
@@ -63,7 +63,7 @@ class StateNode:
     measure_values: list[float] | None = None  # by measure index
 
 
-class LazyGraph(StateSpace[StateNode]):
+class LazyGraph(StateGraph[StateNode]):
     """The visited part of a model's state graph.
 
     Equal states share one `StateNode` until the cache is cleared.

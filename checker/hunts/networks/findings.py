@@ -10,6 +10,7 @@ from typing import Any
 
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.storage.filenames import safe_stem
+from roamcheck.checker.core.support.facts import Fact, detail
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
@@ -20,6 +21,7 @@ from roamcheck.model.compiler.budget import AT_REST, RENEW
 from roamcheck.model.interface import StepKind
 from roamcheck.nodes.errors import RoamcheckError
 
+from .coverage.graph_use import built_links
 from .settings import GRAPH, NetworkHunt
 
 MOVE_LIMIT = "at_most"
@@ -43,6 +45,11 @@ class GraphFinding(Finding):
         found = f"{plural(self.found_size, 'node')}, {plural(self.discovery.length, 'step')}"
         size = f"{plural(len(self.graph), 'node')} and {plural(self.moves, 'move')}"
         return f"seed {self.seed} ({found}), shrunk to {size}"
+
+    def facts(self) -> list[str]:
+        links = built_links(self.result.system, self.graph)
+        graph = detail("graph", f"graph={self.graph}")
+        return [*super().facts(), Fact("links", f"at the start: {links}"), graph]
 
     @property
     def is_worth_checking(self) -> bool:

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from roamcheck.checker.core.support.facts import Fact
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.elapsed import format_seconds
 from roamcheck.checker.core.traces.trace import Trace
@@ -69,12 +70,6 @@ class GraphResult(SeedResult[GraphFinding]):
             "exercised": self.exercised and self.exercised.to_json(),
         }
 
-    def explain(self, name: str, expectation: str) -> str:
-        text = super().explain(name, expectation)
-        if (finding := self.finding(name)) is None:
-            return text
-        return f"{text}\n{finding.origin()}: graph={finding.graph}"
-
     def footer(self) -> list[str]:
         return [*super().footer(), *self.limits()]
 
@@ -93,7 +88,9 @@ class GraphResult(SeedResult[GraphFinding]):
                 yield truncated_pause_note(plural(self.exercised.young_runs, "run"))
         if self.wider_settings:
             wider = ", ".join(f"{name}={value}" for name, value in self.wider_settings.items())
-            yield f"note: the default bounds suit `check`, and can hide a race; also try {wider}"
+            yield Fact(
+                "note", f"the default bounds suit `check`, and can hide a race; also try {wider}"
+            )
         if brief := self.endings.get(Ending.BRIEF):
             yield f"{plural(brief, 'run')} ended within 8 calm rounds of the longest timer"
         if (slowest := self.slowest_convergence) is not None:

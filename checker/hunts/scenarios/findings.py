@@ -10,6 +10,7 @@ from typing import Any
 
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.result import PropertyResult, Result
+from roamcheck.checker.core.support.facts import Fact
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.verdicts.stats import Stats
@@ -42,6 +43,14 @@ BASE_OUTCOMES = {
     "fails": "fails too",
     "undecided": "may fail too: its search hit a limit, or it could not finish this schedule",
 }
+# JSON has the texts above. These are for people.
+BLAME_TEXTS = {
+    "holds": "satisfies this property in this scenario, so this is a regression",
+    "lacks": "has no such property",
+    "survives": "survives this order of steps, so this is a regression; it fails in another order",
+    "fails": "fails too",
+    "undecided": BASE_OUTCOMES["undecided"],
+}
 
 
 @dataclass(frozen=True, eq=False, kw_only=True, repr=False)
@@ -72,15 +81,25 @@ class SeedFinding(Finding):
 
     def origin(self) -> str:
         """Return the seed, how far its run was shrunk, and whether a variant is to blame."""
+        if self.base is None:
+            return self.shrinkage()
+        return f"{self.shrinkage()}, where {self.scenario.protocol} {BASE_OUTCOMES[self.base]}"
+
+    def facts(self) -> list[str]:
+        facts: list[str] = []
+        if self.base is not None:
+            facts.append(Fact("base", f"{self.scenario.protocol} {BLAME_TEXTS[self.base]}"))
+        # Unless a reading removes the failure, its cause only names the moves that the trace shows.
+        cause = Fact("cause", self.cause_sentence(), is_detail=not self.cause.readings)
+        return [*facts, cause, Fact("found", self.shrinkage())]
+
+    def shrinkage(self) -> str:
         assert self.discovery is not None
         found = f"{plural(self.found_size, 'broker')}, {plural(self.discovery.length, 'step')}"
         brokers = plural(len(self.scenario.brokers), "broker")
         moves = plural(len(self.scenario.moves), "move")
         source = f"seed {self.seed}" if self.scope is None else "a scope"
-        text = f"{source} ({found}), shrunk to {brokers} and {moves}"
-        if self.base is None:
-            return text
-        return f"{text}, where {self.scenario.protocol} {BASE_OUTCOMES[self.base]}"
+        return f"{source} ({found}), shrunk to {brokers} and {moves}"
 
     def to_json(self, files: FindingFiles) -> dict[str, Any]:
         return super().to_json(files) | {

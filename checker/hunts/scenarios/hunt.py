@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from roamcheck.checker.core.support.facts import Fact, labelled
 from roamcheck.checker.core.support.options import STRATEGIES, require_choice, require_integer
 from roamcheck.checker.explorer.enumeration.space import KINDS, protocol_move
 from roamcheck.checker.hunts.sizes import counted, ends, require_sizes
@@ -85,13 +86,13 @@ class Hunt:
         sizes = [counted(self.brokers, "broker"), subscribers, counted(self.moves, "move")]
         if self.max_steps is not None:
             sizes.append(f"at most {self.max_steps:,} steps")
-        lines = [f"each run: {', '.join(sizes)}"]
+        lines = [Fact("each run", ", ".join(sizes))]
         if not self.limits_moves:
             long = f"1 run in {LONG_PERIOD} has {LONG_MOVES} moves"
             wide = f"1 in {WIDE_PERIOD} up to {len(WIDE_NAMES)} filters"
             condition = "" if self.max_steps is None else ", if --steps allows"
-            lines.append(f"but {long}, and {wide}{condition}")
-        return [*lines, f"moves: {', '.join(('publish', *self.kinds))}"]
+            lines.append(labelled("each run", f"but {long}, and {wide}{condition}"))
+        return [*lines, Fact("moves", ", ".join(("publish", *self.kinds)))]
 
 
 def misses_long_runs(settings: Mapping[str, Any], most_moves: int) -> bool:

@@ -7,25 +7,18 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from roamcheck.checker.core.results.result import PropertyResult
+from roamcheck.checker.core.support.facts import Fact, labelled
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.hunts.evidence import Peaks
 from roamcheck.checker.hunts.interface import best_finding
 from roamcheck.checker.hunts.result import SeedResult
-from roamcheck.checker.pubsub.presenter.folding import fits_message
 from roamcheck.model.scenario import to_toml
 from roamcheck.spec.readings import AMENDED
 
 from .findings import SeedFinding
 from .hunt import NO_LONG_RUN, Hunt, misses_long_runs
 from .system import HuntSystem
-
-
-def scenario_text(finding: SeedFinding, before: Iterable[str]) -> str:
-    """Return a finding's origin, and its scenario if there is room below the lines `before`."""
-    text = f"{finding.origin()}:\n\n{to_toml(finding.scenario)}"
-    if fits_message(*before, text):
-        return text
-    return f"{finding.origin()}\nits scenario is too long to show; `roamcheck hunt` saves it"
 
 
 def decisive(hunt: Hunt, findings: Iterable[SeedFinding]) -> list[SeedFinding]:
@@ -55,9 +48,9 @@ class HuntResult(SeedResult[SeedFinding]):
     def exercised_lines(self) -> list[str]:
         if self.exercised is None or self.findings:
             return []
-        lines = [f"exercised: {self.exercised.describe()}"]
+        lines: list[str] = [Fact("exercised", self.exercised.describe())]
         if misses_long_runs(self.hunt.settings(), self.exercised.moves):
-            lines.append(NO_LONG_RUN)
+            lines.append(labelled("untested", NO_LONG_RUN))
         return lines
 
     def footer(self) -> list[str]:
@@ -67,26 +60,36 @@ class HuntResult(SeedResult[SeedFinding]):
         for line in (*self.exercised_lines(), *self.judged_lines(), *self.unreached):
             yield f"{self.hunt.config.protocol_name}: {line}"
 
-    def explain(self, name: str, expectation: str) -> str:
-        lines = [super().explain(name, expectation)]
-        if (finding := self.finding(name)) is not None:
-            lines.append(f"cause: {finding.cause_sentence()}")
-            if finding.cause.functions:
-                lines.append(f"its trace runs {', '.join(finding.cause.functions)}")
-            lines.append(scenario_text(finding, lines))
-        return "\n".join(lines)
+    def explained_by(self, name: str) -> PropertyResult:
+        """A finding whose blame is undecided gives no verdict, but its trace shows the doubt."""
+        finding = best_finding(self.findings, name)
+        if finding is not None and self.finding(name) is None:
+            return finding.outcome_for(name)
+        return super().explained_by(name)
+
+    def assertion_text(self, problems: Mapping[str, str], is_verbose: bool = False) -> str:
+        """Add the scenario, which only the command saves, if it is asked for or needed."""
+        text = super().assertion_text(problems, is_verbose)
+        name = next(iter(problems))
+        finding = self.finding(name) or best_finding(self.findings, name)
+        if finding is None or not (is_verbose or finding.blame == "undecided"):
+            return text
+        text += f"\n\nits scenario:\n\n{to_toml(finding.scenario)}"
+        if finding.blame == "undecided":
+            options = f"--protocol {finding.scenario.protocol} --property {name}"
+            text += (
+                f"\nto check the base, save this scenario and run: roamcheck check FILE {options}"
+            )
+        return text
 
     def why_regression(self, name: str) -> str | None:
         """Return why a hunt of regressions does not clear a property, or None if it does."""
+        base = self.hunt.config.protocol
         if self.finding(name) is not None:
-            return self.explain(name, "which is a regression")
-        if (finding := best_finding(self.findings, name)) is None:
+            return self.explain(name, f"which is a regression: {base} does not fail so")
+        if best_finding(self.findings, name) is None:
             return None
-        lines = [f"{name} is violated, and may be a regression", str(finding.trace or "")]
-        lines.append(scenario_text(finding, lines))
-        command = f"roamcheck check FILE --protocol {finding.scenario.protocol} --property {name}"
-        lines.append(f"to check the base, save this scenario and run: {command}")
-        return "\n".join(filter(None, lines))
+        return f"{name} is violated, and may be a regression: {base} is undecided there"
 
     def blame_lines(self) -> list[str]:
         blames = {finding.blame for finding in self.findings}

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from enum import Enum, auto
+from functools import partial
 from typing import Any
 
 from roamcheck.checker.core.wording.changes import SlotChange, display_value, queue_update
@@ -21,11 +23,22 @@ from .own_fields import own_changes, own_lines
 MAX_REPEATED_EVENTS = 6  # between longer queues, a reader would not spot the difference
 
 
+class Topic(Enum):
+    """What a change is about, which tells whether it bears on a property."""
+
+    ROUTES = auto()
+    TIMESTAMPS = auto()
+    EVENTS = auto()
+    LOSSES = auto()
+
+
 @record(frozen=True, slots=True, kw_only=True)
 class NodeChange(SlotChange):
     """A change to a field that the papers give a broker or a client."""
 
     phrase: str = ""  # in words that follow the node's name; "" if the description will do
+    topic: Topic | None = None
+    subscriber: str = ""  # whom it concerns, if only one
 
 
 class DrawnChange(SlotChange):
@@ -118,7 +131,8 @@ def _diff_broker(slot: str, old: Broker, new: Broker) -> Iterator[SlotChange]:
     for s in sorted({history.subscriber for history in (*old.histories, *new.histories)}):
         if old.history(s) != new.history(s):
             # A history records the events sent to one subscriber, so that they can be replayed.
-            yield NodeChange(slot, f"sent to {format_history(new.history(s))}")
+            text = f"sent to {format_history(new.history(s))}"
+            yield NodeChange(slot, text, topic=Topic.EVENTS, subscriber=s)
 
 
 def _queue_change(slot: str, s: str, old: tuple[str, ...], new: tuple[str, ...]) -> NodeChange:
@@ -126,20 +140,22 @@ def _queue_change(slot: str, s: str, old: tuple[str, ...], new: tuple[str, ...])
     text = f"Q({s}) {was} → {now}"
     phrase = f"changes its queue for {s} from {was} to {now}"
     if min(len(old), len(new)) <= MAX_REPEATED_EVENTS:
-        return NodeChange(slot, text, phrase=phrase)
+        return NodeChange(slot, text, phrase=phrase, topic=Topic.EVENTS, subscriber=s)
     parts = zip("−+", queue_update(old, new), strict=True)
     update = " ".join(f"{sign} {_format_list(tuple(events))}" for sign, events in parts if events)
-    return NodeChange(slot, text, f"Q({s}) {update}, now {len(new)} events", phrase=phrase)
+    shown = f"Q({s}) {update}, now {len(new)} events"
+    return NodeChange(slot, text, shown, phrase=phrase, topic=Topic.EVENTS, subscriber=s)
 
 
 def _diff_routes(slot: str, old: Broker, new: Broker) -> Iterator[SlotChange]:
+    change = partial(NodeChange, slot, topic=Topic.ROUTES)
     removed = [entry for entry in old.routing if entry not in new.routing]
     for f, z, s in (entry for entry in new.routing if entry not in old.routing):
         # A removed entry for the same filter and subscriber is shown as a change of next hop.
         moved = next((each for each in removed if (each.filter, each.subscriber) == (f, s)), None)
         if moved is None:
             phrase = f"adds a route: {_route_name(f, s)} via {z}"
-            yield NodeChange(slot, f"R + ({f}, {z}, {s})", phrase=phrase)
+            yield change(f"R + ({f}, {z}, {s})", phrase=phrase, subscriber=s)
         else:
             removed.remove(moved)
             text = f"R ({f}, {moved.next_hop} → {z}, {s})"
@@ -147,10 +163,10 @@ def _diff_routes(slot: str, old: Broker, new: Broker) -> Iterator[SlotChange]:
                 yield RouteChange(slot, text, subscriber=s, old_hop=moved.next_hop, new_hop=z)
             else:
                 phrase = f"now routes {f} via {z}, no longer via {moved.next_hop}"
-                yield NodeChange(slot, text, phrase=phrase)
+                yield change(text, phrase=phrase)
     for f, z, s in removed:
         phrase = f"removes the route for {_route_name(f, s)}" + ("" if s else f" via {z}")
-        yield NodeChange(slot, f"R − ({f}, {z}, {s})", phrase=phrase)
+        yield change(f"R − ({f}, {z}, {s})", phrase=phrase, subscriber=s)
 
 
 def _route_name(filter_name: str, subscriber: str) -> str:
@@ -164,7 +180,7 @@ def _timestamp_change(slot: str, s: str, old: Timestamp, new: Timestamp) -> Node
     else:
         phrase = f"records timestamp {new.t} and {format_hops(new.h)} hops for {s}"
     text = f"T({s}) {format_timestamp(old)} → {format_timestamp(new)}"
-    return NodeChange(slot, text, phrase=phrase)
+    return NodeChange(slot, text, phrase=phrase, topic=Topic.TIMESTAMPS, subscriber=s)
 
 
 def format_history(history: History) -> str:
@@ -219,7 +235,9 @@ def _diff_subscriber(slot: str, old: Subscriber, new: Subscriber) -> Iterator[No
         yield NodeChange(slot, text)
     # `received` and `published` only grow, so their tails are the new events.
     for e in new.received[len(old.received) :]:
-        yield NodeChange(slot, f"received {e}", phrase=f"receives {e}")
+        yield NodeChange(
+            slot, f"received {e}", phrase=f"receives {e}", topic=Topic.EVENTS, subscriber=slot
+        )
     if old.last_timestamp != new.last_timestamp:
         yield NodeChange(slot, f"last timestamp {old.last_timestamp} → {new.last_timestamp}")
     for e in new.published[len(old.published) :]:

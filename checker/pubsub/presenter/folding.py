@@ -66,6 +66,8 @@ def shown_positions(trace: Trace, texts: Sequence[Sequence[str]]) -> set[int]:
 
     every = range(len(texts))
     shown = {*fitting(every, PART_ROWS), *fitting(reversed(every), END_ROWS)}
+    if trace.marked_step is not None:
+        shown.add(trace.marked_step - 1)
     subject = violation_subject(trace)
     if trace.loop_start is not None:
         shown.update(fitting(every[trace.loop_start :], PART_ROWS))

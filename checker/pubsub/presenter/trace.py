@@ -9,9 +9,17 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from roamcheck.checker.core.presenter.export import itf_value
+from roamcheck.checker.core.support.output import HandlerOutput
 from roamcheck.checker.core.support.text import wrap_lines
 from roamcheck.checker.core.traces.fates import DELIVERED, DROPPED, LOST
-from roamcheck.checker.core.traces.trace import UNFOLDING, Presenter, Trace, TraceStep, note_lines
+from roamcheck.checker.core.traces.trace import (
+    UNFOLDING,
+    Presenter,
+    Trace,
+    TraceStep,
+    note_lines,
+    property_places,
+)
 from roamcheck.checker.core.traces.tracking import TrackedMessage, track_messages
 from roamcheck.checker.core.verdicts.failures import INDENT
 from roamcheck.checker.core.wording.changes import SlotChange, display_value
@@ -34,13 +42,18 @@ from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.readings import SINCE_TIMESTAMP
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
-from .changes import NeighbourChange, NodeChange, QueueChange, diff_states, format_slot
+from .brief import Relevance, brief_conclusion, cited, in_words, message_notation
+from .changes import NeighbourChange, NodeChange, QueueChange, Topic, diff_states, format_slot
 from .explanations import EXPLAINERS, explain_violation
 from .folding import MAX_ROWS, clipped, clipped_line, folded_steps, rows, shown_positions
 from .own_fields import as_set, as_table, own_names
+from .places import variant_places
 from .scenario import MOVES
-from .story import story
+from .story import story, with_place
 
+StepLines = Callable[[TraceStep], list[str]]
+
+MAX_STEPS_WITHOUT_STORY = 20
 STORY_WORDS = 40  # at each end of a paragraph, which may quote a whole queue
 RECURRING_STATE = {
     properties.RECURRING_QUIESCENT: "this state",
@@ -136,30 +149,94 @@ class PubSubPresenter(Presenter):
         # `where` says which state recurs; it depends on the kind (`scope`) of the property.
         return where and f"and {where} can recur forever as periods pass"
 
+    def places(self, trace: Trace) -> list[str]:
+        variant = self.config.variant
+        if variant is None:
+            return []
+        own = {
+            each.function for each in variant.definition.properties if each.name == trace.property
+        }
+        functions = (code for (_, name), code in variant.replacements.items() if name in own)
+        with HandlerOutput().diverted(runs_own_handlers=True), trace.system.imports():
+            return [*property_places(functions), *variant_places(trace)]
+
+    def summary(self, trace: Trace) -> str:
+        """Return the notation, a line for each step with what matters of it, and the violation."""
+        relevance = Relevance(trace, self.config)
+        shown: list[TraceStep] = []
+        papers: dict[str, None] = {}
+
+        def brief(step: TraceStep, shows_sends: bool = False) -> list[str]:
+            changes = (each for each in step.changes if relevance.includes(step, each, shows_sends))
+            # The routes of a subscriber's filters change together, and read alike.
+            texts = dict.fromkeys(in_words(each) or _change_text(step, each) for each in changes)
+            sentence = with_place(step) if step.error is None else step
+            return [f"{step.number:>4}  {sentence}", *(INDENT + text for text in texts if text)]
+
+        def with_citation(step: TraceStep) -> list[str]:
+            shown.append(step)
+            own = variant_lines(step.step, step.before) if self.config.variant else ""
+            sources = [own] if own else []
+            for lines in executed_lines(step)[:1]:  # the others are subroutines
+                papers[lines.source] = None
+                is_of_first = lines.source == next(iter(papers))
+                sources.append(
+                    lines.algorithm if is_of_first else f"{lines.source} {lines.algorithm}"
+                )
+            first, *changes = brief(step, shows_sends=bool(own))
+            return [*cited(clipped_line(first), ", ".join(sources)), *changes]
+
+        with HandlerOutput().diverted(runs_own_handlers=True):
+            conclusion = brief_conclusion(trace, self.config)
+            steps, is_folded = self.fitted(trace, brief, with_citation, conclusion)
+        title = f"notation (algorithms of {next(iter(papers))})" if papers else "notation"
+        notation = section(title, [*message_notation(shown), *symbols_in(steps)])
+        # In a few steps, the moves are easy to spot.
+        moves = story(trace, self.config)[:-1] if trace.length > MAX_STEPS_WITHOUT_STORY else []
+        return "\n".join([*introduction(moves, is_folded), *notation, steps])
+
     def explain(self, trace: Trace) -> str:
-        """Return the story, the steps with a short tag for their lines, and a legend of tags."""
-        paragraphs = story(trace, self.config)
-        # Tags are left out here, since each takes another run of its step.
-        texts = [[*step_text(step, "")] for step in trace.steps]
+        """Return the story, a legend, and the steps with a short tag for their lines."""
         legend = Legend()
+        steps, is_folded = self.fitted(
+            trace,
+            lambda step: [*step_text(step, "")],
+            lambda step: [*step_text(step, citation(step, legend.tag))],
+            trace.conclusion(),
+        )
+        lines = introduction(story(trace, self.config), is_folded)
+        if entries := [f"{name}  {path}" for name, path in legend.entries()]:
+            lines += section("notation", symbols_in(steps))
+            lines += section("pseudocode lines", entries)
+        return "\n".join([*lines, steps])
 
-        def tagged(step: TraceStep) -> list[str]:
-            return [*step_text(step, citation(step, legend.tag))]
+    def fitted(
+        self, trace: Trace, plain: StepLines, with_citation: StepLines, conclusion: list[str]
+    ) -> tuple[str, bool]:
+        """Return the text of the steps and the conclusion, and whether it had to be folded.
 
-        if trace.shows_every_step or rows(self.join(trace, texts)) <= MAX_ROWS:
-            steps = self.join(trace, [*map(tagged, trace.steps)])
-        else:
-            shown = {k: tagged(trace.steps[k]) for k in sorted(shown_positions(trace, texts))}
-            steps = self.join(trace, [*folded_steps(trace, shown)], clipped(trace.conclusion()))
-            paragraphs = [clipped_line(each, STORY_WORDS) for each in paragraphs]
-            paragraphs += note_lines(UNFOLDING)
-        text = "\n".join([*wrap_lines(paragraphs), steps])
-        entries = [f"{INDENT}{name}  {lines}" for name, lines in legend.entries()]
-        if not entries:
-            return text
-        if symbols := [INDENT + meaning for sign, meaning in NOTATION.items() if sign in steps]:
-            text = "\n".join([text, "   notation:", *symbols])
-        return "\n".join([text, "   pseudocode lines:", *entries])
+        The `plain` lines decide that, since each citation takes another run of its step.
+        """
+        texts = [*map(plain, trace.steps)]
+        if trace.shows_every_step or rows(self.join(trace, texts, conclusion)) <= MAX_ROWS:
+            return self.join(trace, [*map(with_citation, trace.steps)], conclusion), False
+        shown = {k: with_citation(trace.steps[k]) for k in sorted(shown_positions(trace, texts))}
+        return self.join(trace, [*folded_steps(trace, shown)], clipped(conclusion)), True
+
+
+def introduction(paragraphs: list[str], is_folded: bool) -> list[str]:
+    if not is_folded:
+        return wrap_lines(paragraphs)
+    short = (clipped_line(each, STORY_WORDS) for each in paragraphs)
+    return wrap_lines([*short, *note_lines(UNFOLDING)])
+
+
+def section(title: str, entries: list[str]) -> list[str]:
+    return [f"   {title}:", *(INDENT + entry for entry in entries)] if entries else []
+
+
+def symbols_in(text: str) -> list[str]:
+    return [meaning for sign, meaning in NOTATION.items() if sign in text]
 
 
 def config_of(trace: Trace) -> ScenarioConfig:
@@ -190,7 +267,7 @@ def stray_changes(step: TraceStep) -> Iterator[SlotChange]:
     for sender, (to, message) in strays_of(step.step, step.before):
         receiver = "itself" if to == sender else to
         text = f"sends {display_value(message)} to {receiver} without a link, so it is lost"
-        yield NodeChange(sender, text)
+        yield NodeChange(sender, text, topic=Topic.LOSSES)
 
 
 def step_text(step: TraceStep, tag: str) -> Iterator[str]:

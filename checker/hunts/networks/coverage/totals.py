@@ -6,6 +6,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import Any
 
+from roamcheck.checker.core.support.facts import Fact
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.elapsed import format_seconds
 from roamcheck.checker.hunts.networks.runs import Exercise
@@ -52,14 +53,14 @@ class Exercised:
         if self.budgets:
             uses = ", ".join(map(self.use_of, sorted(self.budgets)))
             parts.append(f"{plural(self.faults.total(), 'fault')} (in one run, {uses})")
-        text = f"exercised: {' and '.join(parts) or 'no move and no fault'}"
+        text = " and ".join(parts) or "no move and no fault"
         if not self.longest_pause or not parts:
-            return text
+            return Fact("exercised", text)
         if self.is_timed:
             pause = format_seconds(self.longest_pause / MICROSECONDS)
         else:
             pause = f"{plural(self.longest_pause, 'round')} of timers"
-        return f"{text}; longest wait before a move or fault: {pause}"
+        return Fact("exercised", f"{text}; longest wait before a move or fault: {pause}")
 
     def to_json(self) -> dict[str, Any]:
         return {

@@ -1,0 +1,49 @@
+"""`Fact`: one statement about a run, such as a bound or an assumption."""
+
+from __future__ import annotations
+
+from typing import Any, Self
+
+
+class Fact(str):
+    """A labelled row of the closing block.
+
+    As a string it is a line that makes sense alone, which is what pages show and sweeps store. A
+    plain string may stand for a fact. It counts as a note that limits the verdict, so no statement
+    is hidden because someone forgot to classify it.
+
+    Attributes:
+        label: One or two words, such as "assumes".
+        text: What follows the label. It may have several lines.
+        is_detail: Whether the verdict means the same without it, so that it needs `-v`.
+    """
+
+    label: str
+    text: str
+    is_detail: bool
+
+    def __new__(
+        cls, label: str, text: str, line: str | None = None, is_detail: bool = False
+    ) -> Self:
+        fact = super().__new__(cls, f"{label}: {text}" if line is None else line)
+        fact.label = label
+        fact.text = text
+        fact.is_detail = is_detail
+        return fact
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), (self.label, self.text, str(self), self.is_detail)
+
+
+def labelled(label: str, line: str) -> Fact:
+    """Return the fact for a line that makes sense without its label."""
+    return Fact(label, line, line)
+
+
+def detail(label: str, line: str) -> Fact:
+    """As `labelled`, for a line that does not limit the verdict."""
+    return Fact(label, line, line, is_detail=True)
+
+
+def as_fact(line: str) -> Fact:
+    return line if isinstance(line, Fact) else labelled("note", line)

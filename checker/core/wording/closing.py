@@ -1,0 +1,151 @@
+"""Lay out an `Ending` as the closing block of a command, a failed test or a printed result."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from math import ceil
+
+from roamcheck.checker.core.support.facts import Fact, as_fact
+from roamcheck.checker.core.support.text import escape_controls, text_width, wrap_words
+from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
+from roamcheck.checker.core.verdicts.exit_code import ExitCode
+
+from .keywords import as_keywords
+
+Paint = Callable[[str, str], str]  # from a text and the name of a style of rich to what is printed
+Rows = Mapping[str, Sequence[str]]  # the lines of each label
+
+SCREEN_ROWS = 22  # a terminal has 24, of which a prompt may take two
+MAX_CAUSE_ROWS = 4  # it may quote a value of any length, which the trace has in full
+MAX_PLACES = 3
+LABEL_WIDTH = 10
+HELP = "help:"
+WORD_STYLES = {
+    Word.PASSED: "bold green",
+    Word.FAILED: "bold red",
+    # Yellow is hard to read on a light background.
+    Word.UNDECIDED: "bold magenta",
+    Word.NOT_PASSED: "bold magenta",
+    Word.MEASURED: "bold cyan",
+}
+EXIT_REASONS = {
+    ExitCode.INTERRUPTED: "it was interrupted; the results are partial",
+    ExitCode.DISAGREES: "a trace does not replay; see the error above",
+    ExitCode.USAGE: "there was an error; see above",
+    ExitCode.FAILED: "there was an error; see above",
+}
+
+
+def unpainted(text: str, style: str) -> str:
+    return text
+
+
+def closing_lines(ending: Ending, is_verbose: bool = False, paint: Paint = unpainted) -> list[str]:
+    """Return the block, wrapped and with control characters escaped.
+
+    No limit may be left out, yet the verdict must stay on the screen. So if the facts are too many,
+    the longest go above the verdict, and a row points to them. The details of `-v` go there too.
+    """
+    facts = [*map(as_fact, ending.facts), *exit_facts(ending)]
+    below = by_label(fact for fact in facts if not fact.is_detail)
+    above: dict[str, list[str]] = {}
+
+    def block(paint: Paint) -> list[str]:
+        pointer = {"see above": [", ".join(above)]} if above else {}
+        return [
+            *verdict_lines(ending, paint),
+            *row_lines(below | pointer, paint),
+            *help_lines(ending.commands[:1], paint),
+        ]
+
+    while below and height(block(unpainted)) > SCREEN_ROWS:
+        longest = max(below, key=lambda label: height(row_lines({label: below[label]})))
+        above[longest] = below.pop(longest)
+    lines: list[str] = []
+    if is_verbose:
+        lines += row_lines(by_label(fact for fact in facts if fact.is_detail), paint)
+        lines += help_lines(ending.commands[1:], paint)
+    lines += row_lines(above, paint)
+    return [*lines, "", *block(paint)] if lines else block(paint)
+
+
+def closing_text(ending: Ending, is_verbose: bool = False) -> str:
+    """Return the block for Python or pytest, where nothing exits and options are keywords."""
+    facts = [
+        Fact(fact.label, as_keywords(fact.text), is_detail=fact.is_detail)
+        for fact in map(as_fact, ending.facts)
+    ]
+    # The cause of a failure is in the user's own words.
+    cause = ending.cause if ending.word is Word.FAILED else as_keywords(ending.cause)
+    ending = ending._replace(cause=cause, facts=facts, exit_code=None)
+    return "\n".join(closing_lines(ending, is_verbose))
+
+
+def outcome_lines(outcomes: Iterable[Fact]) -> list[str]:
+    """Return the rows of properties that precede the block."""
+    return [*row_lines(by_label(outcomes))]
+
+
+def exit_facts(ending: Ending) -> Iterator[Fact]:
+    code = ending.exit_code
+    if code is not None and code != ending.word.exit_code:
+        reason = EXIT_REASONS.get(code, ending.exit_reason)
+        yield Fact("exit code", f"{code:d}, since {reason}" if reason else f"{code:d}")
+
+
+def by_label(facts: Iterable[Fact]) -> dict[str, list[str]]:
+    rows: dict[str, list[str]] = {}
+    for fact in facts:
+        if fact.text:  # the title of a list has none
+            rows.setdefault(fact.label, []).extend(fact.text.split("\n"))
+    return rows
+
+
+def verdict_lines(ending: Ending, paint: Paint) -> Iterator[str]:
+    word = ending.word
+    codes = f"[{', '.join(ending.refused)}] " if ending.refused else ""
+    first, *rest = wrapped(codes + ending.headline, len(word) + 2)
+    yield f"{paint(word, WORD_STYLES[word])}  {first}"
+    yield from (" " * (len(word) + 2) + line for line in rest)
+    if ending.cause:
+        cause = wrapped(ending.cause, 2)
+        if len(cause) > MAX_CAUSE_ROWS:
+            cause[MAX_CAUSE_ROWS:] = ["…"]
+        yield from (f"  {line}" for line in cause)
+    for place in ending.places[:MAX_PLACES]:
+        first, *rest = wrapped(place, 6)
+        yield f"  --> {first}"
+        yield from (f"      {line}" for line in rest)
+    if others := ending.places[MAX_PLACES:]:
+        yield f"      and {len(others)} more"
+
+
+def row_lines(rows: Rows, paint: Paint = unpainted) -> Iterator[str]:
+    """Yield each label once, beside its lines."""
+    width = max([LABEL_WIDTH, *(len(label) + 1 for label in rows)])
+    for label, texts in rows.items():
+        # Among several statements, an indent shows which lines only continue one.
+        hang = "  " if len(texts) > 1 else ""
+        first, *rest = (line for text in texts for line in wrapped(text, width + 3, hang))
+        yield f"  {paint(escape_controls(label).ljust(width), 'dim')} {first}"
+        yield from ((" " * (width + 3) + line).rstrip() for line in rest)
+
+
+def help_lines(commands: Iterable[Command], paint: Paint = unpainted) -> Iterator[str]:
+    """Yield each command on one line, however long, so that it can be pasted into any shell."""
+    margin = LABEL_WIDTH + 3
+    for command in commands:
+        purpose = wrapped(f"{command.purpose}:", margin) if command.purpose else []
+        first, *rest = *purpose, escape_controls(command.line)
+        yield f"  {paint(HELP.ljust(LABEL_WIDTH), 'bold cyan')} {first}"
+        yield from (" " * margin + line for line in rest)
+
+
+def wrapped(text: str, margin: int, hang: str = "") -> list[str]:
+    own_indent = " " * (len(text) - len(text.lstrip(" ")))
+    return wrap_words(escape_controls(text), text_width() - margin, own_indent + hang)
+
+
+def height(lines: Iterable[str]) -> int:
+    width = text_width()
+    return sum(ceil(len(line) / width) for line in lines)

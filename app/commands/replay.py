@@ -23,7 +23,7 @@ from roamcheck.checker import recordings
 from roamcheck.checker.core.loading.breakpoints import SkippedBreakpoints, skipping_breakpoints
 from roamcheck.checker.core.networks.recordings import system_for_network_trace
 from roamcheck.checker.core.presenter import export
-from roamcheck.checker.core.results.schedule import replay_schedule
+from roamcheck.checker.core.results.schedule import CAVEAT, ScheduleResult, Status, replay_schedule
 from roamcheck.checker.core.storage.files import FileError, read_text
 from roamcheck.checker.core.support.output import HandlerOutput
 from roamcheck.checker.core.system.system import System
@@ -34,6 +34,7 @@ from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.core.wording.display import display_heading, display_violation
 from roamcheck.checker.loader import takes_params
+from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 from roamcheck.nodes.quoting import printable
 
@@ -181,11 +182,28 @@ def run_schedule(
     lines.add({**result.to_json(), "steps": steps})
     lines.close()
     if not lines.quiet:
+        print_schedule(result, text)
+    return result.exit_code
+
+
+def print_schedule(result: ScheduleResult, text: str) -> None:
+    """Print the answer around `text`, since a trace may end while a property is still false."""
+    goals = [p.name for p in result.trace.model.properties if p.kind is PropertyKind.REACHABILITY]
+    if result.status is Status.IMPOSSIBLE and result.property not in (None, *goals):
+        # Alone, this status and its exit code would read as an error.
+        news = f"The counterexample to {result.property} can no longer happen."
+        remarks = ["A fix often rules out a recorded step; that is what exit code 4 means.", CAVEAT]
+    elif result.status is Status.GONE:
+        news = f"The violation of {result.property} is gone."
+        remarks = [CAVEAT]
+    else:
         report.paragraphs(result.lines())
         if text:
-            # The answer comes last too, since a trace may end while a property is still false.
             report.prose(f"\n{text}\n\n{result.summary}")
-    return result.exit_code
+        return
+    report.paragraphs(result.findings())
+    report.prose(f"\n{text}\n" if text else "")
+    report.paragraphs([news, *remarks])
 
 
 def load_changed(path: str, model: str | None, params: dict[str, str]) -> System:

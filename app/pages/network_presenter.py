@@ -19,10 +19,10 @@ from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
 from roamcheck.checker.core.traces.histories import history_slots
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.queue_changes import queue_changes
-from roamcheck.checker.core.traces.trace import Trace, TraceStep, remembering
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.traces.tracking import Decoded, TrackedMessage
 from roamcheck.checker.core.verdicts.failures import user_frames
-from roamcheck.checker.core.wording.changes import slot_differences
+from roamcheck.checker.core.wording.changes import remembering, slot_differences
 from roamcheck.checker.core.wording.display import display_violation
 from roamcheck.checker.core.wording.readable import readable
 from roamcheck.model.acyclic import Routes, find_cycle

@@ -10,7 +10,6 @@ from pathlib import Path
 import pytest
 
 from roamcheck import Network, Node, Program, check
-from roamcheck.app.pages.network_presenter import NetworkPagePresenter
 from roamcheck.checker.core.audit.rerun import output_of
 from roamcheck.checker.core.wording import line_watch
 from roamcheck.programs.live.ending import EXECUTION, SETTLING
@@ -110,7 +109,7 @@ def test_lines_are_shown_but_not_stored(stored):
 
 
 def test_the_page_has_the_source_as_text(tmp_path, monkeypatch):
-    monkeypatch.setattr(NetworkPagePresenter, "critical_step", lambda _: None)  # a long search
+    monkeypatch.setattr("roamcheck.Trace.critical_step", lambda *_: None)  # a long search
     model = f"{__file__}:storing"
     done = roamcheck("check", model, "--deviations=0", "--traces", tmp_path, "--json=-")
     trace = json.loads(done.stdout)["properties"]["unfinished"]["trace"]

@@ -105,11 +105,15 @@ class ScheduleResult:
 
     def lines(self) -> list[str]:
         """Return the answer, without the trace."""
+        lines = self.findings()
+        return lines if self.exit_code is ExitCode.VIOLATED else [*lines, CAVEAT]
+
+    def findings(self) -> list[str]:
         lines = [self.summary, *self.details]
         if self.step is not None:
             lines.append("enabled instead:" if self.enabled else "no step is enabled instead")
             lines += [f"  {label}" for label in self.enabled]
-        return lines if self.exit_code is ExitCode.VIOLATED else [*lines, CAVEAT]
+        return lines
 
     def to_json(self) -> dict[str, Any]:
         return {

@@ -70,7 +70,9 @@ class OutlookSearch(Generic[S]):
         can_succeed = is_bounded = False
         successors: dict[S, list[S]] = {}
         while queue:
-            if len(doomed) + len(successors) > self.max_states or process_time() > deadline:
+            # A search that must finish knows that it will have to expand its whole queue.
+            expanded = successors if seeks_success else distance
+            if len(doomed) + len(expanded) > self.max_states or process_time() > deadline:
                 return None
             node = queue.pop() if seeks_success else queue.popleft()
             if any(graph.evaluate(each, node) for each in graph.model.constraints):
@@ -107,8 +109,11 @@ class OutlookSearch(Generic[S]):
         graph = self.graph
 
         def may_loop(node: S) -> bool:
-            steps = graph.model.steps
-            return {to for step, to in graph.successors(node) if steps[step].kind.is_fair} == {node}
+            """Whether staying starves nobody: one outcome of a choice serves for the others."""
+            targets = dict(graph.successors(node))
+            fair = [step for step in graph.enabled(node) if graph.model.steps[step].kind.is_fair]
+            served = {graph.fairness_class(node, step) for step in fair if targets[step] == node}
+            return all(graph.fairness_class(node, step) in served for step in fair)
 
         return is_cyclic(
             {

@@ -13,10 +13,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
 from dataclasses import field, replace
 from functools import partial
-from inspect import unwrap
 from pathlib import Path
 from textwrap import wrap
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from roamcheck.checker.core.storage.filenames import TraceFiles
 from roamcheck.checker.core.storage.files import write_text
@@ -26,7 +25,6 @@ from roamcheck.checker.core.verdicts.failures import (
     NO_EXCEPTION,
     Cause,
     summarize,
-    tested_frames,
     user_frames,
 )
 from roamcheck.checker.core.wording.changes import SlotChange, display_value
@@ -41,7 +39,7 @@ from roamcheck.model.hooks import ModelHooks
 from roamcheck.model.interface import Model, Property, PropertyKind, SlotSpec, State, Step, Value
 from roamcheck.model.network import TERMINATES
 from roamcheck.model.text import stable_str
-from roamcheck.nodes.analysis.origins import is_user_code, library_root, location, short_path
+from roamcheck.nodes.analysis.origins import short_path
 from roamcheck.nodes.errors import HandlerError, ModelError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.learned import Learned
@@ -52,6 +50,7 @@ from roamcheck.nodes.violation import Violation
 from .elapsed import format_seconds, is_tick, seconds_taken
 from .histories import history_slots
 from .links import LinkSlots
+from .marks import LOOKAHEAD_SECONDS, LOOKAHEAD_STEPS, marked_lines, raising_place
 from .spaces import ReferenceGraph, ReferenceSpace, StateGraph
 
 if TYPE_CHECKING:
@@ -61,19 +60,12 @@ if TYPE_CHECKING:
     from .connection_names import ConnectionNames
     from .tracking import Decoded, TrackedMessage
 
-T = TypeVar("T")
-
 # Why a lasso violates these kinds of property. The stored violation says only that it is infinite.
 CYCLE_FAILURES = {
     PropertyKind.EVENTUALLY_ALWAYS: "it is false",
     PropertyKind.LEADS_TO: "the goal is never reached",
 }
 UNFOLDING = "roamcheck replay --to steps shows each step in full"
-CRITICAL = "◆"
-# The search for the critical step must not slow a small check. Counts keep the text the same on
-# every machine, and the CPU time only guards against slow handlers.
-LOOKAHEAD_STEPS = 5_000  # that it tries, enabled or not
-LOOKAHEAD_SECONDS = 0.5
 
 SUSPECTED_KINDS = {*CYCLE_FAILURES, PropertyKind.TERMINATION}
 HANGS = {
@@ -95,37 +87,6 @@ def note_lines(note: str) -> list[str]:
         break_long_words=False,
         break_on_hyphens=False,
     )
-
-
-def marked_lines(step: TraceStep, lines: Sequence[str]) -> list[str]:
-    """Mark the lines of the critical step. A fold may have taken their place."""
-    if not lines or not lines[0].startswith(f"{step.label:>4}  "):
-        return [*lines, f"{CRITICAL}     after step {step.number}, the violation is unavoidable"]
-    first, *rest = *wrap_lines(lines[:1]), *lines[1:]
-    meaning = f"{INDENT}from here on, the violation is unavoidable"
-    return [CRITICAL + first.removeprefix(" "), *rest, meaning]
-
-
-def property_places(functions: Iterable[Any]) -> list[str]:
-    """Return where the user has defined these functions of a property."""
-    plain = (unwrap(getattr(each, "func", each)) for each in functions)  # of a `partial`
-    codes = (each.__code__ for each in plain if hasattr(each, "__code__") and is_user_code(each))
-    return [f"{location(code, None)} ({code.co_name})" for code in codes]
-
-
-def remembering(describe: Callable[[Any], T]) -> Callable[[Any], T]:
-    """Describe each object once: a step leaves most slots as they are.
-
-    Equality would not do, since 1 equals True.
-    """
-    known: dict[int, tuple[Any, T]] = {}  # with the object, whose address must stay taken
-
-    def described(value: Any) -> T:
-        if id(value) not in known:
-            known[id(value)] = value, describe(value)
-        return known[id(value)][1]
-
-    return described
 
 
 def live_node(node: Any) -> Any:
@@ -743,12 +704,8 @@ class Trace:
         if cause := self.exit_cause:
             return [f"{short_path(cause.path)}:{cause.number} ({cause.function})"]
         error = self.steps[-1].error if self.steps else None
-        frames = [] if error is None else tested_frames(error)
-        if not frames:
-            return self.system.presenter.places(self)
-        # If a library raises, the user's call of it is the line to look at.
-        *_, frame = [each for each in frames if library_root(each.filename) is None] or frames
-        return [f"{short_path(frame.filename)}:{frame.lineno} ({frame.name}), step {self.length}"]
+        place = None if error is None else raising_place(error)
+        return [f"{place}, step {self.length}"] if place else self.system.presenter.places(self)
 
     def dumps(self) -> str:
         """Return the contents of the trace file (JSON Lines)."""
@@ -1039,5 +996,5 @@ class Presenter(ABC):
             if row == cycle_row:
                 lines.append(f"     ---- cycle: {trace.repetition} ----")
             is_marked = trace.marked_step in numbers_of([step])
-            lines += marked_lines(step, [*step_lines]) if is_marked else step_lines
+            lines += marked_lines(step.number, [*step_lines]) if is_marked else step_lines
         return "\n".join(map(escape_controls, [*lines, *(conclusion or trace.conclusion())]))

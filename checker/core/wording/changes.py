@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import field, fields, is_dataclass, replace
 from functools import cache
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 from roamcheck.checker.core.hooks import CheckerHooks
 from roamcheck.model.compiler.budget import NetworkBudget
@@ -25,6 +25,8 @@ from .published import message_kind, message_text
 from .readable import readable
 
 MAX_LINES = 3  # that one change names
+
+T = TypeVar("T")
 
 
 class SourceLine(NamedTuple):
@@ -179,3 +181,18 @@ class NodeWording:
 def wording_of(runtime: Runtime) -> NodeWording:
     """Return the wording for the nodes of a `Runtime`."""
     return CheckerHooks.of(runtime).wording(NodeWording())
+
+
+def remembering(describe: Callable[[Any], T]) -> Callable[[Any], T]:
+    """Describe each object once: a step leaves most slots as they are.
+
+    Equality would not do, since 1 equals True.
+    """
+    known: dict[int, tuple[Any, T]] = {}  # with the object, whose address must stay taken
+
+    def described(value: Any) -> T:
+        if id(value) not in known:
+            known[id(value)] = value, describe(value)
+        return known[id(value)][1]
+
+    return described

@@ -16,7 +16,7 @@ from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.spec.messages import Bmig, Bquery, Bsub, Mig, unwrapped
 
 from .changes import DrawnChange, NodeChange, QueueChange, RouteChange, Topic
-from .explanations import EXPLAINERS, explain_violation
+from .explanations import EXPLAINERS, explain_violation, is_loop
 
 CITATION_END = 80  # further right, the eye would lose its row
 ROUTE_PROPERTIES = ("one-next-hop", "routing-converged", "no-routing-loop", "same-matching")
@@ -71,7 +71,7 @@ class Relevance:
 
 def in_words(change: SlotChange) -> str | None:
     """Word a change without the papers' symbols, if it has such a wording."""
-    if isinstance(change, RouteChange):
+    if isinstance(change, RouteChange) and not change.is_split:
         return f"{change.slot}'s route to {change.subscriber}: {change.old_hop} → {change.new_hop}"
     if isinstance(change, NodeChange) and change.phrase and not change.shown:
         return f"{change.slot} {change.phrase}"
@@ -104,5 +104,7 @@ def brief_conclusion(trace: Trace, config: ScenarioConfig) -> list[str]:
     presenter = trace.system.presenter
     sentence, detail = explain_violation(trace, presenter.messages(trace), config)
     lines = [f"   {trace.outcome}: {sentence} {detail}".rstrip()]
+    if trace.property == "no-routing-loop" and not is_loop(trace):
+        lines.append(f"{INDENT}this is a dead end, which the property forbids too")
     recurrence = presenter.recurrence(trace)
     return [*lines, INDENT + recurrence] if recurrence else lines

@@ -58,6 +58,7 @@ class RouteChange(SlotChange):
     subscriber: str
     old_hop: str
     new_hop: str
+    is_split: bool = False  # the subscriber's filters had or have different next hops
 
 
 @record(frozen=True, slots=True, kw_only=True)
@@ -160,7 +161,11 @@ def _diff_routes(slot: str, old: Broker, new: Broker) -> Iterator[SlotChange]:
             removed.remove(moved)
             text = f"R ({f}, {moved.next_hop} → {z}, {s})"
             if s:
-                yield RouteChange(slot, text, subscriber=s, old_hop=moved.next_hop, new_hop=z)
+                hops = ({e.next_hop for e in i.routing if e.subscriber == s} for i in (old, new))
+                is_split = any(len(each) > 1 for each in hops)
+                yield RouteChange(
+                    slot, text, subscriber=s, old_hop=moved.next_hop, new_hop=z, is_split=is_split
+                )
             else:
                 phrase = f"now routes {f} via {z}, no longer via {moved.next_hop}"
                 yield change(text, phrase=phrase)

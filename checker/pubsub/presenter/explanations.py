@@ -246,6 +246,14 @@ def explain_phantom(evidence: Evidence) -> Explanation:
     )
 
 
+def is_loop(trace: Trace) -> bool:
+    """Return whether the route of a violation comes back to a broker, over a link that exists."""
+    assert trace.violation is not None
+    *earlier, last = dict(trace.violation.values)["path"].split(" → ")
+    nodes = trace.system.presenter.nodes(trace.model, trace.vectors[-1])
+    return last in earlier and last in nodes[earlier[-1]].neighbours
+
+
 def explain_broken_route(evidence: Evidence) -> Explanation:
     """Explain how the chain of next hops to a subscriber fails, judging by its last element."""
     subscriber = evidence.values["subscriber"]
@@ -271,7 +279,7 @@ def explain_broken_route(evidence: Evidence) -> Explanation:
             f"{before} has no route to subscriber {subscriber}, who is at {home}.",
             NO_CORRECTION,
         )
-    if last in path[:-1]:
+    if is_loop(evidence.trace):
         return Explanation(
             f"The route to subscriber {subscriber} has a loop.",
             f"It goes {route}; {subscriber} is at {home}.",

@@ -22,6 +22,7 @@ MAX_ROWS = 180  # of a trace that is shown whole
 MAX_MESSAGE_ROWS = 240  # of a failed assertion
 END_ROWS = 50
 PART_ROWS = 25  # of the start, of a cycle's start, and of the steps that name the event
+MAX_BRIEF_ROWS = END_ROWS + 2 * PART_ROWS  # or else `-v`, being folded, could be the shorter
 KEPT_LINES = 5  # at each end of a step or the conclusion
 KEPT_WORDS = 16  # at each end of a line
 

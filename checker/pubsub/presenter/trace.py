@@ -12,13 +12,13 @@ from roamcheck.checker.core.presenter.export import itf_value
 from roamcheck.checker.core.support.output import HandlerOutput
 from roamcheck.checker.core.support.text import wrap_lines
 from roamcheck.checker.core.traces.fates import DELIVERED, DROPPED, LOST
+from roamcheck.checker.core.traces.marks import property_places
 from roamcheck.checker.core.traces.trace import (
     UNFOLDING,
     Presenter,
     Trace,
     TraceStep,
     note_lines,
-    property_places,
 )
 from roamcheck.checker.core.traces.tracking import TrackedMessage, track_messages
 from roamcheck.checker.core.verdicts.failures import INDENT
@@ -43,9 +43,25 @@ from roamcheck.spec.readings import SINCE_TIMESTAMP
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 from .brief import Relevance, brief_conclusion, cited, in_words, message_notation
-from .changes import NeighbourChange, NodeChange, QueueChange, Topic, diff_states, format_slot
+from .changes import (
+    NeighbourChange,
+    NodeChange,
+    QueueChange,
+    RouteChange,
+    Topic,
+    diff_states,
+    format_slot,
+)
 from .explanations import EXPLAINERS, explain_violation
-from .folding import MAX_ROWS, clipped, clipped_line, folded_steps, rows, shown_positions
+from .folding import (
+    MAX_BRIEF_ROWS,
+    MAX_ROWS,
+    clipped,
+    clipped_line,
+    folded_steps,
+    rows,
+    shown_positions,
+)
 from .own_fields import as_set, as_table, own_names
 from .places import variant_places
 from .scenario import MOVES
@@ -167,9 +183,13 @@ class PubSubPresenter(Presenter):
         papers: dict[str, None] = {}
 
         def brief(step: TraceStep, shows_sends: bool = False) -> list[str]:
-            changes = (each for each in step.changes if relevance.includes(step, each, shows_sends))
-            # The routes of a subscriber's filters change together, and read alike.
-            texts = dict.fromkeys(in_words(each) or _change_text(step, each) for each in changes)
+            texts: list[str | None] = []
+            for change in step.changes:
+                if relevance.includes(step, change, shows_sends):
+                    text = in_words(change) or _change_text(step, change)
+                    # The routes of a subscriber's filters change together, and read alike.
+                    if not isinstance(change, RouteChange) or text not in texts:
+                        texts.append(text)
             sentence = with_place(step) if step.error is None else step
             return [f"{step.number:>4}  {sentence}", *(INDENT + text for text in texts if text)]
 
@@ -188,7 +208,7 @@ class PubSubPresenter(Presenter):
 
         with HandlerOutput().diverted(runs_own_handlers=True):
             conclusion = brief_conclusion(trace, self.config)
-            steps, is_folded = self.fitted(trace, brief, with_citation, conclusion)
+            steps, is_folded = self.fitted(trace, brief, with_citation, conclusion, MAX_BRIEF_ROWS)
         title = f"notation (algorithms of {next(iter(papers))})" if papers else "notation"
         notation = section(title, [*message_notation(shown), *symbols_in(steps)])
         # In a few steps, the moves are easy to spot.
@@ -211,14 +231,19 @@ class PubSubPresenter(Presenter):
         return "\n".join([*lines, steps])
 
     def fitted(
-        self, trace: Trace, plain: StepLines, with_citation: StepLines, conclusion: list[str]
+        self,
+        trace: Trace,
+        plain: StepLines,
+        with_citation: StepLines,
+        conclusion: list[str],
+        max_rows: int = MAX_ROWS,
     ) -> tuple[str, bool]:
         """Return the text of the steps and the conclusion, and whether it had to be folded.
 
         The `plain` lines decide that, since each citation takes another run of its step.
         """
         texts = [*map(plain, trace.steps)]
-        if trace.shows_every_step or rows(self.join(trace, texts, conclusion)) <= MAX_ROWS:
+        if trace.shows_every_step or rows(self.join(trace, texts, conclusion)) <= max_rows:
             return self.join(trace, [*map(with_citation, trace.steps)], conclusion), False
         shown = {k: with_citation(trace.steps[k]) for k in sorted(shown_positions(trace, texts))}
         return self.join(trace, [*folded_steps(trace, shown)], clipped(conclusion)), True

@@ -27,7 +27,7 @@ from roamcheck.app.pages.explorer import Explorer
 from roamcheck.checker.core.presenter import export
 from roamcheck.checker.core.results.replay import Execution, build_trace
 from roamcheck.checker.core.verdicts.verdict import Violated
-from roamcheck.checker.explorer.outlook import Lookahead
+from roamcheck.checker.explorer.outlook import Lookahead, Prospect
 from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
 from roamcheck.checker.pubsub.presenter.explanations import EXPLAINERS, explain_violation
 from roamcheck.checker.pubsub.presenter.trace import config_of
@@ -133,13 +133,13 @@ def test_violation_is_avoidable_before_the_point_of_no_return_and_inevitable_aft
     before, after = (Lookahead(trace.model, prop).outlook_from(states[n]) for n in (step - 1, step))
     assert before is not None
     assert after is not None
-    assert (before.label, after.label) == ("can fail", "must fail")
+    assert (Prospect.of(before), Prospect.of(after)) == ("can fail", "must fail")
 
 
 def test_a_page_has_no_critical_step_if_the_search_for_it_runs_out_of_time(monkeypatch) -> None:
     trace = replay(next(path for path in TRACES if path.stem == "modular.no-duplicate"))
     assert "Unavoidable after step 6" in page_export.view_of(trace).detail
-    monkeypatch.setattr("roamcheck.checker.explorer.outlook.MAX_CPU_SECONDS", -1)
+    monkeypatch.setattr("roamcheck.app.pages.builder.MAX_CPU_SECONDS", -1)
     assert "Unavoidable" not in page_export.view_of(trace).detail
 
 
@@ -151,9 +151,9 @@ def test_explorer_failure_prediction_does_not_depend_on_earlier_queries() -> Non
     lookahead, start = Lookahead(model, prop), model.initial_states[0]
     after = [fire(model, step, start) for step in model.steps]
     states = [state for state in after if not isinstance(state, Disabled) and state != start]
-    names = [lookahead.outlook_from(state).label for state in states]  # type: ignore[union-attr]
+    names = [Prospect.of(lookahead.outlook_from(state)) for state in states]
     assert sorted(names) == ["can fail", "must fail"]
-    assert [lookahead.outlook_from(state).label for state in states] == names  # type: ignore[union-attr]
+    assert [Prospect.of(lookahead.outlook_from(state)) for state in states] == names
 
 
 @dataclass(frozen=True)
@@ -180,7 +180,7 @@ def test_explorer_calls_a_violation_avoidable_if_an_infinite_execution_avoids_it
     model = check(net).model
     outlook = Lookahead(model, model.properties[0]).outlook_from(model.initial_states[0])
     assert outlook is not None
-    assert outlook.label == "can fail"
+    assert Prospect.of(outlook) == "can fail"
 
 
 def network_of(example: str) -> Network:

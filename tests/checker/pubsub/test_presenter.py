@@ -38,7 +38,7 @@ def test_trace_text_shows_message_payloads_and_routing_table_changes():
 
 def test_trace_steps_have_pseudocode_citations_that_the_legend_defines_once():
     trace = replayed("figure-4")
-    text, _, legend = str(trace).partition("\n   pseudocode lines:\n")
+    _, legend, text = re.split(r"   pseudocode lines:\n|\n(?=   1  )", str(trace))
     names = dict(line.split(maxsplit=1) for line in legend.splitlines())
     assert len(names) == len(legend.splitlines()) == len(set(names.values()))
     tags = re.findall(r"^ +\d+  .*   \[([^]]*)\]$", text, re.MULTILINE)

@@ -25,7 +25,8 @@ from roamcheck import __version__
 from roamcheck.checker.core.storage import jsonlines
 from roamcheck.checker.core.support.hash_seed import RANDOM, sample_hash
 from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.trace import Trace, remembering
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.wording.changes import remembering
 from roamcheck.model.compiler.layout import without_origin
 from roamcheck.model.formats import (
     NETWORK_TRACE,

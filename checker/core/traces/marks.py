@@ -1,0 +1,45 @@
+"""What points a reader to the cause of a violation: the critical step, and the user's lines."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from inspect import unwrap
+from typing import Any
+
+from roamcheck.checker.core.support.text import wrap_lines
+from roamcheck.checker.core.verdicts.failures import INDENT, tested_frames
+from roamcheck.nodes.analysis.origins import library_root, location, origin_of, short_path
+
+CRITICAL = "◆"
+# The search for the critical step must not slow a small check. Counts keep the text the same on
+# every machine, and the CPU time only guards against slow handlers.
+LOOKAHEAD_STEPS = 5_000  # that it tries, enabled or not
+LOOKAHEAD_SECONDS = 0.5
+
+
+def marked_lines(number: int, lines: Sequence[str]) -> list[str]:
+    """Mark the lines of the critical step. A fold may have taken their place."""
+    if not lines or not lines[0].startswith(f"{number:>4}  "):
+        return [*lines, f"{CRITICAL}     after step {number}, the violation is unavoidable"]
+    first, *rest = *wrap_lines(lines[:1]), *lines[1:]
+    meaning = f"{INDENT}from here on, the violation is unavoidable"
+    return [CRITICAL + first.removeprefix(" "), *rest, meaning]
+
+
+def property_places(functions: Iterable[Any]) -> list[str]:
+    """Return where the user has defined these functions of a property."""
+    places = []
+    for function in functions:
+        plain = unwrap(getattr(function, "func", function))  # of a `partial`
+        if hasattr(plain, "__code__") and origin_of(plain.__globals__).is_checked:
+            places.append(f"{location(plain.__code__, None)} ({plain.__name__})")
+    return places
+
+
+def raising_place(error: BaseException) -> str | None:
+    """Return the innermost line of the user's in a traceback, or else that of a library."""
+    frames = tested_frames(error)
+    if not frames:
+        return None
+    *_, frame = [each for each in frames if library_root(each.filename) is None] or frames
+    return f"{short_path(frame.filename)}:{frame.lineno} ({frame.name})"

@@ -26,11 +26,11 @@ from roamcheck.nodes.errors import RoamcheckError
 
 SIGPIPE_EXIT_CODE = 128 + 13  # what a shell reports for a process killed by SIGPIPE
 SECTIONS = {  # heading in --help -> command name -> (module, attribute, summary)
-    "Check your protocol": {
+    "Check your protocol, a published one, or a variant": {
         "init": ("init", "init", "Write a commented starter model, or an example."),
         "check": ("check", "check", "Explore every state and give a verdict for each property."),
         "hunt": ("hunt", "hunt", "Run it on many random networks, and shrink each failure."),
-        "prove": ("papers.prove", "prove", "Prove that routes form no loop, at any size."),
+        "prove": ("papers.prove", "prove", "Prove invariants by induction, such as loop freedom."),
         "replay": (
             "replay",
             "replay_command",
@@ -48,13 +48,8 @@ SECTIONS = {  # heading in --help -> command name -> (module, attribute, summary
             "probability",
             "Compute how likely each violation is under random loss.",
         ),
-        "sweep": ("sweep", "sweep", "Check many combinations of a model's parameters."),
-        "report": ("sweep_report", "sweep_report", "Summarize the results of a sweep."),
-    },
-    "Run it over sockets": {
-        "run": ("run", "run", "Run the nodes as processes that communicate over TCP."),
-        "serve": ("serve", "serve", "Run one node, for a run on several machines."),
-        "validate": ("validate", "validate", "Check that logs are an execution of the model."),
+        "sweep": ("sweep", "sweep", "Check many parameters, scenarios, protocols or readings."),
+        "report": ("sweep_report", "sweep_report", "Summarize a sweep, and compare its protocols."),
     },
     "Study the bundled publish/subscribe protocols": {
         "list": (
@@ -67,14 +62,16 @@ SECTIONS = {  # heading in --help -> command name -> (module, attribute, summary
             "scenarios_group",
             "List, show, validate or enumerate scenarios.",
         ),
-        "prove": ("papers.prove", "prove", "Prove invariants by induction, with Z3."),
-        "sweep": ("sweep", "sweep", "Check many scenarios, protocols and readings."),
-        "report": ("sweep_report", "sweep_report", "Summarize a sweep, and compare its protocols."),
         "evaluate": (
             "papers.evaluate",
             "evaluate",
             "Repeat the papers' simulations and compare the results.",
         ),
+    },
+    "Run a protocol over sockets": {
+        "run": ("run", "run", "Run the nodes as processes that communicate over TCP."),
+        "serve": ("serve", "serve", "Run one node, for a run on several machines."),
+        "validate": ("validate", "validate", "Check that logs are an execution of the model."),
     },
 }
 COMMANDS = {name: entry for section in SECTIONS.values() for name, entry in section.items()}
@@ -211,7 +208,11 @@ class LazyGroup(click.Group):
 @click.group(
     cls=LazyGroup,
     context_settings={"help_option_names": ["-h", "--help"]},
-    epilog="Example: roamcheck init && roamcheck check protocol.py",
+    epilog=(
+        "\b\nExamples:\n"
+        "  roamcheck check client-then-broker             MFT-PubSub loses an event\n"
+        "  roamcheck init && roamcheck check protocol.py  a protocol of your own"
+    ),
 )
 @click.version_option(__version__, prog_name="roamcheck")
 def commands() -> None:

@@ -70,6 +70,7 @@ def check_system(
     progress: Observer | None = None,
     *,
     diagnoses: bool = True,
+    diagnoses_interrupt: bool = True,
     choose_merging: bool = True,
     counts_guards: bool = False,
     on_violation: ViolationListener | None = None,
@@ -80,7 +81,8 @@ def check_system(
     """Explore the system's state space and return a verdict for each selected property.
 
     `diagnoses` explains a search that takes long or stops at a limit, which takes a little time.
-    A runtime may then also look for violations in a way of its own.
+    A runtime may then also look for violations in a way of its own. `diagnoses_interrupt=False`
+    leaves the time limit and Ctrl-C to a caller that has several searches to choose from.
 
     With `choose_merging=False`, dict orders of class nodes are merged only if the system already
     does so, as one that replays a trace may. `counts_guards` fills `Result.uncovered_guards`.
@@ -103,6 +105,7 @@ def check_system(
             replace(options, seconds=None),
             progress,
             diagnoses=diagnoses,
+            diagnoses_interrupt=diagnoses_interrupt,
             choose_merging=choose_merging,
             counts_guards=counts_guards,
             on_violation=on_violation,
@@ -148,7 +151,10 @@ def check_system(
         return result
     is_explained = check.endless_moves is not None and check.endless_moves.has_refused
     if diagnoses and not result.stats.complete and not is_explained:
-        result = diagnostician(builder, options).explained(result)
+        explainer = diagnostician(builder, options)
+        if diagnoses_interrupt and result.stats.interrupted:
+            result = explainer.explained_briefly(result)
+        result = explainer.explained(result)
     began = monotonic()
     for meaning in builder.review().other_meanings():
         result = compared(result, meaning, engine, options)

@@ -8,5 +8,6 @@ of its own, on a separate build of the model, and is the same for every engine:
    they fall into. `parts.py` tells what has grown.
 2. If nothing grows, `sizes.py` counts the states with and without each fault budget and the clocks.
 
-The work is limited in steps, never in seconds, so the outcome is repeatable. It affects no verdict.
+The work is limited in steps, so the outcome is repeatable. After `--seconds` or Ctrl-C, the clock
+limits it too. It affects no verdict.
 """

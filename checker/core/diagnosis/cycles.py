@@ -12,7 +12,7 @@ have a bound that no number of rounds reveals, so its growth is reported as obse
 from __future__ import annotations
 
 from collections import Counter, deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from itertools import cycle, groupby, pairwise
@@ -26,7 +26,7 @@ from roamcheck.checker.core.presenter.presenter import NodePresenter, presenter_
 from roamcheck.checker.core.results.replay import Execution, execute_step
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.traces.trace import TraceStep
-from roamcheck.checker.core.verdicts.diagnosis import GrowingCycle
+from roamcheck.checker.core.verdicts.diagnosis import Diagnosis, GrowingCycle
 from roamcheck.model.compiler.layout import state_runtime
 from roamcheck.model.interface import Disabled, Model, Slot, State, Step, fire
 from roamcheck.model.network import ALL, Network, network_runtime
@@ -126,8 +126,13 @@ class CycleSearch:
         self.bounded: set[tuple[frozenset[int], str]] = set()  # the keys of cycles that ended
         self.growth: Execution | None = None  # some rounds of the cycle that `run` has returned
 
-    def run(self) -> tuple[GrowingCycle | None, int]:
-        """Return a growing cycle if there is one, and the number of runs if all of them ended."""
+    def run(
+        self, keep: Callable[[Diagnosis], None] | None = None
+    ) -> tuple[GrowingCycle | None, int]:
+        """Return a growing cycle if there is one, and the number of runs if all of them ended.
+
+        `keep` gets the first cycle that grows for `MIN_ROUNDS`, which takes a fraction of the time.
+        """
         for _ in range(BATCHES if self.starts else 0):
             candidates = []
             try:
@@ -135,13 +140,16 @@ class CycleSearch:
                     candidate = self.sample(takes_turns=number % 2 == 1, neglects=number % 4 == 0)
                     if candidate:
                         candidates.append(candidate)
+                    if candidate and keep and (early := self.confirm(candidate, MIN_ROUNDS)):
+                        keep(Diagnosis(early))
+                        keep = None
             except OutOfSteps:  # the last run was cut short, which matters if it was unusually long
                 self.has_open_run |= self.run_length > 2 * self.longest_ended
             candidates.sort(key=lambda each: (not each.is_endless, len(each.steps)))
             for candidate in candidates:
                 if candidate.key in self.bounded:
                     continue
-                if found := self.confirm(candidate):
+                if found := self.confirm(candidate, MAX_ROUNDS):
                     return found, 0
                 if self.budget.steps < 0:
                     return None, 0
@@ -311,7 +319,7 @@ class CycleSearch:
                 return part
         return None
 
-    def confirm(self, candidate: Candidate) -> GrowingCycle | None:
+    def confirm(self, candidate: Candidate, max_rounds: int) -> GrowingCycle | None:
         """Return the cycle in words, unless more rounds show that its growth ends."""
         states = [*candidate.states]
         part: GrownPart | None = candidate.part
@@ -319,7 +327,7 @@ class CycleSearch:
             # This has its own allowance, so that the sample runs cannot leave it without steps.
             granted = max(4 * MAX_ROUNDS, 2 * MIN_ROUNDS * len(candidate.steps))
             allowance = replace(self.budget, steps=granted)
-            most = min(MAX_ROUNDS, diagnosis_of(network_runtime(self.network)).max_rounds)
+            most = min(max_rounds, diagnosis_of(network_runtime(self.network)).max_rounds)
             try:
                 goes_on = self.pump(candidate.steps, states, most, allowance)
             except OutOfSteps:
@@ -333,13 +341,16 @@ class CycleSearch:
         rounds = candidate.rounds or candidate.steps * min(len(states) - 1, MIN_ROUNDS)
         self.growth = replace(candidate.stem, steps=candidate.stem.steps + rounds)
         steps = self.executed(candidate.steps, states[0])
+        sentences = tuple(in_words(steps))
         found = GrowingCycle(
             part=part.name,
             adds=part.adds,
-            steps=tuple(in_words(steps)),
+            steps=sentences,
             rounds=len(states) - 1,
             is_endless=candidate.is_endless,
             advice=self.advice(part, steps),
+            path=part.path,
+            length=len(sentences),
         )
         return self.with_counter_advice(found, states) if part.queue is None else found
 

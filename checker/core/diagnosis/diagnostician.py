@@ -5,12 +5,14 @@ from __future__ import annotations
 from dataclasses import replace
 from math import inf
 from typing import TYPE_CHECKING
+from weakref import WeakKeyDictionary
 
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.support.system_memory import OUT_OF_MEMORY
 from roamcheck.checker.core.support.text import escape_controls, wrap_words
+from roamcheck.checker.core.support.time_limit import is_out_of_time, run_in_overtime
 from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.verdict import Progress
@@ -22,6 +24,9 @@ if TYPE_CHECKING:
 NOTE_WIDTH = 80
 UNFINISHED = "the search did not finish"
 NOTE_EFFORT = 4_000  # states in one count; few, because the search may yet finish
+OVERTIME = 2.0  # seconds after `--seconds` or Ctrl-C, when the user is waiting for the end
+# What the note of each running search has said. A slow model could not repeat that in overtime.
+NOTED: WeakKeyDictionary[ModelBuilder, Diagnosis] = WeakKeyDictionary()
 
 
 @record()
@@ -41,10 +46,12 @@ class Diagnostician:
         total = diagnosis.states
         # No limit is in the way, so the time goes elsewhere, such as into starting Spark's jobs.
         if total is not None and total <= (self.options.max_states or inf):
+            NOTED[self.builder] = diagnosis
             return f"the model has {total:,} state{'s' * (total != 1)} in all"
         return self.note_text(diagnosis)
 
     def note_text(self, diagnosis: Diagnosis, *warnings: str) -> str:
+        NOTED[self.builder] = diagnosis
         if self.state_limit is None:
             diagnosis = replace(diagnosis, limit="max_memory")
         return self.after_outlook([*diagnosis.lines(is_running=True), *warnings])
@@ -74,6 +81,17 @@ class Diagnostician:
             stats = replace(stats, interrupted=True)
         return replace(result, stats=stats)
 
+    def explained_briefly(self, result: Result) -> Result:
+        """Return the result of an interrupted search with its diagnosis, if that comes in time."""
+        system = self.builder.system
+        if not isinstance(system, NetworkSystem) or self.has_answer(result):
+            return result
+        diagnosis = brief_diagnosis(system, result.stats.states, NOTED.get(self.builder))
+        return replace(result, stats=replace(result.stats, diagnosis=diagnosis))
+
+    def has_answer(self, result: Result) -> bool:
+        return self.options.first and result.exit_code is ExitCode.VIOLATED
+
     def limit_of(self, result: Result) -> str:
         """Return the option to raise, for a search that a limit has stopped."""
         if result.stats.stopped is not None:
@@ -88,9 +106,7 @@ class Diagnostician:
         """Name the limit that stopped the search. None if something else ended it."""
         stats = result.stats
         options = self.options
-        if stats.interrupted:
-            return None
-        if options.first and result.exit_code is ExitCode.VIOLATED:
+        if stats.interrupted or self.has_answer(result):
             return None
         if stats.stopped is not None:
             is_memory = OUT_OF_MEMORY in stats.stopped or "--max-memory" in stats.stopped
@@ -100,3 +116,22 @@ class Diagnostician:
         if options.max_depth is not None and stats.depth >= options.max_depth:
             return f"it reached the limit of depth {options.max_depth:,} (--max-depth)"
         return None
+
+
+def brief_diagnosis(
+    system: NetworkSystem, searched: int, noted: Diagnosis | None = None
+) -> Diagnosis | None:
+    """Return what `OVERTIME` reveals about a search that the time limit or a signal has stopped."""
+    limit = "seconds" if is_out_of_time() else None
+    found = [] if noted is None else [noted]
+
+    def experiment() -> None:
+        from .explain import diagnose
+
+        found.append(diagnose(system, searched, NOTE_EFFORT, keep=found.append))
+
+    if noted is None and searched:
+        is_trusted = run_in_overtime(experiment, OVERTIME)
+        if not is_trusted:
+            return None
+    return replace(found[-1], limit=limit) if found else None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 from math import inf
 from typing import TYPE_CHECKING
@@ -34,11 +35,16 @@ MIN_SAMPLE_STEPS = 4_000
 
 
 def diagnose(
-    system: NetworkSystem, searched: int, max_effort: int = MAX_EFFORT, seconds: float = inf
+    system: NetworkSystem,
+    searched: int,
+    max_effort: int = MAX_EFFORT,
+    seconds: float = inf,
+    keep: Callable[[Diagnosis], None] | None = None,
 ) -> Diagnosis:
     """Return why the search of `system` goes on after `searched` states.
 
-    Raises OutOfTime after `seconds` of CPU time.
+    Raises OutOfTime after `seconds` of CPU time. `keep` gets each interim diagnosis, for a caller
+    that may not wait for the last.
     """
     max_effort = min(max_effort, diagnosis_of(system.runtime).max_effort)
     effort = min(max(EFFORT_PER_STATE * searched, MIN_EFFORT), max_effort)
@@ -57,17 +63,20 @@ def diagnose(
         with counting(ledger):
             if ledger is not None:
                 exact = replace(exact, network=network_with_numbers(system))
-            cycle, runs = exact.with_model(lambda model: CycleSearch(model, network, budget).run())
+            cycle, runs = exact.with_model(
+                lambda model: CycleSearch(model, network, budget).run(keep)
+            )
         if cycle is not None or (ledger is not None and ledger.families):  # ints cannot be counted
             return Diagnosis(cycle)
+        if keep is not None:
+            keep(Diagnosis(runs=runs))
         builder = CountingBuilder(system)
         whole = count_states(builder, effort, deadline)
-        return Diagnosis(
-            states=whole.states if whole.is_complete else None,
-            runs=runs,
-            factors=tuple(factors(builder, whole, searched, effort, deadline)),
-            advice=whole.advice,
-        )
+        states = whole.states if whole.is_complete else None
+        counted = Diagnosis(states=states, runs=runs, advice=whole.advice)
+        if keep is not None:
+            keep(counted)
+        return replace(counted, factors=tuple(factors(builder, whole, searched, effort, deadline)))
     except OutOfTime:
         raise
     except (RoamcheckError, MemoryError):  # in states that the search may never have reached

@@ -27,6 +27,7 @@ class GrownPart:
     adds: str | None = None  # in each round
     queue: Slot | None = None  # its slot, if it is a queue that got longer
     advice: str | None = None  # if this kind of part has fixes of its own
+    path: str | None = None  # of an attribute, such as "a.log"
 
 
 class RuntimeDiagnosis:

@@ -129,7 +129,11 @@ class Parts:
                 continue
             if attribute:
                 live = [getattr(live_node(value.node), attribute, None) for value in values]
-                yield GrownPart(f"attribute {attribute} of {label}", added_amount(live, rounds))
+                yield GrownPart(
+                    f"attribute {attribute} of {label}",
+                    added_amount(live, rounds),
+                    path=f"{label}.{attribute}",
+                )
             else:
                 yield GrownPart(f"content of a message in {label}" if slot in self.queues else name)
 

@@ -1,4 +1,4 @@
-"""Run the diagnosis for a check: once if the search takes long, and when it stops at a limit."""
+"""Run the diagnosis for a check: once if the search takes long, and when it stops early."""
 
 from __future__ import annotations
 

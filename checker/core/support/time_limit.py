@@ -16,7 +16,7 @@ from __future__ import annotations
 import os
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from time import monotonic
 from typing import TypeVar
 
@@ -27,6 +27,7 @@ from .options import require_seconds
 
 T = TypeVar("T")
 SECONDS_TO_POLL = 2.0  # from the deadline until the first forced stop
+OVERTIME_TO_POLL = 0.5  # the same for `run_in_overtime`, which has no result to lose
 WATCH_INTERVAL = 0.1  # seconds
 MIN_SECONDS_LEFT = 1e-9  # a sampling search takes no limit of 0
 OWN_CATCHERS = ("roamcheck", "contextlib")  # the latter for a `suppress` of ours
@@ -163,3 +164,25 @@ def never_forced() -> Iterator[None]:
     finally:
         limit.force_at = max(limit.force_at, monotonic() + SECONDS_TO_POLL)
         limit.shields -= 1
+
+
+def is_out_of_time() -> bool:
+    """Return whether a time limit, as opposed to a signal, has interrupted this thread's work."""
+    limit = THREAD.time_limit
+    return isinstance(limit, TimeLimit) and limit.has_stopped
+
+
+def run_in_overtime(work: Callable[[], object], seconds: float) -> bool:
+    """Give optional work `seconds` after an interrupt. Ctrl-C ends it, and is not raised again.
+
+    Return False if the model has caught the forced stop, so that the work cannot be trusted.
+    """
+    limit = TimeLimit(seconds)
+    limit.force_at = limit.deadline + OVERTIME_TO_POLL
+    try:
+        with never_forced(), suppress(TimeLimitReached):
+            limit.run(work)
+    except KeyboardInterrupt:
+        if THREAD.time_limit is not None:  # or the command would go on to its next model
+            THREAD.time_limit.has_seen_signal = True
+    return not limit.was_swallowed

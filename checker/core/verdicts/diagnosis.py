@@ -5,6 +5,9 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass
 from typing import Any
 
+from roamcheck.checker.core.support.facts import Fact, detail, labelled
+from roamcheck.checker.core.support.text import plural
+
 MAX_STEPS_SHOWN = 10
 
 
@@ -19,26 +22,45 @@ class GrowingCycle:
     is_endless: bool  # proved: each round leaves all else as it was, so another can follow
     advice: str
     fixes: tuple[str, ...] = ()  # lines of code to choose from, to which the advice leads up
+    path: str | None = None  # of an attribute, such as "a.log"
+    length: int | None = None  # None if `steps` only lists the kinds of step in a round
 
     def to_json(self) -> dict[str, Any]:
-        return asdict(self) | {"steps": [*self.steps], "fixes": [*self.fixes]}
+        record = asdict(self) | {"steps": [*self.steps], "fixes": [*self.fixes]}
+        del record["path"], record["length"]  # they only shorten the sentence of `cause`
+        return record
 
-    def lines(self, option: str) -> list[str]:
+    @property
+    def effect(self) -> str:
+        return "adds to it" if self.adds is None else f"adds {self.adds}"
+
+    def cause(self) -> str:
+        part = self.path or f"the {self.part}"
+        cycle = "a cycle" if self.length is None else f"a cycle of {plural(self.length, 'step')}"
+        growth = f"{part} keeps growing: each round of {cycle} {self.effect}"
+        if self.is_endless:
+            return f"{growth}, so the model is infinite"
+        return f"{growth}, for at least {plural(self.rounds, 'round')}"
+
+    def lines(self, option: str | None) -> list[str]:
         if self.is_endless:
             claim = f"The {self.part} keeps growing, so the model is infinite."
         else:
             claim = f"The {self.part} was still growing after {self.rounds:,} rounds of a cycle."
-        effect = "adds to it" if self.adds is None else f"adds {self.adds}"
         steps = [*self.steps[:MAX_STEPS_SHOWN]]
         if hidden := len(self.steps) - len(steps):
             steps.append(f"and {hidden} more")
-        cycle = [claim, f"Each round of this cycle {effect}:", *(f"    {s}" for s in steps)]
+        cycle = [claim, f"Each round of this cycle {self.effect}:", *(f"    {s}" for s in steps)]
+        return [*cycle, *self.remedies(option)]
+
+    def remedies(self, option: str | None) -> list[str]:
         if self.fixes:
-            return [*cycle, self.advice, *(f"    {fix}" for fix in self.fixes)]
+            return [self.advice, *(f"    {fix}" for fix in self.fixes)]
         if self.is_endless:
-            return [*cycle, f"{self.advice} Raising {option} cannot end the search."]
-        higher = f"If it has a higher bound already, lower that or raise {option}."
-        return [*cycle, f"{self.advice} {higher}"]
+            futile = "Waiting longer" if option is None else f"Raising {option}"
+            return [f"{self.advice} {futile} cannot end the search."]
+        further = "wait longer" if option is None else f"raise {option}"
+        return [f"{self.advice} If it has a higher bound already, lower that or {further}."]
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,7 +104,7 @@ class Diagnosis:
     states: int | None = None  # of the whole model, if it was small enough to count
     runs: int = 0  # sample executions, if all of them ran out of new values; otherwise 0
     factors: tuple[Factor, ...] = ()  # the largest first
-    limit: str = "max_states"  # the option that stops the search
+    limit: str | None = "max_states"  # the option that stops the search; None for a signal
     advice: tuple[str, ...] = ()  # on settings of the nodes that multiply the states
 
     @property
@@ -94,25 +116,51 @@ class Diagnosis:
             return "finite"
         return "looks-finite" if self.runs else "unknown"
 
-    def lines(self, is_running: bool = False) -> list[str]:
-        """Return paragraphs for the user. The steps of a cycle are indented."""
-        option = f"--{self.limit.replace('_', '-')} ({self.limit} in Python)"
+    @property
+    def option(self) -> str | None:
+        return self.limit and f"--{self.limit.replace('_', '-')} ({self.limit} in Python)"
+
+    def cause(self) -> str:
+        """Return why the search did not end, as the sentence below a verdict."""
         if self.cycle is not None:
-            return self.cycle.lines(option)
+            return self.cycle.cause()
         if self.states is not None:
-            claim = f"The model is finite: it has {self.states:,} states."
-        elif self.runs:
-            claim = (
-                f"All {self.runs} sample runs stopped growing, but a value may"
-                " still grow in other runs, such as a count during a long outage."
+            return f"the model is finite: it has {self.states:,} states"
+        if self.runs:
+            return (
+                f"all {self.runs} sample runs stopped growing, but a value may"
+                " still grow in other runs, such as a count during a long outage"
             )
+        return "the model may be infinite or just large: sample runs did not tell which"
+
+    def facts(self) -> list[Fact]:
+        """Return the rows that go with `cause`."""
+        steps = () if self.cycle is None else self.cycle.steps
+        return [
+            *(detail("cycle", step) for step in steps),
+            *(labelled("size", factor.line()) for factor in self.factors),
+            *(labelled("advice", line) for line in self.remedies()),
+        ]
+
+    def lines(self, is_running: bool = False) -> list[str]:
+        """Return paragraphs for a note or for JSON. The steps of a cycle are indented."""
+        if self.cycle is not None:
+            return self.cycle.lines(self.option)
+        factors = (factor.line() for factor in self.factors)
+        return [f"{self.cause().capitalize()}.", *factors, *self.remedies(is_running)]
+
+    def remedies(self, is_running: bool = False) -> list[str]:
+        option = self.option
+        if self.cycle is not None:
+            return self.cycle.remedies(option)
+        if option is None:
+            last = "Wait longer, or make the model smaller."
+        elif self.limit == "max_memory":
+            last = f"States beyond {option} go to disk. To save time, make the model smaller."
         else:
-            claim = "The model may be infinite or just large: sample runs did not tell which."
-        verb = "If the search stops there, raise" if is_running else "Raise"
-        advice = f"{verb} {option}, or make the model smaller."
-        if self.limit == "max_memory":
-            advice = f"States beyond {option} go to disk. To save time, make the model smaller."
-        return [claim, *(factor.line() for factor in self.factors), *self.advice, advice]
+            verb = "If the search stops there, raise" if is_running else "Raise"
+            last = f"{verb} {option}, or make the model smaller."
+        return [*self.advice, last]
 
     def to_json(self) -> dict[str, Any]:
         return {

@@ -7,11 +7,14 @@ from dataclasses import dataclass, replace
 from functools import partial
 from time import monotonic
 
+from roamcheck.checker.core.diagnosis.diagnostician import brief_diagnosis
 from roamcheck.checker.core.diagnosis.run import with_note
+from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.out_of_time import in_time
 from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.support.time_limit import TimeLimit
+from roamcheck.checker.core.verdicts.diagnosis import Diagnosis
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.gate import Gate
 from roamcheck.checker.core.verdicts.verdict import Holds, HoldsWithin, Progress, Unknown
@@ -76,6 +79,8 @@ def check_graph_scopes(
         is_interrupted = True
     results = search.results
     stats = stats_of(system.scopes, search.scopes, is_interrupted, monotonic() - began)
+    if is_interrupted and not (search.has_diagnosed or search.is_over):
+        stats = replace(stats, diagnosis=diagnosis_of_largest(results))
     stats = with_details(stats, results, system.scopes[0].total())
     judged = [name for name in search.verdicts if name != NO_EXCEPTION]
     names = dict.fromkeys((*system.property_names(), *judged, *search.traces))
@@ -101,6 +106,18 @@ def check_graph_scopes(
     return result.gated(Gate.of(options.strict, options.accept))
 
 
+def diagnosis_of_largest(results: Sequence[Result]) -> Diagnosis | None:
+    """Diagnose the largest open search. The one that was interrupted may only just have begun."""
+    unfinished = (each for each in results if not each.stats.complete)
+    largest = max(unfinished, key=lambda each: each.stats.states, default=None)
+    if largest is None:
+        return None
+    assert isinstance(largest.system, NetworkSystem)
+    diagnosis = brief_diagnosis(largest.system, largest.stats.states)
+    # That one group of graphs is finite says nothing of the others.
+    return None if diagnosis is None or diagnosis.kind == "finite" else diagnosis
+
+
 def with_details(stats: ScopesStats, results: Sequence[Result], total: str) -> ScopesStats:
     parts = [each.stats for each in results]
     # A search names `concurrent_moves`, a constraint or a capacity, but not its `at_most`.
@@ -108,7 +125,7 @@ def with_details(stats: ScopesStats, results: Sequence[Result], total: str) -> S
     if bounds and total:
         bounds = f"{total} and {bounds}"
     bounds = bounds or stats.bounds or ""
-    diagnosis = next((each.diagnosis for each in parts if each.diagnosis), None)
+    diagnosis = next((each.diagnosis for each in parts if each.diagnosis), stats.diagnosis)
     notes = [*dict.fromkeys(note for each in parts for note in each.notes)]
     if stats.complete:
         notes.append(f"bounded by {bounds}: the verdicts cover only runs within that bound")
@@ -119,7 +136,7 @@ def with_details(stats: ScopesStats, results: Sequence[Result], total: str) -> S
         collision_bound=min(1.0, sum(each.collision_bound for each in parts)),
         bounds=bounds,
         diagnosis=diagnosis,
-        notes=(*notes, *(diagnosis.lines() if diagnosis else ())),
+        notes=tuple(notes),
     )
 
 

@@ -82,7 +82,8 @@ def test_growing_channel_is_named_with_its_cycle(engine, order):
     assert record["cycle"]["part"] == "channel a→b"
     assert record["cycle"]["adds"] == "1 'beat'"
     assert record["cycle"]["steps"] == ["a: timer beat fires"]
-    assert all(word in repr(result) for word in ("a→b", "capacity=2", "--max-states", "max_states"))
+    assert all(word in repr(result) for word in ("a→b", "capacity=2", "max_states="))
+    assert "--max-states (max_states in Python)" in record["text"]
     assert check(beacon(order=order, capacity=2)).stats.complete
 
 

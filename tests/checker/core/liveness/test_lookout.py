@@ -61,6 +61,7 @@ def options(request, monkeypatch):
 @pytest.fixture(autouse=True)
 def without_diagnosis(monkeypatch):
     monkeypatch.setattr(Diagnostician, "explained", lambda _, result: result)
+    monkeypatch.setattr(Diagnostician, "explained_briefly", lambda _, result: result)
 
 
 @pytest.fixture

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import islice
 from pathlib import Path
@@ -10,9 +10,11 @@ from time import monotonic
 from typing import Any
 
 from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.support.facts import detail, labelled
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.core.support.options import DEFAULT_RUNS
 from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.verdicts.ending import Ending, Word
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.gate import warnings_json
 from roamcheck.checker.core.verdicts.stats import Stats
@@ -61,7 +63,20 @@ class CostResult(Result):
         return cost_wording.cost_sentence(self.cost, name, config.protocol)
 
     def footer(self) -> list[str]:
-        return [cost_wording.dropout_sentence(self.cost)]
+        return [
+            labelled("pairs", cost_wording.dropout_sentence(self.cost)),
+            labelled("method", cost_wording.METHOD),
+            detail("run", f"seed {self.seed}; {self.stats.seconds:.2f} s"),
+        ]
+
+    def ending(self, is_command: bool = True, others: Sequence[Result] = ()) -> Ending:
+        return Ending(
+            Word.MEASURED if self.cost["pairs"] else Word.UNDECIDED,
+            self.summary(),
+            facts=[*self.footer(), *self.assumed, *self.gate.warning_facts(self.warnings)],
+            exit_code=self.exit_code,
+            exit_reason="the variant fails first in some pair",
+        )
 
     def to_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:
         return {

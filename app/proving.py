@@ -5,15 +5,19 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict
+from itertools import filterfalse
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.core.networks.system import unchecked_json, unchecked_lines
-from roamcheck.checker.core.results.result import NOT_STRICT, PropertyName, Result, property_name
+from roamcheck.checker.core.results.result import PropertyName, Result, property_name
+from roamcheck.checker.core.support.facts import Fact, detail
 from roamcheck.checker.core.support.text import plural, wrap_lines
+from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.core.verdicts.gate import Gate, warnings_json
+from roamcheck.checker.core.verdicts.gate import NOT_STRICT, Gate, warnings_json
+from roamcheck.checker.core.wording.closing import closing_text
 from roamcheck.checker.loader import Target, split_options, takes_params
 from roamcheck.checker.proofs.acyclic.answers import BOUNDED, PROVED, VIOLATED, ModelProof, Verdict
 from roamcheck.model.acyclic import no_hop_warning
@@ -24,13 +28,6 @@ from .options import require_z3
 
 if TYPE_CHECKING:
     from roamcheck.checker.core.traces.trace import Trace
-
-OUTCOMES = {
-    ExitCode.HOLDS: "PASSED",
-    ExitCode.VIOLATED: "FAILED",
-    ExitCode.UNDECIDED: "UNDECIDED",
-    ExitCode.INTERRUPTED: "INTERRUPTED",
-}
 
 
 class ProofResult:
@@ -103,14 +100,6 @@ class ProofResult:
     def passes(self, verdict: Verdict) -> bool:
         return self.proof.accepts(verdict) and not (self.is_strict and self.doubts(verdict))
 
-    def gate_lines(self) -> Iterator[str]:
-        if self.proof.interrupted or self.proof.exit_code:
-            return
-        yield from self.gate.unused_notes(self.warnings)
-        if not self.ok and not self.evidence():
-            is_command = self.peers_option.startswith("--")
-            yield from self.gate.advice(self.warnings, is_command=is_command)
-
     @property
     def ok(self) -> bool:
         """Whether each `acyclic` property is proved, or holds within the `peers` that you gave."""
@@ -134,10 +123,17 @@ class ProofResult:
             from roamcheck.checker.core.traces.trace import assertion_error  # slow to import
 
             traces = self.traces.values()
-            raise assertion_error(self.with_traces([*map(str, traces)]), *traces)
+            raise assertion_error(self.with_traces([each.text() for each in traces]), *traces)
 
-    def with_traces(self, traces: list[str]) -> str:
-        return "\n\n".join(filter(None, [self.summary(), *traces, self.postscript()]))
+    def with_traces(
+        self, traces: list[str], commands: Sequence[Command] = (), is_verbose: bool = False
+    ) -> str:
+        """Return the texts of the traces, followed by the closing block."""
+        ending = self.ending().adding(commands=commands)
+        # The summary of pytest quotes the first line, which should not be a step.
+        parts = [ending.headline, *traces] if traces else []
+        parts += self.explanation(is_verbose), closing_text(ending, is_verbose)
+        return "\n\n".join(filter(None, parts))
 
     def to_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:
         """Return the record that `--json` writes. `paths` has the files of the traces."""
@@ -175,33 +171,87 @@ class ProofResult:
     def __repr__(self) -> str:
         return self.with_traces([])
 
-    def postscript(self) -> str:
-        # A loop is real, while the step that the prover blames may be innocent. So this comes last.
+    def summary(self) -> str:
+        return closing_text(self.ending())
+
+    def explanation(self, is_verbose: bool = False) -> str:
+        """Return what precedes the closing block: where a proof breaks, and the warnings."""
         lines = []
         for verdict in self.proof.verdicts:
-            if verdict.answer == VIOLATED and (verdict.broken_step or verdict.obstacle):
+            # A loop is real, while the step that the prover blames may be innocent.
+            is_wanted = is_verbose or verdict.answer != VIOLATED
+            if is_wanted and (verdict.broken_step or verdict.obstacle):
                 lines.append(f"why the proof of {verdict.name} has failed:")
-                lines += [f"  {line}" for line in self.details(verdict)]
+                lines += [f"  {line}" for line in failure_lines(verdict)]
+        lines += [f"warning: {each.shown}" for each in self.warnings]
         return "\n".join(wrap_lines(lines))
 
-    def summary(self) -> str:
+    def ending(self) -> Ending:
         proof = self.proof
-        outcome = OUTCOMES[self.exit_code]
-        if self.ok and not self.passes_strict:
-            outcome += f", but {NOT_STRICT}"
-        elif self.exit_code is ExitCode.UNDECIDED and not proof.exit_code:
-            outcome += " in strict mode"
-        lines = [f"{proof.model}: {outcome}; {proof.seconds:.2f} s"]
-        lines += unchecked_lines(proof.file, proof.unchecked_networks)
-        lines += self.gate.assumptions(self.warnings)
+        is_accepted = not (proof.interrupted or proof.exit_code)
+        is_refused = is_accepted and not self.ok
+        has_loop = proof.exit_code == ExitCode.VIOLATED
+        word = Word.of(self.exit_code, has_failed=has_loop, is_refused=is_refused)
+        outcomes: dict[str, list[str]] = {}
+        for verdict in self.worst_first():
+            outcomes.setdefault(self.headline(verdict), []).append(verdict.name)
+        answers = [f"{', '.join(names)} {outcome}" for outcome, names in outcomes.items()]
+        if proof.interrupted:
+            answers.append("interrupted")
+        cause, places = ("", []) if self.ok else self.cause()
+        return Ending(
+            word,
+            f"{proof.model}: {'; '.join(answers) or 'nothing was proved'}",
+            cause=cause,
+            places=places,
+            facts=[*self.facts(is_accepted)],
+            refused=self.gate.refused(self.warnings) if is_refused else (),
+            exit_code=self.exit_code,
+        )
+
+    def worst_first(self) -> list[Verdict]:
+        verdicts = self.proof.verdicts
+        return sorted(verdicts, key=lambda each: (each.answer != VIOLATED, self.passes(each)))
+
+    def cause(self) -> tuple[str, list[str]]:
+        """Return why the result is no pass, and the lines of the model that are concerned."""
+        for verdict in filterfalse(self.passes, self.worst_first()):
+            if verdict.answer == VIOLATED:
+                trace = self.traces[verdict.name]
+                return trace.violation_line, trace.places()
+            if step := verdict.broken_step:
+                places = [f"{step.where} ({step.handler})"] if step.where else []
+                return (
+                    f"The induction fails, in a step that may be unreachable: {step.reason}",
+                    places,
+                )
+            if obstacle := verdict.obstacle:
+                return obstacle.reason, [obstacle.where] if obstacle.where else []
+            if verdict.exception is not None and self.proof.accepts(verdict):
+                trace = verdict.exception.traces[NO_EXCEPTION]
+                return trace.violation_line, trace.places()
+        return "", []
+
+    def facts(self, is_accepted: bool) -> Iterator[str]:
+        """Yield the rows of the block. `is_accepted` says that only strict mode could object."""
+        proof = self.proof
+        owners: dict[Fact, list[str]] = {}
         for verdict in proof.verdicts:
-            lines.append(f"{verdict.name}: {self.headline(verdict)}")
-            if verdict.answer != VIOLATED:
-                lines += [f"  {line}" for line in self.details(verdict)]
-        lines += [f"warning: {each.shown}" for each in self.warnings]
+            for fact in self.facts_of(verdict):
+                owners.setdefault(fact, []).append(verdict.name)
+        for fact, names in owners.items():
+            is_common = len(names) == len(proof.verdicts)
+            yield fact if is_common else Fact(fact.label, f"{', '.join(names)}: {fact.text}")
         if proof.not_judged:
-            lines.append(f"not judged: {', '.join(proof.not_judged)}; use `check` or `hunt`")
-        return "\n".join([*wrap_lines(lines), *self.gate_lines()])
+            yield Fact("unjudged", f"{', '.join(proof.not_judged)}; use `check` or `hunt`")
+        yield from unchecked_lines(proof.file, proof.unchecked_networks)
+        # No `accept` would help against a real exception, so the gate must not advise one.
+        has_raised = NO_EXCEPTION in self.evidence()
+        is_command = self.peers_option.startswith("--")
+        yield from self.gate.facts(self.warnings, is_accepted and not has_raised, is_command)
+        if self.ok and has_raised:
+            yield Fact("strict", NOT_STRICT)
+        yield detail("time", f"{proof.seconds:.2f} s")
 
     def headline(self, verdict: Verdict) -> str:
         if verdict.answer == PROVED:
@@ -213,47 +263,57 @@ class ProofResult:
             return f"violated, in a run of {plural(self.traces[verdict.name].length, 'step')}"
         return verdict.answer
 
-    def details(self, verdict: Verdict) -> Iterator[str]:
+    def facts_of(self, verdict: Verdict) -> Iterator[Fact]:
         if verdict.answer in (PROVED, BOUNDED):
-            yield f"reason: the rank {verdict.rank} never rises"
-            yield "  and each next hop has a lower rank, or reached the same rank earlier"
-            yield from (f"assumes: {premise}" for premise in verdict.premises)
-            if verdict.answer == PROVED:
-                yield "covers: any link changes, and lost, duplicated or reordered messages"
-        elif verdict.rank and verdict.broken_step:
-            yield f"rank tried: {verdict.rank}" + ", a guess" * verdict.is_rank_guessed
-        if verdict.tried and verdict.answer != VIOLATED:
-            yield f"second opinion: no loop in {', '.join(verdict.tried)}"
-        for failure in verdict.raising:
-            yield f"a handler may raise, which counts as no step: {failure}"
-        if verdict.exception is not None:
-            yield "a handler raises in a real run, so `check` or `hunt` fails too"
-        elif verdict.raising and self.proof.accepts(verdict) and self.doubts(verdict):
-            yield (
-                "no run that was tried raises; if none can, pass --strict by testing for that case"
-                " and returning, before the handler changes or sends anything"
+            yield Fact(
+                "reason",
+                f"the rank {verdict.rank} never rises, and each next hop has a lower rank, or"
+                " reached the same rank earlier",
             )
-        if step := verdict.broken_step:
-            where = f" ({step.where})" if step.where else ""
-            yield f"the induction fails in {step.handler}{where}: {step.reason}"
-            yield from (f"  {line}" for line in step.lines)
-            if step.handler == "restart":
-                yield "the rank must survive a crash; a class node lists its parts in `durable`"
-            if verdict.answer != VIOLATED:
-                yield "this step may be unreachable; search for a real loop with `roamcheck hunt`"
-            if verdict.is_rank_guessed:
-                yield (
-                    "a wrongly guessed rank fails at a correct step; to give your own, write"
-                    " acyclic(next_hop, rank=lambda node: (...))"
-                )
-        if obstacle := verdict.obstacle:
-            yield f"at {obstacle.where}: {obstacle.reason}" if obstacle.where else obstacle.reason
-            if obstacle.advice and verdict.answer != VIOLATED:
-                yield obstacle.advice
-        if verdict.answer == BOUNDED and not self.proof.accepts(verdict):
-            yield "the bound counts the nodes that a state and one input name together"
-            yield "for a full proof, limit the names that a node stores, for example to two"
-            yield f"to accept this bound, pass {self.peers_option}{verdict.peers}"
+            yield from (Fact("assumes", premise) for premise in verdict.premises)
+        if verdict.answer == PROVED:
+            yield Fact("covers", "any link changes, and lost, duplicated or reordered messages")
+        if verdict.tried and verdict.answer != VIOLATED:
+            yield Fact("tested", f"no loop in {', '.join(verdict.tried)}")
+        for failure in verdict.raising:
+            yield Fact("may raise", f"{failure}, which counts as no step")
+        if verdict.exception is not None:
+            yield Fact("raises", "a handler raises in a real run, which fails `check` or `hunt`")
+        elif verdict.raising and self.proof.accepts(verdict) and self.doubts(verdict):
+            yield Fact(
+                "may raise",
+                "no run that was tried raises; if none can, pass strict mode by testing for that"
+                " case and returning, before the handler changes or sends anything",
+            )
+        if verdict.answer == BOUNDED:
+            yield Fact("bound", "counts the nodes that a state and one input name together")
+            if not self.proof.accepts(verdict):
+                yield Fact("to pass", "limit the names that a node stores, for example to two")
+                yield Fact("to pass", f"or accept this bound: {self.peers_option}{verdict.peers}")
+
+
+def failure_lines(verdict: Verdict) -> Iterator[str]:
+    """Yield the step that breaks the induction, or the code that the prover cannot follow."""
+    if step := verdict.broken_step:
+        if verdict.rank:
+            guess = ", a guess" if verdict.is_rank_guessed else ""
+            yield f"rank tried: {verdict.rank}{guess}"
+        where = f" ({step.where})" if step.where else ""
+        yield f"the induction fails in {step.handler}{where}: {step.reason}"
+        yield from (f"  {line}" for line in step.lines)
+        if step.handler == "restart":
+            yield "the rank must survive a crash; a class node lists its parts in `durable`"
+        if verdict.answer != VIOLATED:
+            yield "this step may be unreachable; search for a real loop with `roamcheck hunt`"
+        if verdict.is_rank_guessed:
+            yield (
+                "a wrongly guessed rank fails at a correct step; to give your own, write"
+                " acyclic(next_hop, rank=lambda node: (...))"
+            )
+    if obstacle := verdict.obstacle:
+        yield f"at {obstacle.where}: {obstacle.reason}" if obstacle.where else obstacle.reason
+        if obstacle.advice and verdict.answer != VIOLATED:
+            yield obstacle.advice
 
 
 def prove_target(

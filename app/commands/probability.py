@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from math import isnan
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any, cast
 
 import click
 
 from roamcheck.app import report
-from roamcheck.app.flags import ByteSize, flags_of
+from roamcheck.app.commands.repeating import given_words
+from roamcheck.app.flags import ByteSize, flags_of, verbose_option
 from roamcheck.app.options import (
     CONFIG,
     common_options,
@@ -21,16 +22,24 @@ from roamcheck.app.options import (
 from roamcheck.app.pages.probability_plot import require_plottable
 from roamcheck.app.probabilities import Probabilities
 from roamcheck.app.results import Reporter
+from roamcheck.checker.core.support.facts import Fact, as_fact
 from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
+from roamcheck.checker.core.verdicts.ending import Command, Ending
+from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.loader import takes_params
 from roamcheck.checker.probability.analysis import probability_of
-from roamcheck.checker.probability.rates import parse_losses
+from roamcheck.checker.probability.rates import parse_losses, rates_by_label
 from roamcheck.checker.probability.result import ProbabilityTable
 from roamcheck.checker.questions.checks import Check
 from roamcheck.checker.questions.question import BOTH_WORLDS
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import UsageError
 
+if TYPE_CHECKING:
+    from roamcheck.checker.pubsub.system import ScenarioSystem
+
+LIMITS = ("max_states", "max_depth", "max_memory")
+ADVISED_LOSSES = 3  # enough to defeat two retries, and still a small search
 RATES_REPLACE_LOSSES = "conflicts with --loss, whose rates replace the budget of losses"
 
 
@@ -103,6 +112,7 @@ class ProbabilityCommand(click.Command):
     metavar="NAME",
     help="Inject a bug into a published protocol (see `roamcheck list mutants`).",
 )
+@verbose_option
 @common_options
 def probability(
     targets: tuple[str, ...],
@@ -145,7 +155,7 @@ def probability(
     reporter = Reporter(json_to, None, "none", saves_traces=False)
 
     def analyse(target: str, params: Sequence[str]) -> ExitCode:
-        codes = []
+        tables = []
         for world in worlds:
             system = load_target(target, {**options, "world": world, "mutant": mutant}, params)
             with reporter.model_output(), report.progress(system.name) as progress:
@@ -154,10 +164,14 @@ def probability(
             if plot is not None:
                 results.plot(plot)
                 report.warn(f"note: wrote {plot}")
-            codes.append(worst([result.exit_code(at_most or 0) for result in results]))
-            if codes[-1] is ExitCode.INTERRUPTED:
-                return codes[-1]
-        return codes[0]  # as for `check`, the real world decides
+            tables.append(ProbabilityTable(results, at_most))
+            if results[0].stats.interrupted:
+                break
+        # As for `check`, the real world decides.
+        code = ExitCode.INTERRUPTED if results[0].stats.interrupted else tables[0].exit_code()
+        if not reporter.lines.quiet:
+            reporter.conclude(ending_of(target, *tables)._replace(exit_code=code))
+        return code
 
     sys.exit(reporter.for_each(targets, given, analyse))
 
@@ -174,6 +188,36 @@ def print_results(
         report.warn(f"warning: {where}: {warning.shown}")
     if not reporter.lines.quiet:
         table = ProbabilityTable(results, at_most)
-        reporter.print_heading([f"{system.world} world:"] * name_world + table.heading())
-        report.table(table.columns(), table.rows())
-        report.paragraphs(table.footer())
+        world = f", in the {system.world} world" if name_world else ""
+        reporter.print_heading([table.title() + world])
+        report.table(table.columns(), table.rows(report.is_verbose()))
+        report.paragraphs(table.legend(report.is_verbose()))
+
+
+def ending_of(
+    target: str, table: ProbabilityTable, ideal: ProbabilityTable | None = None
+) -> Ending:
+    """Return the block of the world that decides, with whatever differs in the `ideal` one."""
+    ending = table.ending(is_command=True).adding(commands=[*next_commands(target, table)])
+    if ideal is None:
+        return ending
+    other = ideal.ending(is_command=True)
+    own = [as_fact(fact) for fact in other.facts if fact not in ending.facts]
+    rows = (Fact("ideal", str(fact), is_detail=fact.is_detail) for fact in own)
+    return ending.adding(Fact("ideal", other.headline), *rows)
+
+
+def next_commands(target: str, table: ProbabilityTable) -> Iterator[Command]:
+    result, name = table.likeliest()
+    outcome = result[name].compare(table.at_most or 0)
+    flags = given_words("given", "world", "mutant", *CONFIG)
+    if outcome is ExitCode.VIOLATED:
+        losses = ADVISED_LOSSES if any(rates_by_label(result.loss).values()) else 0
+        # A scenario's radio is reliable unless it is told otherwise, whatever its budget.
+        if losses and not takes_params(target) and not given_words("radio"):
+            flags += ["--radio", cast("ScenarioSystem", result.system).config.assume.radio]
+        flags += ["--losses", str(losses), "--first"]
+        yield Command.of("check", target, *flags, purpose="to look for a violating run")
+    elif outcome is ExitCode.UNDECIDED and not result.stats.complete and given_words(*LIMITS):
+        flags += given_words("loss", "at_most")
+        yield Command.of("probability", target, *flags, purpose="to explore every state")

@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from roamcheck.app import report
+from roamcheck.app.commands.repeating import given_words
+from roamcheck.app.next_steps import replay_command
 from roamcheck.app.options import parse_assignments, refuse
 from roamcheck.app.proving import ProofResult, prove_target
-from roamcheck.app.results import Reporter, replay_options, trace_stem, wrap_command
+from roamcheck.app.results import Reporter, trace_stem
 from roamcheck.checker.core.loading.factories import as_params, builds_network, is_candidate
 from roamcheck.checker.core.loading.projects import FILE_TARGET, model_errors
 from roamcheck.checker.core.networks.loading import locate
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.support.output import HandlerOutput
+from roamcheck.checker.core.support.text import shell_command
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.verdicts.ending import Command
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.gate import Gate
 from roamcheck.checker.hunts.networks.search import GraphResult
@@ -57,7 +61,9 @@ def prove_models(
         paths = {name: path for name in traces if (path := save(reporter, name, traces[name]))}
         reporter.lines.add({**result.to_json(paths), "file": model})
         if not reporter.lines.quiet:
-            print_result(reporter, result, paths)
+            print_evidence(reporter, result)
+            commands = [*next_commands(model, result, paths)]
+            reporter.conclude(result.ending().adding(commands=commands))
         return result.exit_code
 
     return reporter.for_each(models, given, prove_one)
@@ -72,18 +78,25 @@ def save(reporter: Reporter, name: str, trace: Trace) -> Path | None:
         return None
 
 
-def print_result(reporter: Reporter, result: ProofResult, paths: dict[str, Path]) -> None:
-    reporter.print_heading(result.summary().split("\n"))
+def print_evidence(reporter: Reporter, result: ProofResult) -> None:
+    if not result.ok or report.is_verbose():
+        for name, found in result.evidence().items():
+            reporter.print_trace(name, found[name])
+    if explanation := result.explanation(report.is_verbose()):
+        report.say(f"\n{explanation}")
+
+
+def next_commands(model: str, result: ProofResult, paths: dict[str, Path]) -> Iterator[Command]:
     for name, found in result.evidence().items():
-        reporter.print_trace(name, found[name])
         if name in paths:
             system = found.traces[name].system
             assert isinstance(system, System)
-            options = replay_options(system)
-            command = ["roamcheck", "replay", str(paths[name]), *options]
-            report.say("to replay it:\n" + wrap_command(command))
+            yield replay_command(paths[name], system)
         finding = found.finding(name) if isinstance(found, GraphResult) else None
         if finding is not None and finding.is_worth_checking:
-            report.say("to check its graph:\n" + wrap_command(finding.check_command()))
-    if postscript := result.postscript():
-        report.say(f"\n{postscript}")
+            yield Command(shell_command(*finding.check_command()), "to check its graph")
+    if not result.evidence():
+        purpose = (
+            "to test it on sampled networks too" if result.ok else "to look for a real failure"
+        )
+        yield Command.of("hunt", model, *given_words("given", "graph"), purpose=purpose)

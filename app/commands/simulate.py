@@ -9,7 +9,9 @@ from typing import Any
 import click
 
 from roamcheck.app import report
-from roamcheck.app.flags import flags_of
+from roamcheck.app.commands.repeating import given_words
+from roamcheck.app.flags import flags_of, verbose_option
+from roamcheck.app.next_steps import again, replay_command
 from roamcheck.app.options import (
     CONFIG,
     common_options,
@@ -19,10 +21,12 @@ from roamcheck.app.options import (
     reject_options,
     warn_unused,
 )
+from roamcheck.app.results import DEFAULT_FOLDER
 from roamcheck.app.sampling_options import SEED, Seconds, format_span
 from roamcheck.app.simulation import COLUMNS, SimulationResult, simulate_system
 from roamcheck.checker.core.storage.files import require_writable_folder
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
+from roamcheck.checker.core.verdicts.ending import Command
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.questions.question import OfModel
 from roamcheck.nodes.errors import RoamcheckError
@@ -123,6 +127,7 @@ RADIO_OPTIONS = {
     help="Write each run to DIR as a trace. For C2 to C32, write a counterexample for"
     " each run's first lost or duplicated event.",
 )
+@verbose_option
 @common_options
 @click.pass_context
 def simulate(
@@ -212,21 +217,34 @@ def simulate(
             )
             paths = save_runs(result, traces, log)
             failure = result.traces[NO_EXCEPTION] if result[NO_EXCEPTION].runs else None
+            ending = None if lines.quiet else result.ending(is_command=True)
     except RoamcheckError as error:
         sys.exit(refuse_target(name, error, lines))
     for warning in filter(None, (result.unused_option, *(each.shown for each in result.warnings))):
         report.warn(f"warning: {system.name}: {warning}")
     lines.add(result.to_json(paths))
     lines.close()
-    if not lines.quiet:
-        report.paragraphs(result.heading())
-        report.property_table(COLUMNS, result.rows(), [*map(paths.get, result.properties)])
-        report.paragraphs(result.footer())
-        if failure is not None:
-            report.say(f"\n{NO_EXCEPTION}: a counterexample, {failure.length} steps\n{failure}")
     if result.interrupted:
         report.warn("interrupted; the results cover the finished runs")
+    if ending is not None:
+        if report.is_verbose():
+            report.property_table(COLUMNS, result.rows(), [*map(paths.get, result.properties)])
+        if failure is not None:
+            text = failure.text(report.is_verbose())
+            report.prose(f"\n{NO_EXCEPTION}: a counterexample, {failure.length} steps\n{text}")
+        report.print_ending(ending.adding(commands=[next_command(name, result, paths)]))
     sys.exit(result.exit_code)
+
+
+def next_command(target: str, result: SimulationResult, paths: dict[str, Path]) -> Command:
+    system = result.system
+    violated = result.worst_violation()
+    if violated is not None and violated in paths:
+        return replay_command(paths[violated], system)
+    if violated is not None and system.trace_files.stem is not None:
+        return again("--traces", DEFAULT_FOLDER, purpose="to save a failing run for replay")
+    flags = given_words("given", "world", "losses", "mutant", *CONFIG)
+    return Command.of("check", target, *flags, purpose="to try every order of steps")
 
 
 def save_runs(result: SimulationResult, traces: str | None, log: str | None) -> dict[str, Path]:

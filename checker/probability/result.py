@@ -7,11 +7,10 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from roamcheck.checker.core.results.result import (
-    NOT_STRICT,
     PropertyName,
-    display_outcome,
     property_name,
 )
+from roamcheck.checker.core.support.facts import Fact, detail, labelled
 from roamcheck.checker.core.support.html import html_table
 from roamcheck.checker.core.support.text import (
     format_table,
@@ -22,10 +21,13 @@ from roamcheck.checker.core.support.text import (
 )
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.verdicts.audit_report import Audit
+from roamcheck.checker.core.verdicts.ending import Ending, Word
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.core.verdicts.gate import Gate, warnings_json
+from roamcheck.checker.core.verdicts.gate import NOT_STRICT, Gate, warnings_json
 from roamcheck.checker.core.verdicts.stats import Stats
+from roamcheck.checker.core.wording.closing import closing_text
+from roamcheck.checker.core.wording.keywords import as_keywords
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.notices import Notice
 
@@ -34,6 +36,10 @@ from .rates import Loss, format_rate, format_rates, rates_by_label
 
 JSON_FORMAT = "roamcheck-probability/1"
 VERDICTS = {ExitCode.HOLDS: "within", ExitCode.VIOLATED: "above", ExitCode.UNDECIDED: "undecided"}
+EXIT_REASONS = {  # of a run without a limit
+    ExitCode.VIOLATED: "any chance of a violation counts without --at-most",
+    ExitCode.UNDECIDED: "the bounds leave open whether a violation is possible",
+}
 ASSUMES = "assumes: "  # begins that line of a system's heading
 
 
@@ -129,9 +135,11 @@ class ProbabilityResult:
         """Return the command's exit code, if `at_most` is the highest acceptable probability."""
         if self.stats.interrupted:
             return ExitCode.INTERRUPTED
+        return worst([self[name].compare(at_most) for name in self.required()])
+
+    def required(self) -> list[str]:
         # Without a required property, the only question is whether a handler raises.
-        required = [*filter(self.system.is_required, self)] or [NO_EXCEPTION]
-        return worst([self[name].compare(at_most) for name in required])
+        return [*filter(self.system.is_required, self)] or [NO_EXCEPTION]
 
     def passes_strict(self, at_most: float = 0) -> bool:
         """Return whether the exit code is 0, and no warning is one that fails strict mode."""
@@ -198,29 +206,79 @@ class ProbabilityTable:
         self.fixed = {key: rate for key, rate in rates[0].items() if key not in self.varying}
 
     def title(self) -> str:
-        name = self.first.system.heading()[0]
         loss = f" at loss {format_rates(self.fixed)}" if self.fixed else ""
-        limit = self.at_most or 0
-        code = worst([result.exit_code(limit) for result in self.results])
-        passes_strict = all(result.passes_strict(limit) for result in self.results)
-        if self.at_most is None:
-            doubt = f"; {NOT_STRICT}" if code is ExitCode.HOLDS and not passes_strict else ""
-            return f"{name}: probability of a violation{loss}{doubt}"
-        return f"{name}: {display_outcome(code, passes_strict)} (limit {format_rate(limit)}{loss})"
+        return f"{self.first.system.heading()[0]}: probability of a violation{loss}"
 
     def heading(self) -> list[str]:
-        """Return the title, followed by what the probabilities assume."""
-        return [self.title(), *self.first.system.heading()[1:]]
+        """Return the title and the assumptions, for a plot or a notebook."""
+        is_doubtful = self.exit_code() is ExitCode.HOLDS and self.first.doubts
+        title = f"{self.title()}; {NOT_STRICT}" if is_doubtful else self.title()
+        return [title, *self.first.system.heading()[1:]]
+
+    def exit_code(self) -> ExitCode:
+        return worst([result.exit_code(self.at_most or 0) for result in self.results])
+
+    def likeliest(self) -> tuple[ProbabilityResult, str]:
+        """Return the rate's result and the required property that decide the exit code."""
+
+        def badness(pair: tuple[ProbabilityResult, str]) -> tuple[bool, float]:
+            result, name = pair
+            return result[name].compare(self.at_most or 0) is ExitCode.VIOLATED, result[name].max
+
+        return max(((each, name) for each in self.results for name in each.required()), key=badness)
+
+    def ending(self, is_command: bool = False) -> Ending:
+        code = self.exit_code()
+        result, name = self.likeliest()
+        title, *assumed = self.first.system.heading()
+        answer = "no required property can be violated"
+        if result[name].max:
+            chance = format_interval(result[name].max_bounds)
+            answer = f"the worst-case chance of violating {name} is {chance}"
+        if result[name].max or not self.varying:
+            answer += f" at loss {format_rates(rates_by_label(result.loss))}"
+        else:
+            answer += " at any of these rates"
+        word = Word.UNDECIDED if self.first.stats.interrupted else Word.MEASURED
+        if self.at_most is not None:
+            outcome = result[name].compare(self.at_most)
+            word = Word.of(code, has_failed=outcome is ExitCode.VIOLATED)
+            relation = "perhaps above" if outcome is ExitCode.UNDECIDED else VERDICTS[outcome]
+            answer += f", which is {relation} the limit {format_rate(self.at_most)}"
+        warnings = Gate().facts(self.first.warnings, code is ExitCode.HOLDS, is_command)
+        return Ending(
+            word,
+            f"{title}: {answer}",
+            facts=[*assumed, *self.footer(), *warnings],
+            exit_code=code,
+            exit_reason=EXIT_REASONS.get(code, ""),
+        )
 
     def columns(self) -> list[str]:
         verdict = [] if self.at_most is None else ["verdict"]
         return ["property", *(key or "loss" for key in self.varying), "min", "max", *verdict]
 
-    def rows(self) -> list[list[str]]:
-        """Return a row for each property and loss. One stands for all if they are equal."""
-        rows = []
+    def groups(self, is_verbose: bool) -> list[list[str]]:
+        """Return the properties of each row. By default, those with the same figures share one."""
+        groups: dict[object, list[str]] = {}
         for name in self.first.properties:
+            figures = tuple(cell for each in self.results for cell in self.figures(each, name))
+            groups.setdefault(name if is_verbose else figures, []).append(name)
+        return [*groups.values()]
+
+    def legend(self, is_verbose: bool = False) -> Iterator[str]:
+        """Yield the names of the properties that have no row of their own."""
+        for name, *others in self.groups(is_verbose):
+            if others:
+                yield f"the same as {name}: {', '.join(map(self.first.system.label, others))}"
+
+    def rows(self, is_verbose: bool = False) -> list[list[str]]:
+        """Return a row for each group and loss. One stands for all losses if they are equal."""
+        rows = []
+        for name, *others in self.groups(is_verbose):
             label = self.first.system.label(name)
+            if others:
+                label += f" and {len(others)} more"
             figures = [self.figures(result, name) for result in self.results]
             if all(each == figures[0] for each in figures):
                 rows.append([label, *["each"] * len(self.varying), *figures[0]])
@@ -238,14 +296,16 @@ class ProbabilityTable:
 
     def footer(self) -> Iterator[str]:
         stats = self.first.stats
-        yield "min and max are over all fair schedulers, which cannot foresee a loss"
+        yield labelled(
+            "covers", "min and max are over all fair schedulers, which cannot foresee a loss"
+        )
         if not all(prop.is_exact for each in self.results for prop in each.properties.values()):
-            yield f"[a, b]: only bounds, because {self.why_bounds()}"
+            yield Fact("[a, b]", f"only bounds, because {self.why_bounds()}")
         for name, why in self.first.skipped.items():
-            yield f"no probability for {name}: {why}"
+            yield labelled("unjudged", f"no probability for {name}: {why}")
         why = f": {stats.stopped}" if stats.stopped else ""
-        transitions = plural(stats.transitions, "transition")
-        yield f"{stats.coverage()}, {transitions}{why}; {stats.seconds:.2f} s"
+        yield labelled("search", f"{stats.coverage()}{why}")
+        yield detail("work", f"{plural(stats.transitions, 'transition')}; {stats.seconds:.2f} s")
         if self.first.audit is not None and self.first.audit.disagreement is None:
             yield from self.first.audit.lines()
 
@@ -259,13 +319,16 @@ class ProbabilityTable:
         }
         return " and ".join(filter(reasons.get, reasons)) or "no more digits could be established"
 
-    def notes(self) -> list[str]:
-        warnings = (f"warning: {warning.shown}" for warning in self.first.warnings)
-        return [line for text in (*self.footer(), *warnings) for line in text.splitlines()]
+    def warning_lines(self) -> list[str]:
+        warnings = (f"warning: {as_keywords(warning.shown)}" for warning in self.first.warnings)
+        return [line for text in warnings for line in text.splitlines()]
 
     def text(self) -> str:
         table = format_table(self.columns(), self.rows(), text_width())
-        return "\n".join([*wrap_lines(self.heading()), *table, *wrap_lines(self.notes())])
+        notes = wrap_lines([*self.legend(), *self.warning_lines()])
+        block = closing_text(self.ending())
+        return "\n".join([*wrap_lines([self.title()]), *table, *notes, "", block])
 
     def html(self) -> str:
-        return html_table(self.heading(), self.columns(), self.rows(), self.notes())
+        notes = [*self.footer(), *self.warning_lines()]
+        return html_table(self.heading(), self.columns(), self.rows(is_verbose=True), notes)

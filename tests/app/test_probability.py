@@ -62,7 +62,7 @@ def test_one_rate_gives_one_result_and_a_list_gives_a_table():
     assert probability(MODEL, loss={("relay", "sink"): 0.5})["arrives"].min == pytest.approx(0.5)
     results = probability(MODEL, loss=[0.5, 0.1])
     assert [result["arrives"].max for result in results] == pytest.approx([0.75, 0.19])
-    assert cells(str(results))[2:6] == [
+    assert cells(str(results))[1:5] == [
         ["property", "loss", "min", "max"],
         ["at_most_once", "each", "0", "0"],
         ["arrives", "0.5", "0.75", "0.75"],
@@ -91,7 +91,7 @@ def test_exit_code_compares_max_with_the_limit(line, code, text):
     done = run(line)
     assert (done.returncode, done.stderr) == (code, "")
     assert text in done.stdout
-    assert max(map(len, done.stdout.splitlines())) <= 80
+    assert all(len(row) <= 80 for row in done.stdout.splitlines() if "roamcheck " not in row)
     assert not [*Path().iterdir()]
 
 
@@ -131,7 +131,7 @@ def test_interrupt_gives_sound_bounds_and_a_plot(monkeypatch):
         raise KeyboardInterrupt
 
     monkeypatch.setattr("roamcheck.checker.probability.search.LossSearch.explore_layer", interrupt)
-    done = run("--loss 0.1,0.5 --at-most 1 --plot odds.svg")
+    done = run("--loss 0.1,0.5 --at-most 1 --plot odds.svg -v")
     assert done.returncode == 130
     assert ["arrives", "each", "[0,", "1]", "[0,", "1]", "within"] in cells(done.stdout)
     assert "only a bound" in Path("odds.svg").read_text()

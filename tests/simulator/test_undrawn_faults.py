@@ -3,6 +3,7 @@
 import pytest
 
 from roamcheck import Network, Node, Timing, simulate
+from support.endings import closing, flat
 
 pytestmark = pytest.mark.in_ci
 
@@ -31,7 +32,7 @@ def test_a_network(faults, loss, undrawn, assumed):
     result = simulate(network, runs=2, timing=Timing(loss=loss))
     assert [each.label for each in result.warnings] == [f"undrawn-fault:{n}" for n in undrawn]
     assert result.to_json()["warning_subjects"] == undrawn
-    assert repr(result).splitlines()[1] == f"assumes: {assumed}"
+    assert f"assumes {assumed} timing" in closing(repr(result)).text
     assert repr(result).count("[undrawn-fault]") == len(undrawn)
     assert result.ok
 
@@ -39,4 +40,4 @@ def test_a_network(faults, loss, undrawn, assumed):
 def test_a_scenario():
     result = simulate("late-heartbeat", runs=1)
     assert "undrawn-fault:late" in [each.label for each in result.warnings]
-    assert "at most 1 late heartbeat" not in repr(result)
+    assert "at most 1 late heartbeat" not in flat(repr(result))

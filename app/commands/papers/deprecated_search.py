@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 from random import Random
 
 from roamcheck.app import api, report
+from roamcheck.app.commands.repeating import given_words
 from roamcheck.app.options import to_config
 from roamcheck.checker.core.storage.files import write_text
+from roamcheck.checker.core.support.facts import Fact, detail
+from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
+from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
+from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.explorer.enumeration.space import EnumerationBounds, ScenarioSize
 from roamcheck.checker.explorer.sampling import search
 from roamcheck.checker.pubsub.config import split_protocol
@@ -95,6 +101,19 @@ def find_failing_scenario(
     question: Generation, lines: report.JsonLines, folder: TraceFolder | None
 ) -> tuple[Scenario, str] | None:
     """Report and return the smallest drawn scenario that fails, with the violated property."""
+    try:
+        return sample_scenarios(question, lines, folder)
+    except KeyboardInterrupt:
+        if lines.quiet:
+            raise
+        headline = "interrupted before any scenario had failed"
+        report.print_ending(Ending(Word.UNDECIDED, headline, exit_code=ExitCode.INTERRUPTED))
+        sys.exit(ExitCode.INTERRUPTED)
+
+
+def sample_scenarios(
+    question: Generation, lines: report.JsonLines, folder: TraceFolder | None
+) -> tuple[Scenario, str] | None:
     max_brokers, _ = upper_bounds(question)
     report.warn("warning: --generate is deprecated; use `roamcheck hunt` instead")
     scenarios = draw_scenarios(question)
@@ -128,7 +147,18 @@ def find_failing_scenario(
     )
     lines.add({"scenario": None, "drawn": len(scenarios), "bound": bound})
     if not lines.quiet:
-        report.say(f"nothing was found within {bound}")
+        with report.redirect_model_output():
+            system = replace(question, target=replace(scenarios[0], title="")).load()
+        facts = [
+            Fact("each run", f"at most {plural(question.steps, 'step')}"),
+            *system.heading()[1:],
+            *(detail("drawn", f"{each.name}: {each.title}") for each in scenarios),
+        ]
+        flags = given_words("protocol", "readings", "reading", "world", "mutant", "properties")
+        hunt = Command.of("hunt", "--brokers", "2-32", *flags, purpose="to try larger networks")
+        headline = f"nothing was found within {bound}"
+        lines.close()
+        report.print_ending(Ending(Word.UNDECIDED, headline, facts=facts, commands=[hunt]))
     return None
 
 
@@ -142,7 +172,11 @@ def report_scenario(
     """Print and save the `count`th random scenario, which violates the property `violated`."""
     data = as_json_output(scenario)
     lines.add({"scenario": scenario.name, "drawn": count, "breaches": violated, "generated": data})
-    if not lines.quiet:
-        report.say(f"scenario {count:,} violates {violated}:\n\n{to_toml(scenario)}")
+    shown = f"\n\n{to_toml(scenario)}"
     if folder is not None:
-        write_text(folder.path / f"{scenario.name}.toml", to_toml(scenario))
+        path = folder.path / f"{scenario.name}.toml"
+        write_text(path, to_toml(scenario))
+        if not report.is_verbose():
+            shown = f" {path}"
+    if not lines.quiet:
+        report.say(f"scenario {count:,} violates {violated}:{shown}")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from functools import partial
@@ -10,9 +11,11 @@ from itertools import islice, product
 from math import factorial, inf, prod
 from pathlib import Path
 from time import monotonic
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from roamcheck.app import report
+from roamcheck.app.commands.repeating import details_command, given_words
+from roamcheck.app.next_steps import replay_command
 from roamcheck.app.options import (
     refuse,
     require_z3,
@@ -20,10 +23,13 @@ from roamcheck.app.options import (
 )
 from roamcheck.app.results import save_traces, trace_folder
 from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.support.facts import Fact, detail
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.core.support.options import EngineOptions
+from roamcheck.checker.core.support.text import plural, shell_command
 from roamcheck.checker.core.support.time_limit import TimeLimit, TimeLimitReached
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
+from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.core.verdicts.exit_code import worst
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.explorer.enumeration.space import (
@@ -43,7 +49,9 @@ from roamcheck.checker.questions.sizes import CLIENT_SIZES, MAX_CANDIDATES, SIZE
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
 
 if TYPE_CHECKING:
-    from roamcheck.checker.explorer.enumeration.batch import BatchSummary
+    from roamcheck.checker.core.system.system import System
+    from roamcheck.checker.core.traces.trace import Trace
+    from roamcheck.checker.explorer.enumeration.batch import BatchSummary, ScenarioResult
     from roamcheck.checker.pubsub.causes import Cause
     from roamcheck.model.scenario import Scenario
 
@@ -292,6 +300,31 @@ def list_all(question: GeneratedSizes, out: str | None, json_to: str | None) -> 
 # ---- check --enumerate ---------------------------------------------------------------------------
 
 
+class Example(NamedTuple):
+    """The saved counterexample of a cause."""
+
+    path: Path
+    trace: Trace
+    system: System
+
+
+class Caveats:
+    """What limits the verdict of an enumeration, and is not among its totals."""
+
+    def __init__(self) -> None:
+        self.first: Scenario | None = None  # all have the same protocol and assumptions
+        self.judged = Counter[str]()  # scenarios, by property
+        self.inapplicable = 0
+        self.warnings = Counter[str]()  # scenarios, by code
+
+    def add(self, result: ScenarioResult) -> None:
+        self.first = self.first or result.scenario
+        judged = [name for name, verdict, _ in result.verdicts if verdict != "not-applicable"]
+        self.judged.update(judged)
+        self.inapplicable += not judged
+        self.warnings.update({warning.code for warning in result.warnings})
+
+
 def check_all(question: Enumeration) -> None:
     """Check every scenario, summarize the violations by property and cause, then exit."""
     from roamcheck.checker.core.storage.files import require_writable_folder
@@ -301,7 +334,8 @@ def check_all(question: Enumeration) -> None:
     lines = report.JsonLines(question.json)
     start_time = monotonic()
     summary = batch.BatchSummary()
-    written: dict[Cause, Path] = {}
+    caveats = Caveats()
+    written: dict[Cause, Example] = {}
     folder = trace_folder(question.traces, lines)
 
     def explore() -> int:
@@ -322,6 +356,7 @@ def check_all(question: Enumeration) -> None:
         )
         for result in batch.check_scenarios(generate_scenarios(question), task, question.workers):
             summary.add(result)
+            caveats.add(result)
             lines.add(batch.result_record(result))
             check_interrupt()
         return summary.scenarios
@@ -346,17 +381,25 @@ def check_all(question: Enumeration) -> None:
         lines.close()
     except RoamcheckError as error:
         code = refuse(error)
-    if summary.scenarios and not lines.quiet:
-        print_enumeration_summary(summary, complete, seconds, written)
     for name, reason in summary.failed:
         report.warn(f"error: {name}: the model failed: {reason}")
-    sys.exit(summary.exit_code if code is None else code)
+    code = summary.exit_code if code is None else code
+    if not lines.quiet and (summary.scenarios or code is not ExitCode.USAGE):
+        if report.is_verbose():
+            print_causes(summary, written)
+        ending = ending_of(summary, caveats, complete, code)
+        if limit.has_stopped:
+            ending = ending.adding(Fact("stopped", f"{limit} was reached"))
+        ending = ending.adding(*bound_facts(question, caveats), detail("time", f"{seconds:.1f} s"))
+        ending = with_next_step(ending, question, summary, written)
+        report.print_ending(ending.adding(commands=details_command()))
+    sys.exit(code)
 
 
 def write_examples(
     summary: BatchSummary, question: Enumeration, folder: str | None
-) -> dict[Cause, Path]:
-    """Save the shortest trace of each cause and return the paths by cause. Raises FileError.
+) -> dict[Cause, Example]:
+    """Save the shortest trace of each cause and return them by cause. Raises FileError.
 
     A cause groups the violations with the same property, failed condition and executed pseudocode
     lines. The summary keeps an example scenario for each, which is checked again here to get its
@@ -366,8 +409,8 @@ def write_examples(
     if folder is None or not summary.causes or question.mutant is not None:
         return {}
     traces = TraceFolder(Path(folder))
-    saved = dict[str, dict[str, Path]]()  # by scenario, then by property
-    paths = {}
+    saved = dict[str, dict[str, Example]]()  # by scenario, then by property
+    examples = {}
     limits = EngineOptions(
         max_states=question.max_states, max_depth=question.max_depth, reduce=False
     )
@@ -377,54 +420,127 @@ def write_examples(
             with report.redirect_model_output():
                 system = replace(question, target=example.scenario).load()
             result = check_system(system, options=limits)
-            saved[name] = save_traces(result, traces)
-        paths[cause] = saved[name][cause.property]
-    return paths
+            paths = save_traces(result, traces)
+            saved[name] = {p: Example(paths[p], t, system) for p, t in result.traces.items()}
+        examples[cause] = saved[name][cause.property]
+    return examples
 
 
-def print_enumeration_summary(
-    totals: BatchSummary, complete: bool, seconds: float, paths: Mapping[Cause, Path]
-) -> None:
-    """Print the violations per property, and the smallest scenario for each distinct cause.
-
-    `totals` sums up the checks of the enumerated scenarios, and `complete` says whether those were
-    all of them. A required property is one that affects the exit code. `paths` has the saved trace
-    of each cause.
-    """
-    from roamcheck.checker.core.results.result import NOT_STRICT
-    from roamcheck.checker.pubsub.coverage.line_tags import describe
+def ending_of(totals: BatchSummary, caveats: Caveats, complete: bool, code: ExitCode) -> Ending:
+    """Return the verdict and the counts. `complete` says that no scenario was left out."""
     from roamcheck.spec.properties import is_required
 
-    extent = "all" if complete else "the first"
-    report.prose(
-        f"{extent} {totals.scenarios:,} scenarios, {totals.violating:,} violate a required"
-        f" property ({totals.violating / totals.scenarios:.1%}), {totals.states:,} states,"
-        f" {seconds:.1f} s"
+    word = Word.of(code, has_failed=totals.violating > 0)
+    extent = f"{'all' if complete else 'the first'} {plural(totals.scenarios, 'scenario')}"
+    if not totals.scenarios:
+        headline = "stopped before the first scenario was checked"
+    elif totals.violating:
+        share = f"{totals.violating:,} ({totals.violating / totals.scenarios:.1%})"
+        headline = f"a required property is violated in {share} of {extent}"
+    elif word is Word.PASSED and not any(map(is_required, caveats.judged)):
+        word = Word.MEASURED if caveats.judged else Word.UNDECIDED
+        headline = f"no required property was judged in {extent}"
+    else:
+        headline = f"no violation of a required property in {extent}"
+    facts = [*outcome_facts(totals, caveats)]
+    if not complete:
+        facts.append(Fact("untested", "any further scenarios of these sizes"))
+    return Ending(
+        word,
+        f"{headline}; {plural(totals.states, 'state')}",
+        facts=facts,
+        exit_code=code,
+        exit_reason="the enumeration broke off" if code else "nothing was violated",
     )
-    if totals.holds_not_strict:
-        report.prose(f"{totals.holds_not_strict:,} of them passed, but {NOT_STRICT}")
-    if totals.unfired:
-        report.prose(f"{totals.unfired:,} of them have a move that never fires")
-    required = {name: is_required(name) for name in totals.violated}
-    # Each row is (property, violating scenarios). Required ones first, then the most frequent.
-    rows = sorted(totals.violated.items(), key=lambda item: (not required[item[0]], -item[1]))
-    if not rows:
-        return
-    report.table(
-        ("property", "scenarios", "shortest"),
-        [
-            (
-                name if required[name] else f"{name} (not promised)",
-                f"{count:,}",
-                str(totals.shortest[name]),
-            )
-            for name, count in rows
-        ],
-    )
+
+
+def outcome_facts(totals: BatchSummary, caveats: Caveats) -> Iterator[Fact]:
+    """Yield a row for the properties with the same counts, and the doubts about the scenarios."""
+    from roamcheck.checker.core.verdicts.gate import NOT_STRICT
+    from roamcheck.spec.properties import is_required
+
+    groups: dict[tuple[str, str], list[str]] = {}
+    for name in sorted(caveats.judged, key=lambda n: (not is_required(n), -totals.violated[n])):
+        if count := totals.violated[name]:
+            steps = plural(totals.shortest[name], "step")
+            key = "violated", f"in {plural(count, 'scenario')}, the shortest in {steps}"
+        else:
+            label = "not seen" if totals.undecided or totals.failed else "hold"
+            key = label, f"in {plural(caveats.judged[name], 'scenario')}"
+        groups.setdefault(key, []).append(name if is_required(name) else f"{name} (not promised)")
+    for (label, text), names in groups.items():
+        yield Fact(label, f"{', '.join(names)}: {text}")
+    if totals.violating:
+        yield Fact(
+            "causes", f"{plural(len(totals.causes), 'distinct cause')}; -v lists the most frequent"
+        )
+    doubts = [
+        ("undecided", totals.undecided, "not fully explored"),
+        ("undecided", len(totals.failed), "in which the model failed"),
+        ("skipped", caveats.inapplicable, "to which the protocol does not apply"),
+        ("untested", totals.unfired, "with a move that never fires"),
+        ("strict", totals.holds_not_strict, f"passed, but {NOT_STRICT}"),
+        *(("warnings", count, f"with {code}") for code, count in sorted(caveats.warnings.items())),
+    ]
+    for label, count, text in doubts:
+        if count:
+            yield Fact(label, f"{plural(count, 'scenario')} {text}")
+
+
+def bound_facts(question: Enumeration, caveats: Caveats) -> Iterator[str]:
+    """Yield which scenarios were generated, and what their checks assume."""
+    from roamcheck.checker.hunts.sizes import counted
+
+    bounds = to_bounds(question)
+    sizes = []
+    for name in SIZES:
+        values = [getattr(size, name) for size in bounds.sizes]
+        sizes.append(counted(range(min(values), max(values) + 1), name.removesuffix("s")))
+    yield Fact("sizes", ", ".join(sizes))
+    order = "in every partial order" if bounds.ordered else "all concurrent"
+    yield Fact("moves", f"{', '.join(KINDS[kind] for kind in bounds.kinds)}; {order}")
+    if limits := given_words("where", "leaders", "at_most", "max_states", "max_depth"):
+        yield Fact("limits", shell_command(*limits))
+    if caveats.first is not None:
+        with report.redirect_model_output():
+            system = replace(question, target=replace(caveats.first, title="")).load()
+        yield from system.heading()[1:]
+
+
+def with_next_step(
+    ending: Ending, question: Enumeration, totals: BatchSummary, examples: Mapping[Cause, Example]
+) -> Ending:
+    """Add the most frequent cause of a failure, and the command that shows it or goes further."""
+    if totals.violating:
+        cause, group = totals.ranked_causes()[0]
+        where = f"{cause.property}, in {group.scenario.name}"
+        if cause not in examples:  # as for a mutant
+            return ending._replace(cause=f"{where}; expected: {cause.conjunct}")
+        path, trace, system = examples[cause]
+        return ending._replace(
+            cause=f"{where}: {trace.violation_line}",
+            places=trace.places(),
+            commands=[replay_command(path, system)],
+        )
+    if totals.failed:
+        name, reason = totals.failed[0]
+        ending = ending._replace(cause=f"The model failed in {name}: {reason.splitlines()[-1]}")
+    if question.overlay == "heartbeat":  # hunts have no such overlay
+        return ending
+    flags = given_words("protocol", "readings", "reading", "world", "mutant", "properties")
+    hunt = Command.of("hunt", "--brokers", "2-32", *flags, purpose="to sample larger networks")
+    return ending.adding(commands=[hunt])
+
+
+def print_causes(totals: BatchSummary, examples: Mapping[Cause, Example]) -> None:
+    """Print the smallest scenario for each distinct cause."""
+    from roamcheck.checker.pubsub.coverage.line_tags import describe
+
+    paths = {cause: example.path for cause, example in examples.items()}
     causes = totals.ranked_causes()
     if causes:
         report.prose(
-            f"\n{len(causes):,} distinct causes (property, failed condition, lines executed);"
+            f"{len(causes):,} distinct causes (property, failed condition, lines executed);"
             f" the {min(len(causes), MAX_CAUSES_SHOWN)} most frequent:"
         )
         report.table(

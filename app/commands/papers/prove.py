@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import filterfalse
 from typing import TYPE_CHECKING, TypedDict, Unpack
 
 import click
 
 from roamcheck.app import report
-from roamcheck.app.flags import flags_of
+from roamcheck.app.commands.repeating import details_command, given_words
+from roamcheck.app.flags import flags_of, verbose_option
+from roamcheck.app.next_steps import again
 from roamcheck.app.options import (
     common_options,
     parse_assignments,
@@ -24,7 +26,10 @@ from roamcheck.app.options import (
 from roamcheck.app.results import Reporter
 from roamcheck.checker import loader
 from roamcheck.checker.core.loading.projects import FILE_TARGET
+from roamcheck.checker.core.support.facts import Fact, detail
 from roamcheck.checker.core.support.interrupts import defer_interrupts
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.core.verdicts.gate import Gate
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.questions.checks import Exhaustive
@@ -32,6 +37,8 @@ from roamcheck.nodes.errors import RoamcheckError, UsageError
 
 if TYPE_CHECKING:  # the prover imports Z3, which is optional
     from roamcheck.checker.proofs.prover import Proof
+
+DEFAULT_TIMEOUT = 300.0
 
 
 class ProveOptions(TypedDict):
@@ -95,7 +102,7 @@ class ProveOptions(TypedDict):
 @click.option(
     "--timeout",
     type=click.FloatRange(min=0, min_open=True),
-    default=300.0,
+    default=DEFAULT_TIMEOUT,
     show_default=True,
     metavar="S",
     help="Time limit for all proofs together, in seconds.",
@@ -106,6 +113,7 @@ class ProveOptions(TypedDict):
     metavar="SCENARIO",
     help="Instead, decide which filters of SCENARIO cover, overlap or equal each other.",
 )
+@verbose_option
 @common_options
 def prove(
     protocols: tuple[str, ...],
@@ -123,7 +131,7 @@ def prove(
 
     MODEL is FILE.py[:NAME] or package.module:NAME. Its `acyclic` properties are proved from its
     handlers, for any number of nodes. A short check and a short hunt then look for a loop. It takes
-    only --set, --peers, --graph, --strict, --accept, --traces and --json.
+    only --set, --peers, --graph, --strict, --accept, --traces, --json and -v.
 
     PROTOCOL may also be the FILE.py of a variant. Changed handlers, such as a variant's or a
     mutant's, are only checked on small sizes: they are violated or unknown, and never proved.
@@ -221,14 +229,18 @@ def prove_all(
                         lines.add(formatting.as_record(proof))
         except KeyboardInterrupt:
             interrupted = True
-    if not lines.quiet:
-        print_proofs(proofs, time.monotonic() - started)
+    seconds = time.monotonic() - started
+    code = ExitCode.INTERRUPTED if interrupted else exit_code(proofs)
     if interrupted:
         report.warn("interrupted; the remaining properties were not checked")
-        return ExitCode.INTERRUPTED
-    if not lines.quiet and all(proof.verdict == prover.NOT_APPLICABLE for proof in proofs):
-        report.say("nothing to prove: none of the selected properties applies")
-    return exit_code(proofs)
+    lines.close()
+    if not lines.quiet:
+        print_evidence(proofs, has_passed=code is ExitCode.HOLDS)
+        files = {variant.name: str(variant.file) for _, variant in chosen if variant is not None}
+        commands = [*next_commands(proofs, files, options, seconds), *details_command()]
+        ending = formatting.ending_of(proofs, code)
+        report.print_ending(ending.adding(detail("time", f"{seconds:.1f} s"), commands=commands))
+    return code
 
 
 def exit_code(proofs: Sequence[Proof]) -> ExitCode:
@@ -243,92 +255,59 @@ def exit_code(proofs: Sequence[Proof]) -> ExitCode:
     return ExitCode.UNDECIDED if undecided else ExitCode.HOLDS
 
 
-def print_proofs(proofs: Sequence[Proof], seconds: float) -> None:
-    """Print the verdicts, the scope and strengthening of the proofs, and any counterexamples.
+def print_evidence(proofs: Sequence[Proof], has_passed: bool) -> None:
+    """Print the step that breaks the worst attempt; with `-v`, a table and every such step."""
+    from roamcheck.checker.proofs import formatting
 
-    The scope lists the assumptions under which a proof is valid. The strengthening lists the extra
-    invariants that make a property inductive. `seconds` is the total time.
-    """
-    from roamcheck.checker.proofs.formatting import format_counterexample, format_unbounded
-    from roamcheck.checker.proofs.prover import ALL_STRENGTHENINGS, EXCLUSIONS, scope_of
-
-    attempts = [p for p in proofs if p.verdict != "not-applicable"]
-    print_verdicts(proofs)
-    if not attempts:
+    if report.is_verbose():
+        rows = [
+            [p.protocol, p.label, p.property, p.verdict, f"{p.paths:,}", f"{p.seconds:.1f}"]
+            for p in proofs
+            if p.verdict != "not-applicable"
+        ]
+        report.table(("protocol", "readings", "property", "verdict", "paths", "s"), rows)
+    elif has_passed:
         return
-    report.say(f"{seconds:.1f} s in total")
-    report.paragraphs(format_unbounded(attempts))
-    # The rest is about the proofs that execute the handlers themselves.
-    attempted = dict.fromkeys(p.property for p in attempts if p.paths)
-    if any(p.paths and not p.is_changed for p in attempts):
+    report.paragraphs(formatting.format_departures(proofs))
+    examples = [(p, each) for p in formatting.worst_first(proofs) for each in p.counterexamples]
+    shown = examples if report.is_verbose() else examples[:1]
+    for p, example in shown:
         report.prose(
-            "\nfor the handlers themselves, `proved` means: for runs of any length, within the"
-            " scope below"
+            f"\n{p.protocol}, {p.property}: counterexample to induction for"
+            f" {'the property' if example.violates_property else 'its strengthening'}"
         )
-    if any(p.paths and p.is_changed for p in attempts):
-        report.prose(
-            "\nchanged handlers are checked only on the states of the scope below; a fault that"
-            " needs a larger one, such as a longer queue, is not caught"
-        )
-    names_by_scope: dict[Sequence[str], list[str]] = {}
-    for name in attempted:
-        names_by_scope.setdefault(scope_of(name), []).append(name)
-    for scope, names in names_by_scope.items():
-        report.paragraphs([f"scope of {', '.join(names)}:", *(f"  {line}" for line in scope)])
-    if any("+" in p.protocol for p in proofs):
-        report.say("a variant is assumed to treat all brokers alike, and all subscribers")
-    for name in attempted:
-        report.say(f"{name} is strengthened by:")
-        report.paragraphs(f"  {line}" for line in ALL_STRENGTHENINGS[name])
-        if name in EXCLUSIONS:
-            report.prose(f"  not covered: {EXCLUSIONS[name]}")
-    for p in proofs:
-        for example in p.counterexamples:
-            report.say(
-                f"\n{p.protocol}, {p.property}: counterexample to induction for"
-                f" {'the property' if example.violates_property else 'its strengthening'}"
-            )
-            for line in format_counterexample(example):
-                report.say(line)
+        report.paragraphs(formatting.format_counterexample(example))
+    if len(shown) < len(examples):
+        report.say(f"-v shows {len(examples) - len(shown)} more")
 
 
-def print_verdicts(proofs: Sequence[Proof]) -> None:
-    """Print a row for each attempt, and then the properties that do not apply, by reason."""
-    rows = []
-    skipped: dict[tuple[str, str], list[str]] = {}
-    for p in proofs:
-        if p.verdict == "not-applicable":
-            skipped.setdefault((p.protocol, p.reason), []).append(p.property)
-        else:
-            paths = f"{p.paths:,}" if p.paths else ""
-            seconds = f"{p.seconds:.1f}"
-            rows.append(
-                [p.protocol, p.label, p.property, p.verdict, paths, seconds, verdict_details(p)]
-            )
-    if rows:
-        report.table(("protocol", "readings", "property", "verdict", "paths", "s", "details"), rows)
-    for (protocol, reason), names in skipped.items():
-        report.prose(f"not-applicable to {protocol}: {', '.join(names)} ({reason})")
-
-
-def verdict_details(proof: Proof) -> str:
-    """Return the explanation that is shown next to a verdict."""
+def next_commands(
+    proofs: Sequence[Proof], files: Mapping[str, str], options: ProveOptions, seconds: float
+) -> Iterator[Command]:
+    """Yield what to do about the worst attempt. `files` has the file of each variant."""
+    from roamcheck.checker.proofs.formatting import worst_first
     from roamcheck.checker.proofs.witness import Witness
+    from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
+    from roamcheck.spec.properties import PROPERTIES
+    from roamcheck.spec.protocols import OVERLAY
 
-    parts = [proof.reason] if proof.reason else []
-    # After a failed induction, the bundled scenarios are searched for a reachable violation.
-    # `reached` is the one that was found (a `Witness`), or says that none was.
-    if isinstance(proof.reached, Witness):
-        radio = "" if proof.reached.radio == "reliable" else f", radio = {proof.reached.radio}"
-        world = "" if proof.reached.world == "ideal" else f", world = {proof.reached.world}"
-        parts.append(f"{proof.reached.scenario}, {proof.reached.length} steps{radio}{world}")
-    elif proof.reached is not None:
-        parts.append(str(proof.reached))
-    if proof.unproved_assumptions:
-        parts.append(f"assumes {', '.join(proof.unproved_assumptions)}, which is not proved")
-    if proof.reused_from:
-        parts.append(f"reused from {proof.reused_from} (same handlers and relevant readings)")
-    return "; ".join(parts)
+    if exit_code(proofs) is ExitCode.HOLDS:
+        return
+    proof = worst_first(proofs)[0]
+    flags = ["--protocol", files.get(proof.protocol, proof.protocol)]
+    flags += ["--readings", options["readings"], *given_words("reading", "mutant")]
+    witness = proof.reached if isinstance(proof.reached, Witness) else None
+    is_checkable = proof.property in PROPERTIES
+    if witness is not None and is_checkable and witness.scenario in bundled_scenarios():
+        # Any overrides after the name of the world are the scenario's own.
+        flags += ["--world", witness.world.partition(",")[0], "--property", proof.property]
+        page = [] if proof.mutant else ["--open"]  # a mutant's trace is not saved
+        yield Command.of("check", witness.scenario, *flags, "--first", *page)
+    elif witness is None and seconds >= options["timeout"]:
+        longer = max(DEFAULT_TIMEOUT, 4 * options["timeout"])
+        yield again("--timeout", f"{longer:g}", purpose="to give it more time")
+    elif is_checkable and proof.protocol != OVERLAY:
+        yield Command.of("hunt", *flags, purpose="to look for a failing run")
 
 
 def compare_filters(name: str, lines: report.JsonLines) -> ExitCode:
@@ -349,5 +328,12 @@ def compare_filters(name: str, lines: report.JsonLines) -> ExitCode:
         report.table(
             ("filter", "relation", "filter", "witness event"),
             [relation.as_row() for relation in results],
+        )
+        lines.close()
+        headline = f"{scenario.name}: {plural(len(results), 'relation')} of its filters"
+        method = detail("method", "Z3 decides each relation, for all possible events")
+        facts = [Fact("unjudged", "every property"), method]
+        report.print_ending(
+            Ending(Word.MEASURED, headline, facts=facts, commands=details_command())
         )
     return ExitCode.HOLDS

@@ -10,9 +10,15 @@ from statistics import median
 from typing import Any, NamedTuple
 
 from roamcheck.app import api, report
+from roamcheck.app.commands.repeating import details_command, given_words
+from roamcheck.app.next_steps import again, replay_command
+from roamcheck.app.results import DEFAULT_FOLDER
 from roamcheck.checker import loader
 from roamcheck.checker.core.storage.files import write_text
+from roamcheck.checker.core.support.facts import Fact
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.core.verdicts.failures import format_error
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.pubsub.config import make_config
@@ -281,6 +287,7 @@ def simulate_radio(
     """
     records: list[dict[str, Any]] = []
     notes: list[str] = []
+    replays: list[Command] = []
     try:
         with defer_interrupts(), report.status(config.configuration) as show:
             for k in range(seed, seed + runs):
@@ -292,20 +299,52 @@ def simulate_radio(
                     protocol = config.variant or config.protocol
                     diagnosis = diagnose(run, protocol, config.readings, Path(log), stem)
                     records[-1]["trace"] = None if diagnosis is None else str(diagnosis.trace)
-                    notes.append(f"seed {k}: {describe_failure(run, diagnosis)}")
+                    notes.append(Fact("events", f"seed {k}: {describe_failure(run, diagnosis)}"))
+                    if diagnosis is not None:
+                        replays.append(diagnosis.replay)
                 lines.add(records[-1])
     except KeyboardInterrupt:
-        # Reported below, after the results of the finished runs.
+        # Reported below, with the results of the finished runs.
         pass
     lines.close()
-    if records and not lines.quiet:
-        print_runs(config, speed, records)
-        if notes:
-            report.say("\n".join(notes))
-    if len(records) < runs:
-        report.warn("interrupted; these runs were finished")
-        return ExitCode.INTERRUPTED
-    return ExitCode.HOLDS
+    code = ExitCode.INTERRUPTED if len(records) < runs else ExitCode.HOLDS
+    if code is ExitCode.INTERRUPTED:
+        report.warn("interrupted; the results cover the finished runs")
+    if not lines.quiet:
+        if records:
+            print_runs(config, speed, records)
+        ending = ending_of(config, speed, records).adding(*notes, commands=replays)
+        has_faults = any(each.get("rate", 1) < 1 or each.get("twice") for each in records)
+        if has_faults and log is None and config.protocol != "aodv":
+            purpose = "to explain a lost or duplicated event"
+            ending = ending.adding(commands=[again("--log", DEFAULT_FOLDER, purpose=purpose)])
+        report.print_ending(ending.adding(commands=details_command())._replace(exit_code=code))
+    return code
+
+
+def ending_of(config: ExperimentConfig, speed: str, records: list[dict[str, Any]]) -> Ending:
+    name = config.configuration
+    if not records:
+        return Ending(Word.UNDECIDED, f"{name}: interrupted before the first run ended")
+    sizes = CONFIGURATIONS[name]
+    runs = f"the median of {plural(len(records), 'run')}, from seed {records[0]['seed']}"
+    rates = [record["rate"] for record in records if "rate" in record]
+    answer = "has no expected event to deliver"
+    if rates:
+        answer = f"delivers {median(rates):.1%} of the expected events"
+    if len({*rates}) > 1:
+        runs += f"; they deliver {min(rates):.1%}–{max(rates):.1%}"
+    network = (
+        f"{sizes.brokers} brokers, {sizes.subscribers} subscribers and {sizes.publishers}"
+        f" publishers on {sizes.side:g} x {sizes.side:g} m, at {speed} m/s, on a simulated radio"
+    )
+    facts = [Fact("runs", runs), Fact("network", network)]
+    if settings := given_words("given", "readings", "reading", "mutant"):
+        facts.append(Fact("settings", " ".join(settings)))
+    if published_metrics(name, speed, config.protocol) is not None:
+        facts.append(Fact("published", "the papers' own figures, not measured here"))
+    facts.append(Fact("unjudged", "every property"))
+    return Ending(Word.MEASURED, f"{name}: {config.protocol_name} {answer}", facts=facts)
 
 
 class Diagnosis(NamedTuple):
@@ -315,6 +354,7 @@ class Diagnosis(NamedTuple):
     steps: int
     scenario: Path
     trace: Path
+    replay: Command
 
 
 def diagnose(
@@ -347,7 +387,9 @@ def diagnose(
                 scenario = replace(config.effective_scenario(), protocol=base)
                 write_text(toml, to_toml(found_with(scenario, config.variant)))
                 replace(trace, engine="simulator").save(path)
-                return Diagnosis(failure, trace.length, toml, path)
+                return Diagnosis(
+                    failure, trace.length, toml, path, replay_command(path, result.system)
+                )
     return None
 
 
@@ -366,17 +408,12 @@ def describe_failure(run: Experiment, diagnosis: Diagnosis | None) -> str:
 
 
 def print_runs(config: ExperimentConfig, speed: str, records: list[dict[str, Any]]) -> None:
-    """Print a row for each run, their median, and the published values.
+    """Print the median of the runs and the published values; with `-v`, also each run.
 
     Each of `records` has the seed and the metrics of one run. `speed` is in metres per second.
     """
-    sizes = CONFIGURATIONS[config.configuration]
-    report.say(
-        f"{config.configuration}: {sizes.brokers} brokers, {sizes.subscribers} subscribers and"
-        f" {sizes.publishers} publishers on {sizes.side:g} x {sizes.side:g} m, at {speed} m/s;"
-        f" {config.protocol_name}"
-    )
-    rows: list[MetricsRow] = [([f"seed {record['seed']}"], record) for record in records]
+    shown = records if report.is_verbose() else []
+    rows: list[MetricsRow] = [([f"seed {record['seed']}"], record) for record in shown]
     rows.append((["median"], medians(records)))
     published = published_metrics(config.configuration, speed, config.protocol)
     if published is not None:
@@ -384,8 +421,6 @@ def print_runs(config: ExperimentConfig, speed: str, records: list[dict[str, Any
         is_same_protocol = config.protocol_name in ("mft-pubsub", "aodv")
         rows.append((["published" if is_same_protocol else "mft-pubsub, published"], published))
     print_metrics([""], rows)
-    if published is not None:
-        report.say("published: the papers' own figures, not measured here")
 
 
 def published_metrics(name: str, speed: str, protocol: str) -> dict[str, float] | None:

@@ -5,19 +5,28 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 from time import monotonic
+from typing import TYPE_CHECKING
 
 from roamcheck.app import report
-from roamcheck.app.options import refuse, require_z3, to_config, warn_unused
-from roamcheck.app.results import trace_folder
+from roamcheck.app.next_steps import again, replay_command
+from roamcheck.app.options import refuse, require_z3, to_config
+from roamcheck.app.results import Reporter, trace_folder
 from roamcheck.checker.core.storage.files import FileError, require_writable_folder
+from roamcheck.checker.core.support.facts import Fact, detail
 from roamcheck.checker.core.support.interrupts import defer_interrupts
+from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
-from roamcheck.checker.core.verdicts.exit_code import worst
+from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
+from roamcheck.checker.core.verdicts.gate import Gate
 from roamcheck.checker.core.verdicts.verdict import ExitCode
+from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.provenance import other_protocol
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.questions.samples import Reach
-from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
+from roamcheck.nodes.errors import RoamcheckError
+
+if TYPE_CHECKING:
+    from roamcheck.checker.explorer.reach.query import ReachResult
 
 
 def reach_all(question: Reach) -> None:
@@ -25,29 +34,31 @@ def reach_all(question: Reach) -> None:
 
     Exit codes, by precedence: 130 interrupted, 2 bad input, 1 unreachable, 3 undecided, 0 reached.
     """
-    lines = report.JsonLines(question.json)
-    folder = trace_folder(question.traces, lines)
-    if lines.quiet and question.tell != "none":
-        warn_unused(["tell"], "with --json -")
-    codes: list[ExitCode] = []
-    try:
-        require_z3("--guide z3")
-        if folder is not None:
-            require_writable_folder(Path(folder))
-        for name in question.asked.targets:
-            codes.append(reach_one(name, question, lines, folder))
-    except (FileError, EngineSetupError) as error:
-        codes.append(refuse(error))
-    except KeyboardInterrupt:
-        report.warn("interrupted; the remaining scenarios were not searched")
-        codes.append(ExitCode.INTERRUPTED)
-    sys.exit(worst(codes))
+    reporter = Reporter(question.json, None, question.tell, saves_traces=False)
+    folder = trace_folder(question.traces, reporter.lines)
+    require_z3("--guide z3")
+    if folder is not None:
+        require_writable_folder(Path(folder))
+
+    def run(name: str, _: object) -> ExitCode:
+        try:
+            return reach_one(name, question, reporter, folder)
+        except FileError as error:
+            return refuse(error)
+        except KeyboardInterrupt:
+            code = ExitCode.INTERRUPTED
+            if not reporter.lines.quiet:
+                reporter.conclude(Ending(Word.UNDECIDED, f"{name}: interrupted", exit_code=code))
+            return code
+
+    sys.exit(reporter.for_each(question.asked.targets, (), run))
 
 
-def reach_one(name: str, question: Reach, lines: report.JsonLines, folder: str | None) -> ExitCode:
+def reach_one(name: str, question: Reach, reporter: Reporter, folder: str | None) -> ExitCode:
     """Run the query on one scenario. Bad input is reported without stopping the others."""
     from roamcheck.checker.explorer.reach import query as search
 
+    lines = reporter.lines
     start_time = monotonic()
 
     def is_timed_out() -> bool:
@@ -75,11 +86,37 @@ def reach_one(name: str, question: Reach, lines: report.JsonLines, folder: str |
         path = TraceFolder(Path(folder)).save(result.trace, stem)
     lines.add(search.as_record(result, path))
     if not lines.quiet:
-        report.say(f"{config.scenario.name}: {question.reach}: {result.verdict}")
-        report.say(f"  {result.method}")
-        report.say(f"  orderings tried: {result.solutions:,} ({result.replayed:,} ran unchanged)")
-        if path is not None:
-            report.say(f"  {path}")
+        # Unlike the trace of another pass, this one is what the user has asked for.
         if result.trace is not None and question.tell != "none":
-            report.say(str(result.trace))
+            title = f"{config.scenario.name}: a witness, {plural(result.trace.length, 'step')}"
+            reporter.print_heading([title])
+            report.prose(result.trace.text(report.is_verbose()))
+        ending = ending_of(result, path)
+        if warning:
+            ending = ending.adding(*Gate().warning_facts([warning]))
+        if result.exit_code is ExitCode.UNDECIDED:
+            more = again("--examples", str(10 * question.examples), purpose="to try more orderings")
+            ending = ending.adding(commands=[more])
+        elif result.trace is None:
+            steps = Command.of("scenarios", "show", name, purpose="to see which moves it has")
+            ending = ending.adding(commands=[steps])
+        reporter.conclude(ending)
     return result.exit_code
+
+
+def ending_of(result: ReachResult, path: Path | None) -> Ending:
+    system = scenario_system(result.config)
+    title, *assumed = system.heading()
+    tried = f"{result.solutions:,} tried, of which {result.replayed:,} ran unchanged"
+    return Ending(
+        Word.of(result.exit_code),
+        f'{title}: "{result.text}" {result.verdict}',
+        facts=[
+            Fact("search", result.method),
+            *assumed,
+            Fact("unjudged", "every property"),
+            detail("orderings", tried),
+        ],
+        commands=[] if path is None else [replay_command(path, system)],
+        exit_code=result.exit_code,
+    )

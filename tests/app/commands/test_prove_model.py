@@ -9,6 +9,7 @@ from roamcheck import UsageError, prove
 from roamcheck.app.testing.fixture import Checker
 from roamcheck.checker.proofs.acyclic import answers
 from support.commands import roamcheck as command
+from support.endings import closing
 
 MODEL = str(Path(__file__).parents[3] / "examples" / "classes" / "aodvv2.py")
 
@@ -44,7 +45,7 @@ def test_only_a_proof_or_an_accepted_bound_passes(answer, peers, code, answer_wi
     answer_with(answers.Verdict("loop_free", answer, peers=3), not_judged=("converged",))
     done = command("prove", MODEL, *([f"--peers={peers}"] if peers else []))
     assert done.returncode == code
-    assert "not judged: converged" in done.stdout
+    assert "unjudged converged" in closing(done.stdout).text
     result = prove(MODEL, peers=peers)
     assert result.ok == bool(result) == (code == 0)
     assertions = Checker(request.node)(MODEL)
@@ -72,7 +73,7 @@ def test_a_violation_comes_with_a_trace_that_replays():
 
 
 def test_pytest_shows_the_loop(request):
-    with pytest.raises(pytest.fail.Exception, match=r"(?s)form a loop.*to replay it"):
+    with pytest.raises(pytest.fail.Exception, match=r"(?s)form a loop.*FAILED.*help: +pytest "):
         Checker(request.node)(MODEL).proved()
 
 

@@ -96,5 +96,5 @@ def test_text_gives_the_sizes_that_were_checked():
     text = " ".join(roamcheck("prove", "short_queue.py").stdout.split())
     assert "only checked with up to 7 brokers, 3 subscribers and 6 events" in text
     assert "scope of arrow" in text
-    assert "PROVED" not in text
-    assert "`proved` means" not in text
+    assert "theorems" not in text
+    assert "runs of any length" not in text

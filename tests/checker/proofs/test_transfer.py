@@ -65,7 +65,7 @@ def test_every_theorem_is_proved_and_printed_with_its_assumptions(tmp_path, monk
         assert record["single_steps"]["passed"]
         assert record["statement"] in text
     assert all(assumption in text for assumption in ASSUMPTIONS)
-    assert "CHECKED on small sizes, not proved" in text
+    assert "checked on small sizes, not proved" in text
 
 
 def test_a_variant_that_behaves_like_the_original_is_only_checked(tmp_path, search_only):
@@ -106,7 +106,7 @@ def test_a_mutant_that_departs_is_violated_or_unknown_and_its_step_is_printed(se
     assert "violated" in text
     assert "unknown" in text
     assert "the last step stands for receive pub" in text
-    assert "PROVED" not in text
+    assert "theorems" not in text
 
 
 def test_a_mutant_that_fails_only_outside_the_abstraction_is_violated(search_only):

@@ -65,7 +65,8 @@ def test_figures_of_the_papers_are_not_shown_as_measured():
     done = roamcheck("simulate", "C2", "--protocol", boxes.__file__, "--runs", 1, *SHORT_OPTIONS)
     assert "\nmft-pubsub, published  " in done.stdout
     assert "not measured here" in done.stdout
-    assert max(map(len, done.stdout.splitlines()[1:])) <= 80
+    tables = done.stdout.partition("MEASURED")[0]
+    assert max(map(len, tables.splitlines())) <= 80
 
 
 @pytest.mark.in_ci

@@ -10,6 +10,7 @@ from roamcheck.app.testing.fixture import Checker
 from roamcheck.checker.proofs.acyclic import proving, second_opinion
 from roamcheck.checker.proofs.acyclic.answers import NOT_PROVED, PROVED, VIOLATED, Obstacle
 from support.commands import roamcheck as command
+from support.endings import closing
 
 MODEL = """
 from roamcheck import *
@@ -93,7 +94,7 @@ def test_a_large_default_network_is_hunted(write):
 def test_a_right_proof_says_what_was_tried(write, parts):
     result = prove(write(**parts), strict=True)
     assert result.ok
-    assert "second opinion: no loop in" in str(result)
+    assert "tested no loop in" in closing(str(result)).text
 
 
 @pytest.mark.in_ci
@@ -110,7 +111,9 @@ def test_the_hunt_runs_on_the_given_map(write, tmp_path, request):
 @pytest.mark.in_ci
 def test_an_exception_fails_only_strict_mode(write, request, monkeypatch):
     model = write("self.typo")
-    assert "PASSED, but would fail --strict" in str(prove(model))
+    block = closing(str(prove(model)))
+    assert block.word == "PASSED"
+    assert "would fail strict=True" in block.text
     done = command("prove", model, "--strict", "--traces", "kept", "--json", "-")
     assert done.returncode == 3
     trace = json.loads(done.stdout)["exception_trace"]
@@ -140,5 +143,5 @@ def test_only_an_exception_without_a_run_can_be_accepted(write, monkeypatch, req
 
 def test_a_loop_comes_before_the_explanation(write, monkeypatch):
     answer(monkeypatch, obstacle=Obstacle("no rank falls"))
-    text = command("prove", write("sender in 'ab'")).stdout
+    text = command("prove", write("sender in 'ab'"), "-v").stdout
     assert text.index("form a loop") < text.index("no rank falls")

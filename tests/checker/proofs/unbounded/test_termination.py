@@ -216,7 +216,7 @@ def test_handlers_that_exchange_queries_forever_lose_only_termination(tmp_path, 
     path = tmp_path / "echo.py"
     path.write_text(ECHO)
     names = ["no-duplicate", "eventual-quiescence", "eventual-delivery"]
-    process = roamcheck("prove", str(path), *(f"--property={name}" for name in names))
+    process = roamcheck("prove", str(path), "-v", *(f"--property={name}" for name in names))
     verdicts = dict(re.findall(r"printed +(\S+) +(\w+)", process.stdout))
     assert verdicts == dict(zip(names, ["unknown", "violated", "violated"], strict=True))
     assert "can repeat forever" in process.stdout

@@ -17,8 +17,8 @@ from .transcripts import reproducible, run
 PAGE = ROOT / "docs" / "tutorial-asyncio.md"
 EDIT = re.compile(r"^```diff\n--- (\S+)\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 WARNING = re.compile(r"^roamcheck: warning: .*\n(?:  .*\n)*", re.MULTILINE)
-BOUNDS = re.compile(r"^bounded by deviations.*?^executions ended.*?\n", re.DOTALL | re.MULTILINE)
-HEADING = re.compile(r"^program.*?(?=^property )", re.DOTALL | re.MULTILINE)
+# The labelled rows of a closing block, which may also stand above its verdict.
+LIMITS = re.compile(r"(?:^  (?!violated)[a-z][a-z ]{8}  \S.*\n(?: {13}.*\n)*)+", re.MULTILINE)
 # What a step does, unless the server waits or changes its state.
 STEP_DETAIL = re.compile(
     r"^ {8}(?!server: (?:handle\S* waits|\+ global)|server =)\S.*\n", re.MULTILINE
@@ -56,6 +56,7 @@ def transcript(edits: str, length: str, *command: str) -> str:
     assert process.stdout, process.stderr
     output = reproducible(process.stdout.rstrip())
     if length == "short":
-        output = STEP_DETAIL.sub("", HEADING.sub("…\n", BOUNDS.sub("", output)))
+        trace, word, ending = LIMITS.sub("  …\n", output).partition("\nFAILED")
+        output = STEP_DETAIL.sub("", trace) + word + ending
     warnings = "".join(WARNING.findall(process.stderr))  # notes depend on the machine's speed
     return f"```\n$ {shlex.join(command)}\n{warnings}{output}\n```"

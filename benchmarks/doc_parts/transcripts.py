@@ -26,7 +26,7 @@ def run(*arguments: str, cwd: str = ".") -> str:
 
 def reproducible(output: str) -> str:
     """Remove what differs between runs or machines: the elapsed time and Python's version."""
-    output = re.sub(r"^on Python \d\S*$", "on Python …", output, flags=re.MULTILINE)
+    output = re.sub(r"\bon Python \d\S*$", "on Python …", output, flags=re.MULTILINE)
     return re.sub(r";\s+\d+\.\d+\s+s *$", "", output, flags=re.MULTILINE)
 
 

@@ -303,11 +303,14 @@ class ProbabilityTable:
             yield Fact("[a, b]", f"only bounds, because {self.why_bounds()}")
         for name, why in self.first.skipped.items():
             yield labelled("unjudged", f"no probability for {name}: {why}")
-        why = f": {stats.stopped}" if stats.stopped else ""
-        yield labelled("search", f"{stats.coverage()}{why}")
+        remarks = f": {stats.stopped}" if stats.stopped else ""
+        audit = self.first.audit
+        if audit is not None and audit.disagreement is None:
+            remarks += f"; an audit of {plural(audit.steps, 'step')} agrees"
+            if audit.interrupted:
+                remarks += ", but was interrupted"
+        yield labelled("search", f"{stats.coverage()}{remarks}")
         yield detail("work", f"{plural(stats.transitions, 'transition')}; {stats.seconds:.2f} s")
-        if self.first.audit is not None and self.first.audit.disagreement is None:
-            yield from self.first.audit.lines()
 
     def why_bounds(self) -> str:
         stats = self.first.stats

@@ -61,6 +61,9 @@ DRAW_VARIANT = $(if $(findstring .py,$(PROTOCOL)),--model '$(PROTOCOL)')
 # The published protocol has violations, so a sweep exits with 1. That can hide a job that failed, which its totals list.
 REQUIRE_NO_ERRORS = ! grep -q '"error": "' $(1) || { echo 'Some jobs failed; see the errors above.' >&2; exit 2; }
 
+# A report begins by comparing the protocols. Each sweep has printed the verdict and its limits already.
+FIRST_TABLE = sed '/^$$/q'
+
 # The enumerated scenarios stay below --max-states, so they decide what is fixed and broken. The hunt names the causes.
 sweep: $(VENV)/installed-for-sweep
 	@rm -rf build/sweep && mkdir -p build/sweep
@@ -93,14 +96,14 @@ sweep: $(VENV)/installed-for-sweep
 	  --html build/sweep/comparison.html > build/sweep/comparison.txt
 	$(BIN)/roamcheck report build/sweep/hunt --master none $(DRAW_VARIANT) \
 	  --html build/sweep/report.html > build/sweep/report.txt
-	@echo; echo 'In the enumerated scenarios:'; sed '/^$$/q' build/sweep/comparison.txt
+	@echo; echo 'In the enumerated scenarios:'; $(FIRST_TABLE) build/sweep/comparison.txt
 ifeq ($(PROTOCOL),mft-pubsub-r)
 	@echo 'Each broken configuration has silent loss, and both protocols lose events in it.'
 	@echo 'There, a lost MIG or BMIG also leaves the repair with wrong routes. Silent loss'
 	@echo 'needs acknowledged links: with --reading acknowledged-links=on, the repair'
 	@echo 'holds in all of them. Without loss, it fails only where a crash erases state.'; echo
 endif
-	@echo 'In the hunt:'; sed '/^$$/q' build/sweep/report.txt
+	@echo 'In the hunt:'; $(FIRST_TABLE) build/sweep/report.txt
 	@echo 'Fixed and broken: build/sweep/comparison.txt, build/sweep/comparison.html'
 	@echo 'The causes:       build/sweep/report.txt, build/sweep/report.html'
 

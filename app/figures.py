@@ -12,6 +12,11 @@ from typing import TYPE_CHECKING, Any
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.support.extras import install_hint
 from roamcheck.checker.core.support.text import escape_controls
+from roamcheck.checker.sweeps.report.kinds import (
+    HuntSummary,
+    MatrixSummary,
+    Summary,
+)
 from roamcheck.nodes.errors import EngineSetupError
 
 if TYPE_CHECKING:
@@ -28,17 +33,17 @@ MAX_COLUMNS = 100
 CELL_COLOURS = {"holds": "#d9edf7", "undecided": "#ffe5a8", "error": "#d9c8ec"}
 
 
-def draw_sweep_figures(folder: Path, summary: Row) -> list[Path]:
+def draw_sweep_figures(folder: Path, summary: Summary) -> list[Path]:
     """Write a sweep's figures and return their paths. Raises FileError, EngineSetupError."""
     # These need pyarrow, without which a command must still load, to print its install hint.
     from roamcheck.checker.sweeps.report.hunt_overview import discoveries
     from roamcheck.checker.sweeps.report.matrix import cost_plots
     from roamcheck.checker.sweeps.report.overview import heat_map, violation_rates
 
-    if "table" in summary and (plots := cost_plots(summary["table"])):
+    if isinstance(summary, MatrixSummary) and (plots := cost_plots(summary["table"])):
         costs = {f"costs-{k}": partial(plot_costs, plot) for k, plot in enumerate(plots, 1)}
         return write_figures(folder, costs)
-    if "hunts" in summary:
+    if isinstance(summary, HuntSummary):
         return write_figures(folder, {"causes": lambda: plot_discoveries(discoveries(summary))})
     figures = {"verdicts": lambda: plot_verdicts(heat_map(summary))}
     if summary["rates"]:

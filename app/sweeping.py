@@ -27,6 +27,7 @@ from roamcheck.checker.core.support.options import (
 )
 from roamcheck.checker.core.support.text import wrap_lines
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.core.wording.closing import closing_text
 from roamcheck.checker.probability.rates import Loss, parse_losses
 from roamcheck.checker.pubsub.radio import Radio, budgeted_radio, parse_radio
 from roamcheck.checker.pubsub.variants.variant import Variant, resolve
@@ -47,6 +48,7 @@ from roamcheck.checker.questions.sweeps import (
 )
 from roamcheck.checker.sweeps.hooks import SweepHooks
 from roamcheck.checker.sweeps.jobs import signature
+from roamcheck.checker.sweeps.plans.assumptions import stated_phrases
 from roamcheck.checker.sweeps.plans.grid import (
     Point,
     as_axis,
@@ -59,7 +61,13 @@ from roamcheck.checker.sweeps.plans.rows import JobLimits, gate_columns, result_
 from roamcheck.checker.sweeps.plans.scenarios.jobs import Axes, Source, plan_scenarios
 from roamcheck.checker.sweeps.plans.scenarios.sources import load_sources
 from roamcheck.checker.sweeps.plans.sweep import Plan, run_sweep
-from roamcheck.checker.sweeps.report.verdict import SweepVerdict, by_number, judge_sweep
+from roamcheck.checker.sweeps.report.endings import sweep_ending
+from roamcheck.checker.sweeps.report.verdict import (
+    SweepVerdict,
+    by_number,
+    json_failures,
+    judge_sweep,
+)
 from roamcheck.checker.sweeps.runners.answers import (
     ANSWERS,
     CONCLUSION,
@@ -285,10 +293,19 @@ class DeviationJobs:
 
     def verdict(self, result: Result, workers: SweptSearch) -> SweepVerdict:
         """Return what `judge_sweep` says of the conclusion, even if that could not be stored."""
-        configurations = by_number([gate_columns(result) | {"number": 0}])
+        record = result.to_json()
+        row = gate_columns(result) | {"number": 0, "fault_model": stated_phrases(record)}
+        configurations = by_number([row])
         # This process has done a failed job's work, which is enough without strict mode.
         has_ended_early = workers.has_failed and self.gate.is_strict
-        return SweepVerdict(self.gate, configurations, has_ended_early=has_ended_early)
+        return SweepVerdict(
+            self.gate,
+            configurations,
+            has_ended_early=has_ended_early,
+            kind=DEVIATIONS,
+            asked=self.asked,
+            failures=json_failures(record),
+        )
 
     def verdict_table(
         self, store: Store, on_progress: ProgressCallback
@@ -341,9 +358,9 @@ class SweepFailed(AssertionError):
 def require_pass(verdict: SweepVerdict | HuntsVerdict, jobs: DataFrame) -> DataFrame:
     """Return `jobs`, or raise SweepFailed. A DataFrame is always true, so it cannot say so."""
     if verdict.exit_code is not ExitCode.HOLDS:
-        lines = verdict.lines(is_command=False)
+        block = closing_text(sweep_ending(verdict, is_command=False))
         warnings = [f"warning: {each.shown}" for each in verdict.notices]
-        failure = SweepFailed("\n".join(["the sweep does not pass", *wrap_lines(warnings), *lines]))
+        failure = SweepFailed("\n".join(["the sweep does not pass", *wrap_lines(warnings), block]))
         failure.exit_code = verdict.exit_code
         failure.jobs = jobs
         raise failure

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from roamcheck.app import report
-from roamcheck.checker.core.results.result import NOT_STRICT, display_status
-from roamcheck.checker.core.support.text import shell_command
+from roamcheck.checker.core.results.result import display_status
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.core.verdicts.gate import NOT_STRICT
 from roamcheck.checker.sweeps.plans.assumptions import stated_phrases
 from roamcheck.checker.sweeps.plans.results import json_results
 from roamcheck.checker.sweeps.plans.sweep import Plan
@@ -58,7 +58,8 @@ def print_grid(
             report.prose(f"passed, but {NOT_STRICT}: {'; '.join(doubtful)}")
         if searches:
             report.say(f"random searches after incomplete explorations: {searches:,}")
-        print_fault_models(fault_models, ["label"])
+        if report.is_verbose():
+            print_fault_models(fault_models, ["label"])
 
 
 def print_models(plan: Plan, store: Store, verdict: SweepVerdict, lines: report.JsonLines) -> None:
@@ -72,13 +73,9 @@ def print_models(plan: Plan, store: Store, verdict: SweepVerdict, lines: report.
             doubtful.append(label)
     lines.close()
     if not lines.quiet:
-        table = matrix.summarize_matrix(store, plan.asked)
-        print_text(matrix.headline(table))
-        print_matrix(table)
+        print_matrix(matrix.summarize_matrix(store, plan.asked))
         if doubtful:
             report.prose(f"passed, but {NOT_STRICT}: {'; '.join(doubtful)}")
-        out = shell_command(store.location)
-        report.say(f"for the traces, run: roamcheck report {out} --html table.html")
 
 
 def print_losses(plan: Plan, store: Store, verdict: SweepVerdict, lines: report.JsonLines) -> None:

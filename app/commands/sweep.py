@@ -21,13 +21,17 @@ from roamcheck.app.options import (
 from roamcheck.app.sweep_options import (
     NO_SPARK,
     RESUME_HINT,
+    report_command,
     require_extra,
+    starting_spark,
 )
 from roamcheck.checker.cluster.failures import SparkJobError
-from roamcheck.checker.core.results.result import NOT_STRICT
 from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.core.support.facts import detail
 from roamcheck.checker.core.support.options import require_choice
 from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.verdicts.ending import Ending, Word
+from roamcheck.checker.core.verdicts.gate import NOT_STRICT
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.questions.sizes import SIZES
 from roamcheck.checker.questions.sweeps import (
@@ -82,17 +86,18 @@ def sweep(models: tuple[str, ...], **flags: Any) -> None:
       --deviations                          the executions of `check --deviations`
       --loss                                what `probability` computes
 
-    Exit code: 0 all hold, 1 violation, 2 bad input, 3 undecided, 130 interrupted (finished jobs are
-    kept). A hunt that finds nothing exits with 3, or with 0 if it passes --strict.
+    Exit code: 0 all hold, 1 violation, 2 bad input, 3 undecided, 130 interrupted. A hunt that finds
+    nothing gives 3, or 0 if it passes --strict.
     """
     question = ask("sweep", models, flags)
     assert isinstance(question, Sweep)
     out = str(question.out)
-    require_extra(out, on_spark=question.master != NO_SPARK)
+    on_spark = question.master != NO_SPARK
+    require_extra(out, on_spark=on_spark)
     if isinstance(question, DeviationSweep):
         from .sweep_deviations import sweep_deviations
 
-        sys.exit(sweep_deviations(question))
+        sys.exit(sweep_deviations(question, report_command(out, question.gate)))
     from roamcheck.checker.sweeps.report.verdict import look_for_violation
     from roamcheck.checker.sweeps.runners.pipeline import sweep_session
     from roamcheck.checker.sweeps.stores.storage import RemoteStore, open_store, parse_location
@@ -106,7 +111,8 @@ def sweep(models: tuple[str, ...], **flags: Any) -> None:
     with ExitStack() as stack:
         try:
             plan = make_plan(question)
-            session = stack.enter_context(sweep_session(question.master, question.conf or {}))
+            opened = sweep_session(question.master, question.conf or {})
+            session = stack.enter_context(starting_spark(opened, on_spark=on_spark))
             store = open_store(out, session)
             stack.enter_context(store.locked())
             if plan.kind == HUNT:
@@ -123,11 +129,32 @@ def sweep(models: tuple[str, ...], **flags: Any) -> None:
         total = {"out": out, "questions": len(plan.jobs), "complete": early_code is None}
         seconds = monotonic() - start_time
         # After an early end, Spark may be unable to read the results.
+        word = Word.FAILED if store.has_violation else Word.UNDECIDED
+        ending = Ending(word, "the sweep has ended early, and cannot read its results", RESUME_HINT)
         with suppress(RoamcheckError) if early_code else nullcontext():
-            if plan.notes and not lines.quiet:
-                report.paragraphs(plan.notes)
-            code = print_results(question, plan, store, total, seconds, lines)
-    sys.exit(early_code or code)
+            ending = print_results(question, plan, store, total, seconds, lines)
+    code = early_code or ending.exit_code
+    if not lines.quiet:  # only now, since Spark may print while it stops
+        if early_code:
+            ending = ending._replace(exit_code=early_code, exit_reason="the sweep has ended early")
+        took = detail("time", f"{seconds:.1f} s")
+        options = page_options(question) if ending.word is Word.FAILED else []
+        command = report_command(out, question.gate, *options)
+        report.print_ending(ending.adding(*plan.notes, took, commands=[command]))
+    sys.exit(code)
+
+
+def page_options(question: Sweep) -> list[str]:
+    """Return the options with which `report` draws the traces of this sweep."""
+    from roamcheck.app.sweeping import axis
+    from roamcheck.checker.pubsub.variants.variant import is_variant_file
+
+    if "loss" in question.asked.given:  # it has none
+        return []
+    files = [*question.asked.targets]
+    if isinstance(question, ProtocolAxes):  # a page can draw only one variant
+        files = [name for name in axis(question, "protocol") if is_variant_file(name)][:1]
+    return [*(word for file in files for word in ("--model", file)), "--html", "report.html"]
 
 
 # ---- planning ------------------------------------------------------------------------------------
@@ -177,7 +204,8 @@ def scenario_plan(question: ScenarioSweep) -> Plan:
         yield from enumerated
 
     asked = manifest_options(question)
-    has_gate = bool(question.strict or question.accept)
+    # In these cases `print_warnings` shows the warnings, so planning need not.
+    has_gate = bool(question.strict or question.accept) or question.json != "-"
     return plan_scenarios(sources(), axes, limits_of(question), asked, has_gate=has_gate)
 
 
@@ -262,13 +290,14 @@ def print_results(
     total: dict[str, Any],
     seconds: float,
     lines: report.JsonLines,
-) -> ExitCode:
-    """Print the stored results, and return their exit code. `total` is as in `print_totals`."""
+) -> Ending:
+    """Print the stored results, and return their ending. `total` is as in `print_totals`."""
+    from roamcheck.checker.sweeps.report.endings import sweep_ending
     from roamcheck.checker.sweeps.report.verdict import SweepVerdict, judge_sweep
 
     from .grid import print_grid, print_losses, print_models
     from .sweep_scopes import print_scopes
-    from .sweep_tables import print_verdict
+    from .sweep_tables import print_warnings
 
     if isinstance(question, HuntSweep | GraphHuntSweep):
         from .sweep_hunt import print_hunt
@@ -287,9 +316,8 @@ def print_results(
         print_models(plan, store, verdict, lines)
     else:
         print_grid(str(question.target), plan, store, verdict, lines)
-    if question.strict or question.accept:
-        print_verdict(verdict, lines.quiet)
-    return verdict.exit_code
+    print_warnings(verdict, lines.quiet)
+    return sweep_ending(verdict)
 
 
 def print_totals(
@@ -310,16 +338,15 @@ def print_totals(
     lines.add({**total, **counts.to_json(), **verdict.to_json(), "seconds": round(seconds, 3)})
     lines.close()
     if not lines.quiet:
-        print_outcomes(total["out"], counts, total["questions"], seconds)
+        print_outcomes(counts, total["questions"], seconds)
 
 
-def print_outcomes(out: str, counts: Outcomes, configurations: int, seconds: float) -> None:
+def print_outcomes(counts: Outcomes, configurations: int, seconds: float) -> None:
     """Print the number of jobs per outcome, and any errors.
 
     Each configuration is explored exhaustively up to a limit, and then searched at random if it has
-    more states. `counts` has the outcomes of both kinds of job. `out` is the output folder.
+    more states. `counts` has the outcomes of both kinds of job.
     """
-
     names = [*dict.fromkeys([*counts.explored, *counts.searched])]
     names.sort(key=["violated", "undecided", "holds", "not-applicable", "error"].index)
     report.say(
@@ -338,4 +365,3 @@ def print_outcomes(out: str, counts: Outcomes, configurations: int, seconds: flo
         report.warn(f"error: {error if error.startswith(origin) else f'{origin}: {error}'}")
     if counts.failed_omitted:
         report.warn(f"error: {counts.failed_omitted:,} more random searches failed")
-    report.where_results_are(out)

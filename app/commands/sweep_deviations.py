@@ -9,39 +9,50 @@ from typing import Any
 from roamcheck.app import report
 from roamcheck.app.options import refuse_target
 from roamcheck.app.results import Reporter
-from roamcheck.app.sweep_options import RESUME_HINT
+from roamcheck.app.sweep_options import NO_SPARK, RESUME_HINT, starting_spark
 from roamcheck.app.sweeping import DeviationJobs, keep_conclusion
 from roamcheck.checker.core.results.result import COLUMNS
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.storage.jsonlines import parse_object
 from roamcheck.checker.core.support.forks import WorkerDied
 from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.questions.sweeps import DeviationSweep
+from roamcheck.checker.sweeps.report.endings import required_failures, sweep_ending
+from roamcheck.checker.sweeps.report.kinds import (
+    DeviationSummary,
+)
+from roamcheck.checker.sweeps.report.limits import merged, stored_facts
+from roamcheck.checker.sweeps.report.places import local_target, source_folders
+from roamcheck.checker.sweeps.report.verdict import SweepVerdict
 from roamcheck.checker.sweeps.runners.answers import ANSWERS, stored_conclusion
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from roamcheck.checker.sweeps.schema import shown_warnings
+from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.checker.sweeps.stores.storage import Store, open_store, parse_location
 from roamcheck.checker.sweeps.stores.store import DEVIATIONS
 
 from .check import warn_if_stopped
+from .sweep_tables import print_warnings
 
 
-def sweep_deviations(question: DeviationSweep) -> ExitCode:
+def sweep_deviations(question: DeviationSweep, next_step: Command) -> ExitCode:
     out = str(question.out)
     location = parse_location(out)
     traces = None
     if isinstance(location, Path):
         traces = str(Path(location if out.startswith("file:") else out, "traces"))
     reporter = Reporter(question.json, traces, tell="shortest")
-    return reporter.answer_each(question, partial(sweep_point, reporter))
+    return reporter.answer_each(question, partial(sweep_point, reporter, next_step))
 
 
-def sweep_point(reporter: Reporter, question: DeviationSweep) -> ExitCode:
+def sweep_point(reporter: Reporter, next_step: Command, question: DeviationSweep) -> ExitCode:
     target = str(question.target)
     with reporter.model_output():
         jobs = DeviationJobs(question)
-    with sweep_session(question.master, question.conf or {}) as session:
+    opened = sweep_session(question.master, question.conf or {})
+    with starting_spark(opened, on_spark=question.master != NO_SPARK) as session:
         store = open_store(str(question.out), session, ANSWERS)
         with store.locked():
             try:
@@ -49,6 +60,8 @@ def sweep_point(reporter: Reporter, question: DeviationSweep) -> ExitCode:
                     found, workers = jobs.run(store, progress, reporter.announce)
             except WorkerDied as error:
                 refuse_target(target, WorkerDied(f"{error}; {RESUME_HINT}"), reporter.lines)
+                ending = Ending(Word.UNDECIDED, f"{target}: {error}", RESUME_HINT)
+                reporter.conclude(ending.adding(commands=[next_step]))
                 return ExitCode.UNDECIDED
             result = found.gated(question.gate)
             warn_if_stopped(target, result, jobs.limits)
@@ -64,39 +77,61 @@ def sweep_point(reporter: Reporter, question: DeviationSweep) -> ExitCode:
                 report.warn(f"note: {RESUME_HINT}")
             else:
                 keep_conclusion(store, found, paths)
-    return jobs.verdict(found, workers).exit_code
+    code = jobs.verdict(found, workers).exit_code
+    # Otherwise the reporter would advise repeating the command, which the full folder refuses.
+    ending = reporter.ending(result, paths) if code is ExitCode.VIOLATED else result.ending()
+    if ending.word is Word.PASSED and code is not ExitCode.HOLDS:
+        ending = ending._replace(word=Word.UNDECIDED, cause=f"a job has failed; {RESUME_HINT}")
+    reporter.conclude(ending._replace(commands=[next_step, *ending.commands], exit_code=code))
+    return code
 
 
-def summarize_deviations(store: Store, asked: dict[str, Any]) -> dict[str, Any]:
-    """Return the report of such a sweep. Its "conclusion" is None until it has finished."""
+def summarize_deviations(store: Store, asked: dict[str, Any]) -> DeviationSummary:
     text = stored_conclusion(store)
     conclusion = None if text is None else parse_object(text)
     jobs = len(store.stored().firsts) - (text is not None)
-    return {"kind": DEVIATIONS, "asked": asked, "jobs": jobs, "conclusion": conclusion}
+    return DeviationSummary(kind=DEVIATIONS, asked=asked, jobs=jobs, conclusion=conclusion)
 
 
-def print_deviations(folder: str, summary: dict[str, Any], lines: report.JsonLines) -> None:
-    """Print the verdict as the sweep has. Raises FileError."""
+def print_deviations(
+    folder: str, summary: DeviationSummary, verdict: SweepVerdict, lines: report.JsonLines
+) -> Ending:
+    """Print the stored verdicts, and return their ending. Raises FileError."""
     conclusion = summary.pop("conclusion")
     try:
         lines.add({**summary, "result": conclusion and conclusion["result"]})
         lines.close()
-        if lines.quiet:
-            return
+        ending = sweep_ending(verdict)
         if conclusion is None:
-            jobs = plural(summary["jobs"], "job")
-            report.say(f"no verdict yet after {jobs}; continue with sweep --resume")
-            return
-        title, *assumptions = conclusion["heading"]
-        if summary.get("passes_strict"):
-            title = conclusion["title_if_accepted"]
-        report.paragraphs([title, *assumptions])
-        paths = [path and Path(path) for path in conclusion["traces"]]
-        report.property_table(COLUMNS, conclusion["rows"], paths)
-        report.prose("\n".join(conclusion["footer"]))
-        if "warnings" in summary:  # the verdict shows them
-            return
-        for warning in shown_warnings(conclusion.get("row", conclusion)):
-            report.warn(f"warning: {warning}")
+            return ending._replace(
+                headline=f"no verdict yet after {plural(summary['jobs'], 'job')}"
+            )
+        if not lines.quiet:
+            paths = [path and Path(path) for path in conclusion["traces"]]
+            report.property_table(COLUMNS, conclusion["rows"], paths)
+            report.prose("\n".join(conclusion["footer"]))
+            for warning in () if "row" in conclusion else shown_warnings(conclusion):
+                report.warn(f"warning: {warning}")  # the verdict lacks those of an older release
+        print_warnings(verdict, lines.quiet, is_asked=not lines.quiet and "row" in conclusion)
+        facts = merged([("", stored_facts(conclusion["heading"][1:], default="assumes"))])
+        return ending.adding(*facts, commands=replay_commands(folder, conclusion, verdict))
     except (LookupError, TypeError, ValueError) as error:
         raise FileError(f"{folder}: the stored verdict is damaged ({error!r})") from None
+
+
+def replay_commands(
+    folder: str, conclusion: dict[str, Any], verdict: SweepVerdict
+) -> list[Command]:
+    """Return a command for each violation. The stored paths start from where the sweep ran."""
+    location = parse_location(folder)
+    folders = source_folders(LocalStore(location)) if isinstance(location, Path) else ["."]
+    result = conclusion["result"]
+    traces = dict(zip(result["properties"], conclusion["traces"], strict=False))
+    commands = []
+    for failure in required_failures(verdict):
+        if traces.get(failure.name) and result["file"]:
+            trace = local_target(traces[failure.name], folders)
+            model = local_target(result["file"], folders)
+            if Path(trace).is_file():
+                commands.append(Command.of("replay", trace, "--model", model, "--open"))
+    return commands

@@ -8,17 +8,19 @@ from dataclasses import replace
 from typing import Any, Final
 
 from roamcheck.app import report
-from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.core.support.facts import detail
+from roamcheck.checker.core.verdicts.ending import Ending
 from roamcheck.checker.core.verdicts.gate import Gate
 from roamcheck.checker.sweeps.plans.hunts.results import Tally, finding_files, trace_file
 from roamcheck.checker.sweeps.plans.hunts.verdict import judge_hunts
 from roamcheck.checker.sweeps.plans.sweep import Plan
+from roamcheck.checker.sweeps.report.endings import sweep_ending
+from roamcheck.checker.sweeps.report.summary import hunt_summary
 from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.checker.sweeps.stores.local_store import FINDINGS, LocalStore
-from roamcheck.checker.sweeps.stores.store import MODELS, Store
+from roamcheck.checker.sweeps.stores.store import Store
 
-from .sweep_tables import print_hunt_tables, print_verdict
+from .sweep_tables import print_hunt_tables, print_warnings
 
 FINDING_KEYS: Final = (
     *("outcome", "failed_property", "failed_conjunct", "cause_key", "cause_text", "cause_readings"),
@@ -33,8 +35,8 @@ def print_hunt(
     seconds: float,
     lines: report.JsonLines,
     gate: Gate,
-) -> ExitCode:
-    """Print all stored results, and return their exit code. `total` is as in `print_totals`."""
+) -> Ending:
+    """Print all stored results, and return their ending. `total` is as in `print_totals`."""
     verdict = replace(judge_hunts(store, gate), has_ended_early=not total["complete"])
     counts = verdict.counts
     out = total["out"]
@@ -51,38 +53,19 @@ def print_hunt(
             hunt["slowest_convergence"] = None if slowest is None else slowest._asdict()
     lines.add({**total, "hunts": hunts, **verdict.to_json(), "seconds": round(seconds, 3)})
     lines.close()
+    summary = None
     if not lines.quiet:
-        report.say(
-            f"{plural(len(hunts), 'configuration')},"
-            f" {plural(counts.outcomes.total(), 'run')},"
-            f" {counts.steps.total():,} steps; {seconds:.1f} s"
-        )
-        print_hunt_tables(store)
-        if plan.asked.get("regressions"):
-            for hunt in hunts:
-                if hunt["protocol"] != hunt["base"] or hunt["mutant"]:
-                    report.prose(regressions_text(hunt))
-        if has_files and any(map(finding_files, counts.findings)):
-            report.say(f"the shrunk failures are in {out.rstrip('/')}/{FINDINGS}")
-        report.where_results_are(out)
-    if MODELS in plan.asked:  # their table has taken the place of the sentences with the notes
-        for text in sorted({text for _, text in counts.notes}):
-            report.warn(f"note: {text}")
+        with report.status() as set_status:
+            summary = hunt_summary(store, set_status, is_brief=True)
+        print_hunt_tables(summary)
     for hunt in hunts:
         for error in hunt["errors"]:
             report.warn(f"error: {hunt['label']}, seed {error['seed']}: {error['error']}")
-    print_verdict(verdict, lines.quiet)
-    return verdict.exit_code
-
-
-def regressions_text(hunt: Row) -> str:
-    """Return the answer to `--regressions` for one configuration."""
-    blames = Counter(finding["blame"] for finding in hunt["findings"])
-    found = f"{plural(blames['own'], 'regression')} shrunk" if blames["own"] else "no regression"
-    if blames["undecided"]:
-        found += f", and {plural(blames['undecided'], 'finding')} where the base is undecided"
-    inherited = plural(hunt["inherited"], "run")
-    return f"{hunt['label']}: {found}; {inherited} ended at a failure that the base has too"
+    print_warnings(verdict, lines.quiet, is_asked=True)
+    details = [detail("steps", f"{counts.steps.total():,}")]
+    if has_files and any(map(finding_files, counts.findings)):
+        details.append(detail("files", f"the shrunk failures are in {out.rstrip('/')}/{FINDINGS}"))
+    return sweep_ending(verdict, summary).adding(*details)
 
 
 def hunt_json(number: int, counts: Tally, has_files: bool) -> Row:

@@ -6,13 +6,13 @@ import sys
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import nullcontext
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NoReturn, cast
 
 import click
 
 from roamcheck.app import report
 from roamcheck.app.figures import draw_sweep_figures
-from roamcheck.app.flags import flags_of
+from roamcheck.app.flags import flags_of, verbose_option
 from roamcheck.app.options import (
     common_options,
     refuse,
@@ -22,21 +22,39 @@ from roamcheck.app.options import (
 from roamcheck.app.sweep_options import (
     NO_SPARK,
     local_folder,
+    report_command,
     require_extra,
     spark_options,
     spark_properties,
+    starting_spark,
 )
 from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.core.networks.loading import split_target
 from roamcheck.checker.core.storage.files import (
+    exists,
     require_writable_file,
     write_text,
 )
+from roamcheck.checker.core.support.facts import Fact
 from roamcheck.checker.core.support.interrupts import defer_interrupts
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.gate import Gate
+from roamcheck.checker.core.wording.display import display_text
 from roamcheck.checker.pubsub.coverage.line_coverage import printed_lines
 from roamcheck.checker.questions.sweeps import Sweep
+from roamcheck.checker.sweeps.report.kinds import (
+    CheckSummary,
+    DeviationSummary,
+    GridSummary,
+    HuntSummary,
+    MatrixSummary,
+    ProbabilitySummary,
+    ScenarioSummary,
+    ScopeSummary,
+    Summary,
+)
 from roamcheck.checker.sweeps.stores.locations import parse_location
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.notices import Code
@@ -44,6 +62,7 @@ from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 if TYPE_CHECKING:
     from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
+    from roamcheck.checker.sweeps.report.overview import Row
     from roamcheck.checker.sweeps.report.verdict import SweepVerdict
 
 REMOTE_TRACES = "roamcheck-traces"  # for a sweep that is not on this machine
@@ -77,6 +96,7 @@ SESSION_DEFAULTS = {
     help="The Python model or variant that was swept. --html runs it to draw its traces. Repeat it"
     " for each file of a table.",
 )
+@verbose_option
 @common_options
 def sweep_report(
     folder: str,
@@ -92,13 +112,10 @@ def sweep_report(
 ) -> None:
     """Summarize the sweep in DIR, a path or a URI.
 
-    Prints the result, verdicts, violation rates of the random searches, distinct causes with their
-    shortest traces, and the slowest jobs. Verdicts of a network are grouped by parameter. For
-    scenarios, it adds pseudocode coverage and, with two protocols, what the second fixed and broke.
-    For a sweep with --loss, it prints the probabilities instead. For a hunt, it prints the causes,
-    when each was found, the failing seeds by property and size, and the lines that no seed reached.
-    For scopes, it prints which are closed, the verdicts in each, and the causes. For
-    deviations, it repeats the verdict.
+    Compares the protocols or parameters in a table, lists the distinct causes with their shortest
+    traces, and ends with the sweep's verdict. With two protocols, it says what the second broke.
+    -v adds what it fixed, more causes, violation rates, costs, failing seeds by size and the
+    slowest jobs.
 
     A folder on this machine is read without Spark, unless --master or --conf is given.
 
@@ -118,32 +135,31 @@ def sweep_report(
         figure_folder = local_folder("--figures", figures)
         if html is not None:
             require_writable_file(Path(html))
-        from .sweep_tables import print_report, print_verdict  # needs pyarrow
+        from .sweep_tables import print_report, print_warnings  # needs pyarrow
 
         summary, verdict = run_queries(folder, master, spark_properties(master, conf), gate)
-        code = verdict.exit_code if verdict and strict else ExitCode.HOLDS
-        if verdict:
+        code = verdict.exit_code if strict else ExitCode.HOLDS
+        if gate != Gate():
             summary |= verdict.to_json() | {"exit_code": int(code), "reasons": verdict.reasons}
-        if "conclusion" in summary:
+        if isinstance(summary, DeviationSummary):
             from .sweep_deviations import print_deviations
 
             why = "does not apply to a sweep of deviations, which has saved its traces"
             reject_options(["traces", "figures", "html"], why)
-            print_deviations(folder, summary, lines)
-            if verdict:
-                print_verdict(verdict, lines.quiet)
-            sys.exit(code)
-        if "probabilities" in summary:
+            ending = print_deviations(folder, summary, cast("SweepVerdict", verdict), lines)
+            conclude(ending, code, lines)
+        if isinstance(summary, ProbabilitySummary):
             why = "does not apply to a sweep of probabilities, which has only tables"
             reject_options(["traces", "figures", "model"], why)
-        if "scopes" in summary:
+        if isinstance(summary, ScopeSummary):
             reject_options(["figures"], "does not apply to a sweep of scopes, which has no plots")
-        if "hunts" in summary or "scopes" in summary:
+        if isinstance(summary, HuntSummary | ScopeSummary):
             save_scenarios(summary["causes"], trace_folder)
-        of_cells = summary["table"]["traces"] if "table" in summary else ()
-        traced = [*summary["causes"], *summary.get("changes", ()), *of_cells]
-        texts = save_traces(traced, trace_folder)
-        obstacle = None if html is None else write_page(Path(html), folder, summary, texts, model)
+        texts = save_traces(summary.examples, trace_folder)
+        obstacle = None
+        if html is not None:
+            page = type(summary)(summary, result=[*summary["result"], *gate_sentences(verdict)])
+            obstacle = write_page(Path(html), folder, page, texts, model)
         paths = [] if figure_folder is None else draw_sweep_figures(figure_folder, summary)
         summary["figures"] = [*map(str, paths)]
         summary["html"] = html
@@ -155,18 +171,94 @@ def sweep_report(
     except RoamcheckError as error:
         sys.exit(refuse(error))
     if not lines.quiet:
-        print_report(folder, summary, has_verdict=verdict is not None)
+        print_report(summary)
     if obstacle:
         report.warn(f"note: the page lists a trace instead of drawing it: {obstacle}")
     for row in summary["errors"]:
         # Name a failed job by its parameters or else its origin, without repeating that prefix.
         place = row.get("label") or row["place"]
-        if "hunts" in summary:
+        if isinstance(summary, HuntSummary):
             place += f", seed {row['seed']}"
         report.warn(f"error: {place}: {row['error'].removeprefix(f'{place}: ')}")
-    if verdict:
-        print_verdict(verdict, lines.quiet)
+    print_warnings(verdict, lines.quiet)
+    conclude(report_ending(folder, summary, verdict), code, lines)
+
+
+def conclude(ending: Ending, code: ExitCode, lines: report.JsonLines) -> NoReturn:
+    if code != ending.exit_code:
+        ending = ending._replace(exit_code=code, exit_reason="a report fails only under --strict")
+    if not lines.quiet:
+        report.print_ending(ending)
     sys.exit(code)
+
+
+def report_ending(folder: str, summary: Summary, verdict: SweepVerdict | HuntsVerdict) -> Ending:
+    """Return the sweep's ending, with the files that were written and the next step."""
+    from roamcheck.checker.sweeps.report.endings import sweep_ending
+    from roamcheck.checker.sweeps.report.overview import replay_command
+
+    ending = sweep_ending(verdict, summary)
+    if isinstance(summary, CheckSummary):
+        runs = sum(row["runs"] for row in summary["totals"] if row["searched"])
+        ending = ending.adding(Fact("sampled", plural(runs, "random run") if runs else ""))
+    commands = []
+    example = worst_example(summary) if ending.word is Word.FAILED else None
+    if example is not None:
+        if not isinstance(summary, HuntSummary):  # whose cause is that example already
+            ending = ending._replace(cause=example_text(summary, example))
+        if can_replay(example):
+            commands.append(Command(f"{replay_command(example)} --open"))
+    if not summary["html"]:
+        commands.append(report_command(folder, verdict.gate, "--html", "report.html"))
+    if not report.is_verbose():
+        commands.append(report_command(folder, verdict.gate, "-v"))
+    files = Fact("figures", ", ".join(summary["figures"])), Fact("page", summary["html"] or "")
+    return ending.adding(*files, commands=commands)
+
+
+def worst_example(summary: Summary) -> Row | None:
+    """Return the violation to look at first: if possible, one that only a variant has."""
+    from roamcheck.checker.sweeps.report.hunt_overview import worst_causes
+    from roamcheck.checker.sweeps.report.overview import is_required
+
+    match summary:
+        case HuntSummary():
+            rows = [row for row in worst_causes(summary) if not row["suspected"]]
+        case ScopeSummary():
+            rows = [row for row in summary["causes"] if not row["suspected"]]
+            rows.sort(key=lambda row: row["blame"] != "own")
+        case ScenarioSummary():
+            rows = [row for row in summary["changes"] if row["change"] == "broken"]
+            rows += summary["causes"]
+            rows = [row for row in rows if is_required(summary["asked"], row["property"])]
+        case _:
+            rows = summary["causes"]
+    return next(iter(rows), None)
+
+
+def example_text(summary: Summary, row: Row) -> str:
+    from roamcheck.checker.sweeps.report.overview import combination_name
+
+    if isinstance(summary, ScopeSummary):
+        where = f"{row['label']}, {row['scope']}"
+    elif isinstance(summary, ScenarioSummary):
+        where = f"{row['scenario']}, {row['protocol']}, radio {row['radio']}"
+    else:
+        where = combination_name(row)
+    steps = plural(row["steps" if isinstance(summary, ScopeSummary) else "length"], "step")
+    text = f"{row['property']} is violated in {steps} ({where})"
+    # The stored text may state what should hold or what went wrong, so it is only quoted.
+    check = display_text(row["conjunct"])
+    is_its_name = check.replace("_", " ") == row["property"].replace("_", " ")
+    return text if is_its_name else f'{text}, at the check "{check}"'
+
+
+def can_replay(example: Row) -> bool:
+    """Return whether its trace is saved, and the Python file that it needs is on this machine."""
+    if "network" not in example and "+" not in example["protocol"]:
+        return bool(example["trace"])
+    target = example.get("local_file") or example["place" if "network" in example else "variant"]
+    return bool(example["trace"] and target and exists(split_target(target)[0]))
 
 
 def needs_spark(folder: str, master: str | None, conf: Collection[str]) -> bool:
@@ -189,14 +281,15 @@ def inspect_location(folder: str) -> str:
 
 def run_queries(
     folder: str, master: str | None, properties: dict[str, str], gate: Gate
-) -> tuple[dict[str, Any], SweepVerdict | HuntsVerdict | None]:
-    """Open the sweep in `folder`, and return its summary, and its verdict if `gate` asks for one.
+) -> tuple[Summary, SweepVerdict | HuntsVerdict]:
+    """Open the sweep in `folder`, and return its summary and its verdict.
 
     `master` is the Spark master URL, or "none" to run without Spark. `properties` configure the
     Spark session.
     """
     from roamcheck.checker.cluster.session import spark_session
     from roamcheck.checker.sweeps.plans.sweep import SCENARIOS
+    from roamcheck.checker.sweeps.report.hunt_overview import WarningOutcome
     from roamcheck.checker.sweeps.report.migration import open_sweep, sweep_manifest
     from roamcheck.checker.sweeps.report.summary import expect_hunt_summary, summarize
     from roamcheck.checker.sweeps.report.verdict import SweepVerdict, judge_sweep
@@ -206,7 +299,10 @@ def run_queries(
         report.status() as set_status,
         defer_interrupts(),
         (
-            spark_session(master, properties, "roamcheck report", defaults=SESSION_DEFAULTS)
+            starting_spark(
+                spark_session(master, properties, "roamcheck report", defaults=SESSION_DEFAULTS),
+                on_spark=True,
+            )
             if needs_spark(folder, master, properties)
             else nullcontext()
         ) as session,
@@ -216,26 +312,28 @@ def run_queries(
             manifest = sweep_manifest(store)
             if manifest["kind"] == HUNT:
                 expect_hunt_summary(store)
-            is_asked = gate != Gate()
-            # Judging reads the rows again. Scopes need it, as one may refute another's warning.
-            verdict = judge_sweep(store, gate) if is_asked or manifest["kind"] == SCOPES else None
             if manifest["kind"] == DEVIATIONS:
                 from .sweep_deviations import summarize_deviations
 
+                verdict = judge_sweep(store, gate)
                 return summarize_deviations(store, manifest["asked"]), verdict
-            passing = verdict.passing if isinstance(verdict, SweepVerdict) else ()
-            summary = summarize(store, known_lines, set_status, passing)
-            if is_asked:
-                return summary, verdict
-            # Unasked, a report only counts warnings. But this one means that a pass is not about
-            # the protocol that failed.
+            # A row says whether it passes, unless a gate or another scope overrules its warnings.
+            if gate != Gate() or manifest["kind"] == SCOPES:
+                verdict = judge_sweep(store, gate)
+                passing = verdict.passing if isinstance(verdict, SweepVerdict) else ()
+                return summarize(store, known_lines, set_status, passing), verdict
+            # The summary comes first, since its reader explains a damaged file better.
+            summary = summarize(store, known_lines, set_status)
+            verdict = judge_sweep(store, gate)
+            # Unasked, the page and JSON only count warnings. But this one means that a pass is not
+            # about the protocol that failed.
             if manifest["kind"] == SCENARIOS and any(
                 row["holds_not_strict"] for row in summary["outcomes"]
             ):
-                for notice in judge_sweep(store, gate).notices:
+                for notice in verdict.notices:
                     if notice.code is Code.OTHER_PROTOCOL:
-                        summary["result"].append(f"warning: {notice.shown}")
-            return summary, None
+                        summary["result"].append(WarningOutcome(f"warning: {notice.shown}"))
+            return summary, verdict
 
 
 def known_lines(protocol: str) -> Collection[str]:
@@ -244,7 +342,7 @@ def known_lines(protocol: str) -> Collection[str]:
 
 
 def write_page(
-    path: Path, folder: str, summary: dict[str, Any], texts: dict[str, str], models: Sequence[str]
+    path: Path, folder: str, summary: Summary, texts: dict[str, str], models: Sequence[str]
 ) -> str | None:
     """Write the page, given each trace's text by its name. Return why one did not replay, if so."""
     from roamcheck.app.pages.hunt_page import render_hunt
@@ -254,35 +352,44 @@ def write_page(
     from roamcheck.app.pages.sweep_scopes import render_scopes
 
     model = models[-1] if models else None
-    is_hunt = "hunts" in summary
-    rows = summary["asked"].get("configurations") or summary.get("outcomes", ())
+    is_hunt = isinstance(summary, HuntSummary)
+    rows = summary["asked"].get("configurations", ())
+    if isinstance(summary, ScenarioSummary):
+        rows = summary["outcomes"]
     has_variant = any("+" in (row.get("protocol") or "") for row in rows)
-    if "combinations" not in summary and "nodes" not in summary["asked"] and not has_variant:
-        subject = "a sweep of scopes" if "scopes" in summary else "a sweep of scenarios"
+    if not isinstance(summary, GridSummary) and "nodes" not in summary["asked"] and not has_variant:
+        subject = (
+            "a sweep of scopes" if isinstance(summary, ScopeSummary) else "a sweep of scenarios"
+        )
         warn_unused(["model"], f"on {'a hunt' if is_hunt else subject} without a variant")
         model = None
-    render = render_hunt if is_hunt else render_scopes if "scopes" in summary else render_sweep
+    render = (
+        render_hunt
+        if is_hunt
+        else render_scopes
+        if isinstance(summary, ScopeSummary)
+        else render_sweep
+    )
     targets = {}
-    if "table" in summary:
+    if isinstance(summary, MatrixSummary):
         render = render_matrix
         model = None
         targets = targets_by_place({cell["place"] for cell in summary["table"]["cells"]}, models)
     elif len(models) > 1:
         report.warn(f"warning: --model {models[0]} has no effect: only the last one applies here")
-    summary = summary | {"result": [*summary["result"], *gate_sentences(summary)]}
     with report.status() as set_status, report.redirect_model_output():
         traces = Traces(texts, model, set_status, targets)
         write_text(path, render(folder, summary, traces))
     return next(iter(traces.obstacles), None)
 
 
-def gate_sentences(summary: dict[str, Any]) -> Iterator[str]:
+def gate_sentences(verdict: SweepVerdict | HuntsVerdict) -> Iterator[str]:
     """Yield what a page says about --strict and --accept, if either was given."""
-    if "passes_strict" in summary:
-        answer = "It passes --strict" if summary["passes_strict"] else "It does not pass --strict"
-        why = "; ".join(summary["reasons"])
+    if verdict.gate.is_strict or verdict.gate.accept:
+        answer = "It passes --strict" if verdict.passes_strict else "It does not pass --strict"
+        why = "; ".join(verdict.reasons)
         yield f"{answer}: {why}." if why else f"{answer}."
-    if accepted := summary.get("accepted"):
+    if accepted := verdict.gate.accepted(verdict.notices):
         yield f"Accepted warnings: {', '.join(accepted)}."
 
 

@@ -12,7 +12,7 @@ from roamcheck.checker.sweeps.report.verdict import SweepVerdict
 from roamcheck.checker.sweeps.stores.local_store import FINDINGS, LocalStore
 from roamcheck.checker.sweeps.stores.store import Store
 
-from .sweep_tables import print_scope_report, print_text
+from .sweep_tables import print_scope_report
 
 
 def print_scopes(
@@ -36,10 +36,6 @@ def print_scopes(
     lines.add({**total, **results, **verdict.to_json(), "seconds": round(seconds, 3)})
     lines.close()
     if not lines.quiet:
-        for sentence in summary["result"]:
-            print_text(sentence)
-        print_scope_report(out, summary)
-        report.say("")
-        report.where_results_are(out)
+        print_scope_report(summary)
     for row in summary["errors"]:
         report.warn(f"error: {row['label']}: {row['error']}")

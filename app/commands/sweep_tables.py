@@ -1,4 +1,4 @@
-"""The terminal output of `roamcheck report`."""
+"""What `sweep` and `report` print above their closing block."""
 
 from __future__ import annotations
 
@@ -7,19 +7,23 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from roamcheck.app import report
+from roamcheck.checker.core.support.facts import as_fact
 from roamcheck.checker.core.support.text import (
     GAP,
     INDENT,
     escape_controls,
     format_table,
     plural,
-    shell_command,
     text_width,
     wrap_words,
 )
-from roamcheck.checker.core.wording.display import display_heading
+from roamcheck.checker.core.verdicts.gate import NOT_STRICT
+from roamcheck.checker.core.wording.display import display_text
+from roamcheck.checker.hunts.scenarios import cost_wording
+from roamcheck.checker.hunts.scenarios.costs import UNITS
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.sweeps.plans.assumptions import in_words
+from roamcheck.checker.sweeps.plans.sweep import PROBABILITY
 from roamcheck.checker.sweeps.report import (
     changes,
     hunt_overview,
@@ -28,81 +32,106 @@ from roamcheck.checker.sweeps.report import (
     probabilities,
     scopes,
 )
+from roamcheck.checker.sweeps.report.kinds import (
+    GridSummary,
+    HuntSummary,
+    MatrixSummary,
+    ProbabilitySummary,
+    ScenarioSummary,
+    ScopeSummary,
+    Summary,
+)
 from roamcheck.checker.sweeps.report.overview import Counts, Row
+from roamcheck.checker.sweeps.report.verdict import SweepVerdict
+from roamcheck.checker.sweeps.stores.store import SCOPES
+from roamcheck.nodes.notices import Code
 
 from .papers.paired_costs import print_costs
 
 if TYPE_CHECKING:
     from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
-    from roamcheck.checker.sweeps.report.verdict import SweepVerdict
     from roamcheck.checker.sweeps.schema import JobRow
-    from roamcheck.checker.sweeps.stores.store import Store
 
 MAX_PRINTED_ROWS = 20  # the JSON output and the trace files are complete
 MAX_PRINTED_CAUSES = 10
+MAX_BRIEF = 3  # entries of a list without -v
+SETBACKS = ("broken", "first_undecided", "first_not_applicable")  # only the second protocol fails
+OUTCOME_ROWS = {
+    "holds": "hold",
+    "holds_not_strict": f"hold, but {NOT_STRICT}",
+    "undecided": "are undecided",
+    "errors": "end in an error",
+    "not_applicable": "do not apply",
+    "violated": "violate a required property",
+}
+BRIEF_SHRUNK_NOTE = "A few seeds were shrunk; the others were only counted, and can hide a cause."
 MAX_WIDTH = 80
 DETAIL = " " * 6  # deeper than the continuation of the line above
 
 
-def print_report(location: str, summary: Row, has_verdict: bool = False) -> None:
-    """Print every section of the report, beginning with the result.
-
-    `summary` holds the aggregated results of the sweep in the folder `location`. Its "questions" is
-    the number of configurations planned. Only the sweep of a Python model has "combinations" of
-    parameters. Any other is a sweep of scenarios, unless it has "probabilities", "hunts" or
-    "scopes".
-    """
-    print_result(summary, has_verdict)
-    if "table" in summary:
-        print_matrix(summary["table"])
-        print_matrix_traces(summary["table"]["traces"])
-        print_suspicions(summary.get("suspicions", ()))
-    elif "hunts" in summary:
-        print_hunt_report(summary)
-    elif "scopes" in summary:
-        print_scope_report(location, summary)
-    else:
-        print_sweep_report(location, summary)
-    written = [f"figure {path}" for path in summary["figures"]]
-    if summary["html"]:
-        written.append(f"page {summary['html']}")
-    if written:
-        report.say("\n".join(["", *written]))
+def print_report(summary: Summary) -> None:
+    """Print the sections of the report."""
+    match summary:
+        case MatrixSummary():
+            print_matrix(summary["table"])
+            print_matrix_traces(summary["table"]["traces"])
+        case HuntSummary():
+            print_hunt_report(summary)
+        case ScopeSummary():
+            print_scope_report(summary)
+        case ProbabilitySummary():
+            print_result(summary)
+            print_probabilities(summary["probabilities"])
+            print_work(summary, ["label", "scenario", "protocol", "world", "loss"])
+        case GridSummary() if summary["explored"]:
+            print_network_report(summary)
+        case ScenarioSummary() if summary["explored"]:
+            print_scenario_report(summary)
+    if isinstance(summary, GridSummary):
+        print_suspicions(summary["suspicions"])
 
 
-def print_result(summary: Row, has_verdict: bool) -> None:
-    """Print the opening sentences. If a verdict follows, the warnings are left to that."""
-    hunts = summary.get("hunts", ()) if has_verdict else ()
-    deferred = {text for hunt in hunts for text in hunt_overview.warning_sentences(hunt)}
+def print_result(summary: Summary) -> None:
+    """Print the sentences with which the page begins. `print_warnings` has the warnings."""
     for sentence in summary["result"]:
-        if sentence not in deferred:
+        if not isinstance(sentence, hunt_overview.WarningOutcome):
             print_text(sentence)
 
 
-def print_verdict(verdict: SweepVerdict | HuntsVerdict, is_quiet: bool) -> None:
-    """Print the answer to --strict and --accept. `is_quiet` keeps standard output for JSON."""
-    for notice in verdict.notices:
-        report.warn(f"warning: {notice.shown}")
-    for line in () if is_quiet else verdict.lines():
-        # An indented line may be an option, which could not be pasted if it were wrapped.
-        (report.say if line.startswith(" ") else print_text)(line)
+def print_verbose_result(summary: Summary) -> None:
+    """Without -v, a table and the closing block take the place of the sentences."""
+    if report.is_verbose():
+        print_result(summary)
+        report.say("")
 
 
-def print_sweep_report(location: str, summary: Row) -> None:
-    if summary["explored"] < summary["questions"]:
-        print_resume_hint(location)
-    if "probabilities" in summary:
-        print_probabilities(summary["probabilities"])
-        print_slowest(summary["slowest"], ["label", "scenario", "protocol", "world", "loss"])
-    elif summary["explored"]:
-        (print_network_report if "combinations" in summary else print_scenario_report)(summary)
-    print_totals(summary["totals"])
+def print_warnings(
+    verdict: SweepVerdict | HuntsVerdict, is_quiet: bool, is_asked: bool = False
+) -> None:
+    """Print the warnings: on standard error if a gate asks for them, and else as a section."""
+    notices = verdict.notices
+    if is_asked or verdict.gate.is_strict or verdict.gate.accept:
+        for notice in notices:
+            report.warn(f"warning: {notice.shown}")
+        return
+    is_check = isinstance(verdict, SweepVerdict)
+    are_in_tables = isinstance(verdict, SweepVerdict) and verdict.kind in (SCOPES, PROBABILITY)
+    if is_quiet or are_in_tables or not notices:
+        return
+    report.say("")
+    # Thousands of configurations may each word a warning in their own way.
+    alike: dict[str, list[str]] = {}
+    for notice in notices:
+        has_own_command = notice.code is Code.OTHER_PROTOCOL
+        key = notice if has_own_command or not is_check or report.is_verbose() else notice.label
+        alike.setdefault(key, []).append(notice.shown)
+    for first, *others in alike.values():
+        print_text(f"warning: {first}" + (f" (and {len(others):,} like it)" if others else ""))
 
 
-def print_resume_hint(location: str) -> None:
-    report.say(
-        f"To continue, repeat the sweep command with --resume --out {shell_command(location)}"
-    )
+def room(most: int = MAX_PRINTED_ROWS) -> int:
+    """Return how many examples of a list to print."""
+    return most if report.is_verbose() else MAX_BRIEF
 
 
 def page_width() -> int:
@@ -153,12 +182,20 @@ def print_section(
 def print_omitted(total: int, shown: int = MAX_PRINTED_ROWS) -> None:
     """Say how many of a table's `total` rows were cut off, if any."""
     if total > shown:
-        report.say(f"and {total - shown:,} more; --json has all")
+        where = "see -v" if shown == MAX_BRIEF else "--json has all"
+        report.say(f"and {total - shown:,} more; {where}")
 
 
 def text_cells(row: Row, columns: Iterable[str]) -> list[str]:
     """Return the row's values in `columns` as text; None becomes an empty cell."""
     return ["" if row[name] is None else str(row[name]) for name in columns]
+
+
+def print_work(summary: Summary, names: Sequence[str]) -> None:
+    """Print what took the time, with -v. `names` are the columns that identify a job."""
+    if report.is_verbose():
+        print_slowest(summary["slowest"], names)
+        print_totals(summary["totals"])
 
 
 def print_totals(totals: list[Row]) -> None:
@@ -197,11 +234,13 @@ def print_counts(title: str, cells: dict[str, Counts]) -> None:
         report.say("no property applies")
 
 
-def print_rates(summary: Row) -> None:
+def print_rates(summary: Summary) -> None:
     """Print the fraction of random searches that violated each property."""
     rates = overview.violation_rates(summary)
     if summary["rates"] and not rates:
         report.say("\nno random search found a violation")
+    if not report.is_verbose():
+        return
     groups: dict[str, list[list[str]]] = {}
     for row in rates[:MAX_PRINTED_ROWS]:
         groups.setdefault(row["group"], []).append(
@@ -234,27 +273,30 @@ def print_probabilities(rows: Sequence[JobRow]) -> None:
         print_section(title, columns, cells, keys=len(columns))
     report.say("")
     for note in probabilities.notes(rows):
-        print_text(note)
+        if as_fact(note).label != "assumes":  # the closing block has that
+            print_text(note)
 
 
 # ---- sweeps of networks --------------------------------------------------------------------------
 
 
-def print_network_report(summary: Row) -> None:
+def print_network_report(summary: Summary) -> None:
     """Print the sections for a sweep of a Python model over combinations of its parameters."""
     combinations = summary["combinations"]
     # The columns that identify a combination: its parameters ("label"), and its network assumptions
     # ("world") if the sweep set them.
     names = ["label", "world"] if any(row["world"] for row in combinations) else ["label"]
+    if report.is_verbose():
+        print_result(summary)
     print_combinations(summary, names)
-    print_parameters(summary)
+    if report.is_verbose() or len(combinations) > MAX_PRINTED_ROWS:
+        print_parameters(summary)
     print_rates(summary)
     print_network_causes(summary)
-    print_suspicions(summary["suspicions"])
-    print_slowest(summary["slowest"], names)
+    print_work(summary, names)
 
 
-def print_combinations(summary: Row, names: list[str]) -> None:
+def print_combinations(summary: Summary, names: list[str]) -> None:
     """Print the verdicts of each combination. If not all fit, failing ones come first.
 
     A combination is one choice of the model's parameters. `names` are the columns that identify it.
@@ -264,7 +306,8 @@ def print_combinations(summary: Row, names: list[str]) -> None:
     # "asked" holds the inputs of the sweep, and its "network" names the model.
     title = f"verdicts of {summary['asked'].get('network') or 'the network'}"
     print_section(title, [*names, "states", *properties], rows, keys=len(names))
-    print_fault_models([combination for combination, _ in table], names)
+    if report.is_verbose():
+        print_fault_models([combination for combination, _ in table], names)
 
 
 def print_fault_models(combinations: Sequence[Row], names: list[str]) -> None:
@@ -287,7 +330,7 @@ def print_fault_models(combinations: Sequence[Row], names: list[str]) -> None:
         )
 
 
-def print_parameters(summary: Row) -> None:
+def print_parameters(summary: Summary) -> None:
     """Print a table for each varied parameter, unless it would repeat the combinations."""
     combinations = len(summary["combinations"])
     for name, values in overview.counts_by_parameter(summary).items():
@@ -307,7 +350,7 @@ def print_suspicions(suspicions: Sequence[Row]) -> None:
     print_omitted(len(suspicions))
 
 
-def print_network_causes(summary: Row) -> None:
+def print_network_causes(summary: Summary) -> None:
     """Print each distinct cause of a violation, and the command that replays its shortest trace.
 
     Each cause names a property and the part of it that failed ("conjunct"), and counts the
@@ -337,6 +380,7 @@ def print_network_causes(summary: Row) -> None:
 def print_matrix(table: Row) -> None:
     """Print one column after another, since 80 characters have no room for them side by side."""
     models = [*matrix.rows_of(table)]
+    print_text(matrix.headline(table))
     for index, column in enumerate(table["columns"]):
         print_title(column)
         print_table(
@@ -362,27 +406,29 @@ def cell_text(cell: Row | None) -> str:
 def print_matrix_traces(traces: Sequence[Row]) -> None:
     if traces:
         print_title("the shortest trace of each failure")
-    for row in traces[:MAX_PRINTED_ROWS]:
+    for row in traces[: room()]:
         print_text(matrix.trace_title(row))
         report.say(INDENT + escape_controls(overview.replay_command(row)))
-    print_omitted(len(traces))
+    print_omitted(len(traces), room())
 
 
 # ---- sweeps of scenarios -------------------------------------------------------------------------
 
 
-def print_scenario_report(summary: Row) -> None:
+def print_scenario_report(summary: Summary) -> None:
     """Print the sections for a sweep of TOML scenarios."""
+    print_verbose_result(summary)
+    print_protocols(summary)
     if summary["comparison"]:
+        if not report.is_verbose():
+            print_text(overview.comparison_sentence(summary["comparison"]))
         print_comparison(summary)
-    for group, cells in overview.heat_map(summary).items():
-        print_counts(f"configurations of {', '.join(group)}", cells)
-    if shared := overview.shared_settings(summary):
-        report.say("")
-        print_text(f"in every configuration: {shared}")
+    if report.is_verbose():
+        for group, cells in overview.heat_map(summary).items():
+            print_counts(f"configurations of {', '.join(group)}", cells)
     print_rates(summary)
     print_causes(summary["causes"])
-    print_slowest(summary["slowest"], ["scenario", "protocol", "readings", "radio"])
+    print_work(summary, ["scenario", "protocol", "readings", "radio"])
     # Per protocol: how many pseudocode lines were executed, of how many, and which never were.
     rows = [
         [
@@ -395,14 +441,39 @@ def print_scenario_report(summary: Row) -> None:
     print_section("coverage of the papers' pseudocode lines", columns, rows)
 
 
-def print_comparison(summary: Row) -> None:
+def print_protocols(summary: Summary) -> None:
+    """Print how many configurations have each outcome and violation, in a column per protocol."""
+    models = overview.outcomes_by_model(summary)
+    rows = [
+        [title, *(f"{counts[key]:,}" for counts in models.values())]
+        for key, title in OUTCOME_ROWS.items()
+        if any(counts[key] for counts in models.values())
+    ]
+    violated = Counter[tuple[str, str]]()
+    judged = Counter[tuple[str, str]]()
+    for row in summary["verdicts"]:
+        violated[row["property"], row["protocol"]] += row["violated"]
+        judged[row["property"], row["protocol"]] += row["violated"] + row["holds"]
+    for name in overview.ordered_properties(row for row in summary["verdicts"] if row["violated"]):
+        remark = "" if overview.is_required(summary["asked"], name) else " (not promised)"
+        # A bare 0 would clear a protocol for which the property was never decided.
+        cells = (
+            f"{violated[name, each]:,}" if judged[name, each] else "no verdict" for each in models
+        )
+        rows.append([f"violate {name}{remark}", *cells])
+    print_table(["configurations that", *models], rows)
+
+
+def print_comparison(summary: Summary) -> None:
     """Print the configurations in which the second protocol differs from the first."""
-    for change, _, title, entries in changes.change_lists(summary):
+    for change, is_required, title, entries in changes.change_lists(summary):
         if not entries or change == "both_violate":
+            continue
+        if not report.is_verbose() and not (is_required and change in SETBACKS):
             continue
         print_title(f"{title}, in {plural(len(entries), 'configuration')}")
         explained = changes.explanations(summary, change)
-        for entry in entries[:MAX_PRINTED_ROWS]:
+        for entry in entries[: room()]:
             print_text(f"{entry.name}: {entry.properties}", "  ")
             if row := explained.get(entry.key):
                 if row["description"]:
@@ -410,7 +481,7 @@ def print_comparison(summary: Row) -> None:
                 steps = plural(row["length"], "step")
                 print_text(f"Fails in {steps}: {row['conjunct']}", DETAIL)
                 report.say(DETAIL + escape_controls(overview.replay_command(row)))
-        print_omitted(len(entries))
+        print_omitted(len(entries), room())
 
 
 def print_causes(causes: list[Row]) -> None:
@@ -423,15 +494,15 @@ def print_causes(causes: list[Row]) -> None:
     if not causes:
         return
     print_title(f"{plural(len(causes), 'distinct cause')}; `roamcheck replay FILE` shows a trace")
-    for row in overview.varied_first(causes)[:MAX_PRINTED_CAUSES]:
+    for row in overview.varied_first(causes)[: room(MAX_PRINTED_CAUSES)]:
         print_text(f"{row['protocol']} violates {row['property']}")
-        print_text(f"fails: {row['conjunct']}", INDENT)
+        print_text(f"fails: {display_text(row['conjunct'])}", INDENT)
         print_text(
             f"in {plural(row['questions'], 'configuration')};"
             f" {plural(row['length'], 'step')} in {row['scenario']}",
             INDENT,
         )
-        if row["cause_lines"]:
+        if row["cause_lines"] and report.is_verbose():
             print_text(f"runs {describe(parse_citations(row['cause_lines']))}", INDENT)
         is_variant = "variant" in row  # whose trace needs an option to replay
         report.say(
@@ -439,85 +510,119 @@ def print_causes(causes: list[Row]) -> None:
         )
         if "+" in row["protocol"]:
             print_text(f"to replay it, add --protocol {row['variant'] or 'FILE.py'}", INDENT)
-    print_omitted(len(causes), MAX_PRINTED_CAUSES)
+    print_omitted(len(causes), room(MAX_PRINTED_CAUSES))
 
 
 # ---- scopes --------------------------------------------------------------------------------------
 
 
-def print_scope_report(location: str, summary: Row) -> None:
-    if any(row["status"] == "not run" for row in summary["scopes"]):
-        print_resume_hint(location)
+def print_scope_report(summary: Summary) -> None:
+    print_result(summary)
     for entry, own in scopes.by_configuration(summary):
         print_title(f"scopes of {entry['label']}")
         print_table(scopes.COLUMNS, [*map(scopes.cells, own)])
         for remark in scopes.remarks(own):
             print_text(remark)
         for verdict, where, properties in scopes.verdict_groups(own):
-            print_text(f"{verdict} in {where}:")
-            print_text(properties, INDENT)
+            print_text(f"{verdict} in {where}: {properties}")
         for cause in summary["causes"]:
             if cause["label"] == entry["label"]:
                 print_text(f"cause: {hunt_overview.cause_title(cause)}")
                 print_text(scopes.cause_extent(cause), INDENT)
                 if cause["scenario_file"] or cause["trace"]:
                     report.say(INDENT + escape_controls(hunt_overview.cause_command(cause)))
-        report.say("asked for:")
-        for line in map(display_heading, entry["bounds"]):
-            print_text(line, INDENT)
     report.say("")
-    print_text(scopes.legend(summary))
+    print_text(scopes.legend(summary))  # it says which bounds the names stand for
 
 
 # ---- hunts ---------------------------------------------------------------------------------------
 
 
-def print_hunt_tables(store: Store) -> None:
-    """Print the result and the names of the causes, as `sweep` does at the end of a hunt."""
-    from roamcheck.checker.sweeps.report.summary import hunt_summary
-
-    with report.status() as set_status:
-        summary = hunt_summary(store, set_status, is_brief=True)
-    print_result(summary, has_verdict=True)
-    if "table" in summary:
+def print_hunt_tables(summary: Summary) -> None:
+    """Print the failing seeds and the names of the causes, as `sweep` does at the end of a hunt."""
+    if isinstance(summary, MatrixSummary):
         print_matrix(summary["table"])
         return
+    # With --regressions, most rows would count failures that the user has not asked about.
+    print_failing_seeds(summary, room() if summary["asked"].get("regressions") else None)
     for hunt, causes in hunt_overview.causes_by_hunt(summary):
-        for group in hunt_overview.cause_groups(hunt, causes):
-            print_cause_names(group.title, group.causes)
-    report.say("")
+        for blame, title, group in hunt_overview.cause_groups(hunt, causes):
+            if blame is None or report.is_verbose():  # the closing block sums up the others
+                (print_cause_extents if blame == "own" else print_cause_names)(title, group)
+
+
+def print_failing_seeds(summary: Summary, max_properties: int | None = None) -> None:
+    print_verbose_result(summary)
+    hunts = summary["hunts"]
+    if len(hunts) > 1 or any(hunt["failures"] for hunt in hunts):
+        table = hunt_overview.comparison_table(summary, max_properties)
+        print_table(table.columns, table.rows)
+    for hunt in hunts:
+        if hunt["cost"] and not report.is_verbose():
+            print_text(cost_line(hunt))
+
+
+def cost_line(hunt: Row) -> str:
+    cost = hunt["cost"]
+    if not cost["pairs"]:
+        return cost_wording.cost_sentence(cost, hunt["label"], hunt["base_label"])
+    differing = [unit for unit in UNITS if cost[unit]["differing_pairs"]]
+    change = " and ".join(f"{cost_wording.change_text(cost[unit])} {unit}" for unit in differing)
+    pairs = f"{cost['pairs']:,} of {plural(cost['seeds'], 'pair')} of runs"
+    others = "; the others failed or stopped" if cost["dropped"] else ""
+    return (
+        f"{hunt['label']} sends {change or 'the same number of messages and bytes'} in {pairs}"
+        f" without races or losses{others}"
+    )
+
+
+def print_cost_changes(cost: Row) -> None:
+    """Print the tables of costs, without the rows that would only repeat that nothing changed."""
+
+    def is_equal(part: Row) -> bool:
+        return all(part[unit] and not part[unit]["differing_pairs"] for unit in UNITS)
+
+    kinds = [part for part in cost["kinds"] if not is_equal(part)]
+    if equal := [part["kind"] for part in cost["kinds"] if is_equal(part)]:
+        print_text(f"equal in every pair: {', '.join(equal)}")
+    print_costs({**cost, "kinds": kinds, "sizes": [] if is_equal(cost) else cost["sizes"]})
 
 
 def print_cause_names(title: str, causes: Sequence[Row]) -> None:
     rows = [[f"{row['shrunk']:,}", hunt_overview.cause_title(row)] for row in causes]
-    print_section(title, ["shrunk", "cause"], rows)
+    print_section(title, ["shrunk", "cause"], rows[: room()])
+    print_omitted(len(rows), room())
 
 
-def print_cause_details(title: str, causes: Sequence[Row]) -> None:
+def print_cause_extents(title: str, causes: Sequence[Row], has_files: bool = False) -> None:
     print_title(title)
-    for cause in causes[:MAX_PRINTED_ROWS]:
+    for cause in causes[: room()]:
         print_text(hunt_overview.cause_title(cause))
         print_text(hunt_overview.cause_extent(cause), INDENT)
-        report.say(INDENT + escape_controls(hunt_overview.cause_command(cause)))
-    print_omitted(len(causes))
+        if has_files:
+            report.say(INDENT + escape_controls(hunt_overview.cause_command(cause)))
+    print_omitted(len(causes), room())
 
 
-def print_hunt_report(summary: Row) -> None:
+def print_hunt_report(summary: Summary) -> None:
+    is_verbose = report.is_verbose()
+    print_failing_seeds(summary)
     for hunt, causes in hunt_overview.causes_by_hunt(summary):
         for blame, title, group in hunt_overview.cause_groups(hunt, causes):
-            (print_cause_names if blame == "inherited" else print_cause_details)(title, group)
+            if blame == "inherited":
+                print_cause_names(title, group)
+            else:
+                print_cause_extents(title, group, has_files=True)
     for hunt in summary["hunts"]:
-        if hunt["cost"]:
+        if hunt["cost"] and is_verbose:
             print_title(f"costs of {hunt['label']} against {hunt['base_label']}")
-            print_costs(hunt["cost"])
+            print_cost_changes(hunt["cost"])
     if evidence := [*hunt_overview.stopping_sentences(summary)]:
         print_title("when to stop")
-        for text in (*evidence, hunt_overview.SHRUNK_NOTE):
+        for text in (*evidence, hunt_overview.SHRUNK_NOTE if is_verbose else BRIEF_SHRUNK_NOTE):
             print_text(text)
-    for title, columns, rows, note in hunt_overview.tables(summary):
+    tables = [hunt_overview.size_table(summary)] if is_verbose else []
+    for title, columns, rows, note in (*tables, hunt_overview.coverage_table(summary)):
         print_section(title, columns, rows)
         if note:
             print_text(note)
-    print_title("bounds")
-    for line in hunt_overview.bounds(summary):
-        print_text(line)

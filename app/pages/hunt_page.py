@@ -8,7 +8,10 @@ from math import ceil, floor, log10
 from roamcheck.checker.core.support.html import escape
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.sweeps.report import hunt_overview
-from roamcheck.checker.sweeps.report.hunt_overview import CauseGroup, Discoveries
+from roamcheck.checker.sweeps.report.hunt_overview import CauseGroup, Discoveries, Outcome
+from roamcheck.checker.sweeps.report.kinds import (
+    Summary,
+)
 from roamcheck.checker.sweeps.report.overview import Row, with_rate
 from roamcheck.spec.readings import READINGS
 
@@ -34,7 +37,7 @@ CONVERGENCE_NOTE = (
 )
 
 
-def render_hunt(location: str, summary: Row, traces: Traces) -> str:
+def render_hunt(location: str, summary: Summary, traces: Traces) -> str:
     """Return the page of the hunt at `location`."""
     groups = [
         group
@@ -59,15 +62,15 @@ def render_hunt(location: str, summary: Row, traces: Traces) -> str:
     result = summary["result"]
     overview = failure_rates(summary)
     if any(hunt_overview.comparison_sentences(summary)):  # then the rest is small print
-        outcomes = hunt_overview.outcome_sentences(summary)
-        result = [sentence for sentence in result if sentence not in outcomes]
+        outcomes = [sentence for sentence in result if isinstance(sentence, Outcome)]
+        result = [sentence for sentence in result if not isinstance(sentence, Outcome)]
         overview += "".join(map(note, outcomes))
     if not is_one_subject(summary):
         result = with_headline(headline(summary["hunts"]), result, summary)
     return document(location, f"{runs} · {steps}", result, overview, sections)
 
 
-def is_one_subject(summary: Row) -> bool:
+def is_one_subject(summary: Summary) -> bool:
     """Return whether the first sentence covers the sweep: one model, or a variant and its base."""
     hunts = summary["hunts"]
     if len(hunts) == 2:
@@ -85,7 +88,7 @@ def headline(hunts: list[Row]) -> str:
     return sentence if any(findings.values()) else f"{sentence} That is not a proof."
 
 
-def failure_rates(summary: Row) -> str:
+def failure_rates(summary: Summary) -> str:
     """Return a bar for each configuration: the share of its seeds that fail, with an interval."""
     rows = []
     for hunt in hunt_overview.failures_first(summary):
@@ -146,7 +149,7 @@ def example(cause: Row, traces: Traces) -> Iterator[str]:
         yield f"<code>{escape(hunt_overview.cause_command(cause))}</code>"
 
 
-def when_to_stop(summary: Row) -> str:
+def when_to_stop(summary: Summary) -> str:
     plots = "".join(map(plot, hunt_overview.discoveries(summary)))
     if not plots:
         return ""
@@ -189,7 +192,7 @@ def grid(unit: str, columns: dict[float, str], rows: dict[float, str]) -> Iterat
         yield draw_text(label, Box(LEFT - 16, y, 0, 0))
 
 
-def convergence_section(summary: Row) -> str:
+def convergence_section(summary: Summary) -> str:
     hunts = hunt_overview.failures_first(summary)
     plots = "".join(convergence_plot(hunt) for hunt in hunts if hunt.get("convergence"))
     return plots and f'<div class="plots">{plots}</div>{note(CONVERGENCE_NOTE)}'

@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.sweeps.report.overview import Row
+from roamcheck.checker.sweeps.report.kinds import (
+    Summary,
+)
 
 MAX_NAMED = 3  # more would not fit in two lines of a heading
 
@@ -27,8 +29,7 @@ def sweep_headline(findings: Mapping[str, Sequence[str]], total: int, noun: str)
     return ("; ".join(parts) or f"No violation was found in {plural(total, noun)}") + "."
 
 
-def with_headline(headline: str, result: Sequence[str], summary: Row) -> list[str]:
+def with_headline(headline: str, result: Sequence[str], summary: Summary) -> list[str]:
     """Return `result` under the headline, which keeps any notice that the sweep is unfinished."""
-    is_unexplored = summary.get("explored", 0) < summary.get("questions", 0)
-    notices = bool(summary.get("missing_seeds")) + is_unexplored
+    notices = bool(summary["missing_seeds"]) + bool(summary.unexplored)
     return [" ".join([*result[:notices], headline]), *result[notices:]]

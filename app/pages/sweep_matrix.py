@@ -8,6 +8,10 @@ from math import ceil, floor, log2
 from roamcheck.checker.core.support.html import escape
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.sweeps.report import hunt_overview, matrix
+from roamcheck.checker.sweeps.report.kinds import (
+    HuntSummary,
+    Summary,
+)
 from roamcheck.checker.sweeps.report.overview import Row
 from roamcheck.checker.sweeps.schema import shown_warnings
 
@@ -21,10 +25,10 @@ COLOURS = ("#0072b2", "#d55e00", "#009e73", "#e69f00", "#cc79a7", "#56b4e9", "#9
 DASHES = ("none", "10 3", "5 3", "none", "7 7", "2 5")
 
 
-def render_matrix(location: str, summary: Row, traces: Traces) -> str:
+def render_matrix(location: str, summary: Summary, traces: Traces) -> str:
     table = summary["table"]
     plots = "".join(cost_plot(plot, table["models"]) for plot in matrix.cost_plots(table))
-    bounds = hunt_overview.bounds(summary) if "hunts" in summary else ()
+    bounds = hunt_overview.bounds(summary) if isinstance(summary, HuntSummary) else ()
     warnings = {
         (cell["network"], text): None
         for cell in table["cells"]

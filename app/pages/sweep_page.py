@@ -11,7 +11,13 @@ from roamcheck.checker.core.support.text import plural, shell_command
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.sweeps.plans.assumptions import in_words
 from roamcheck.checker.sweeps.report import changes, overview, probabilities
-from roamcheck.checker.sweeps.report.overview import Counts, Row
+from roamcheck.checker.sweeps.report.kinds import (
+    GridSummary,
+    ProbabilitySummary,
+    ScenarioSummary,
+    Summary,
+)
+from roamcheck.checker.sweeps.report.overview import Counts
 from roamcheck.checker.sweeps.report.tables import MAX_ERRORS
 from roamcheck.spec.properties import PROPERTIES
 
@@ -29,9 +35,9 @@ VISIBLE_ROWS = 8  # the others of a long table are folded
 OUTCOMES = {"violated": "violated", "errors": "error", "undecided": "undecided", "holds": "holds"}
 
 
-def render_sweep(location: str, summary: Row, traces: Traces) -> str:
+def render_sweep(location: str, summary: Summary, traces: Traces) -> str:
     """Return the page of the sweep at `location`."""
-    if "probabilities" in summary:
+    if isinstance(summary, ProbabilitySummary):
         bars = ""
         sections = {"Probabilities": probability_tables(summary), "Errors": errors(summary)}
     else:
@@ -42,16 +48,16 @@ def render_sweep(location: str, summary: Row, traces: Traces) -> str:
             "Combinations": combinations(summary),
             "Errors": errors(summary),
             "Causes": causes(summary, traces),
-            "Suspicions": suspicions(summary),
+            "Suspicions": suspicions(summary) if isinstance(summary, GridSummary) else "",
             "Rates": rates(summary),
-            "Coverage": coverage(summary),
+            "Coverage": coverage(summary) if isinstance(summary, ScenarioSummary) else "",
         }
     return document(location, effort(summary), headed_result(summary), bars, sections)
 
 
-def headed_result(summary: Row) -> list[str]:
+def headed_result(summary: Summary) -> list[str]:
     """Return the result, under a headline unless its first sentence covers every protocol."""
-    models = {} if "probabilities" in summary else overview.outcomes_by_model(summary)
+    models = {} if isinstance(summary, ProbabilitySummary) else overview.outcomes_by_model(summary)
     if len(models) < 2 or summary["comparison"]:
         return [*summary["result"]]
     texts = {"violated": "a violation", "errors": "an error", "undecided": "an undecided check"}
@@ -87,7 +93,7 @@ def document(
     )
 
 
-def effort(summary: Row) -> str:
+def effort(summary: Summary) -> str:
     searches = sum(row["jobs"] for row in summary["totals"] if row["searched"])
     states = sum(row["states"] for row in summary["totals"])
     counts = f"{plural(summary['explored'], 'configuration')} · {plural(states, 'state')}"
@@ -128,7 +134,7 @@ def text_table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
 # ---- the sections --------------------------------------------------------------------------------
 
 
-def outcome_bars(summary: Row) -> str:
+def outcome_bars(summary: Summary) -> str:
     """Return a bar for each protocol, divided by the outcomes of its configurations."""
     bars = []
     for name, counts in overview.outcomes_by_model(summary).items():
@@ -141,12 +147,12 @@ def outcome_bars(summary: Row) -> str:
     return f'<div class="bars">{"".join(bars)}</div>'
 
 
-def heat_map(summary: Row) -> str:
+def heat_map(summary: Summary) -> str:
     groups = overview.heat_map(summary)
     columns = [*groups][:MAX_COLUMNS]
     if not columns or not groups[columns[0]]:
         return ""
-    is_network = "combinations" in summary
+    is_network = isinstance(summary, GridSummary)
     head = "".join(
         f'<th colspan="{len([*same])}" class="group">{escape(name)}</th>'
         for name, same in groupby(column[0] for column in columns)
@@ -191,7 +197,7 @@ def heat_cell(counts: Counts) -> str:
     return f'<td class="{counts.status.replace(" ", "-")}"{style}>{first}{rest}</td>'
 
 
-def comparison(summary: Row, traces: Traces) -> str:
+def comparison(summary: Summary, traces: Traces) -> str:
     if not summary["comparison"]:
         return ""
     parts = [
@@ -220,8 +226,8 @@ def comparison(summary: Row, traces: Traces) -> str:
     return "".join(parts)
 
 
-def combinations(summary: Row) -> str:
-    if not summary.get("combinations"):
+def combinations(summary: Summary) -> str:
+    if not isinstance(summary, GridSummary) or not summary["combinations"]:
         return ""
     properties, rows = overview.combination_table(summary, VISIBLE_ROWS)
     cells = (
@@ -231,7 +237,7 @@ def combinations(summary: Row) -> str:
     return text_table(["parameters", "states", *properties, "assumes"], cells)
 
 
-def probability_tables(summary: Row) -> str:
+def probability_tables(summary: Summary) -> str:
     rows = summary["probabilities"]
     tables = (
         f"<h3>{escape(title[0].upper() + title[1:])}</h3>{text_table(columns, cells)}"
@@ -240,7 +246,7 @@ def probability_tables(summary: Row) -> str:
     return "".join([*tables, *map(note, probabilities.notes(rows))])
 
 
-def errors(summary: Row) -> str:
+def errors(summary: Summary) -> str:
     rows = []
     for row in summary["errors"]:
         seed = None if row["seed"] is None else f"seed {row['seed']}"
@@ -254,11 +260,15 @@ def errors(summary: Row) -> str:
     return text_table(["job", "error"], rows) + limit
 
 
-def causes(summary: Row, traces: Traces) -> str:
+def causes(summary: Summary, traces: Traces) -> str:
     if not summary["causes"]:
         is_violated = any(row.get("verdict") == "violated" for row in summary["verdicts"])
-        return note("This folder stores no traces; repeat the sweep to get them.") * is_violated
-    lines = "" if "combinations" in summary else " and run the same lines of pseudocode"
+        return (
+            note("This folder stores no traces; repeat the sweep to get them.")
+            if is_violated
+            else ""
+        )
+    lines = "" if isinstance(summary, GridSummary) else " and run the same lines of pseudocode"
     count = plural(len(summary["causes"]), "cause")
     introduction = note(
         f"{count}. Violations have one cause if they fail the same condition{lines}."
@@ -266,15 +276,15 @@ def causes(summary: Row, traces: Traces) -> str:
     return introduction + render_causes(summary["causes"], traces)
 
 
-def suspicions(summary: Row) -> str:
+def suspicions(summary: Summary) -> str:
     rows = [
         [row["property"], overview.combination_name(row), row["why"], row["command"]]
-        for row in summary.get("suspicions", ())
+        for row in summary["suspicions"]
     ]
     return text_table(["property", "combination", "why", "for its trace"], rows) if rows else ""
 
 
-def rates(summary: Row) -> str:
+def rates(summary: Summary) -> str:
     if not summary["rates"]:
         return ""
     rows = [
@@ -297,13 +307,13 @@ def rates(summary: Row) -> str:
     return introduction + table(["property", "configurations", "searches", "rate", "0–100%"], rows)
 
 
-def coverage(summary: Row) -> str:
+def coverage(summary: Summary) -> str:
     rows = [
         [
             row["protocol"],
             f"{row['passed']} of {row['lines']}",
             describe(parse_citations(row["never"])) or "none",
         ]
-        for row in summary.get("coverage", ())
+        for row in summary["coverage"]
     ]
     return text_table(["protocol", "pseudocode lines run", "never run"], rows) if rows else ""

@@ -8,6 +8,9 @@ from roamcheck.checker.core.support.html import escape
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.wording.display import display_heading
 from roamcheck.checker.sweeps.report import scopes
+from roamcheck.checker.sweeps.report.kinds import (
+    Summary,
+)
 from roamcheck.checker.sweeps.report.overview import Row
 
 from .hunt_page import cause_item
@@ -24,7 +27,7 @@ FINDINGS = {
 }
 
 
-def render_scopes(location: str, summary: Row, traces: Traces) -> str:
+def render_scopes(location: str, summary: Summary, traces: Traces) -> str:
     """Return the page of the sweep at `location`."""
     sections = dict.fromkeys(("Scopes", "Verdicts", "Errors", "Causes", "Asked for"), "")
     configurations = sorted(scopes.by_configuration(summary), key=lambda each: urgency(each[1]))

@@ -69,5 +69,6 @@ def test_summary_and_json_agree_with_strict_mode(command, is_vacuous):
 )
 def test_sweep_and_its_report_count_the_doubtful_passes(arguments, printed, tmp_path):
     assert printed in output(f"sweep {arguments} --out results --master none")
-    assert f"but 1 of those {DOUBT}" in output("report results --html report.html --master none")
+    assert f"but 1 of those {DOUBT}" in output("report results -v --html report.html")
+    assert DOUBT in output("report results")
     assert DOUBT in (tmp_path / "report.html").read_text()

@@ -147,7 +147,7 @@ REPORTED = {
 
 @pytest.mark.parametrize("version", REPORTED)
 def test_report_shows_the_stored_results(version, tmp_path):
-    assert REPORTED[version] in output_of("report", copy_folder(version, tmp_path), "--master=none")
+    assert REPORTED[version] in output_of("report", copy_folder(version, tmp_path), "-v")
 
 
 def test_stored_warning_can_be_accepted(tmp_path):

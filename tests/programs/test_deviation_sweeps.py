@@ -26,6 +26,7 @@ from roamcheck.programs.searches.deviations import cluster, workers
 from roamcheck.programs.searches.deviations.outcomes import PlanOutcome
 from roamcheck.programs.searches.deviations.stored import Subtree
 from support.commands import roamcheck
+from support.endings import closing
 from support.spark_cluster import CLUSTER_MARKS
 
 MODEL = """
@@ -80,8 +81,8 @@ def model_files(tmp_path, monkeypatch):
 
 
 def verdict(done):
-    """The exit code and all that is printed, but for times and the folder of the traces."""
-    text = done.stdout.replace("out/traces", "roamcheck-traces")
+    """The exit code and all that is printed, but for times, folders and the next step."""
+    text = done.stdout.partition("  help:")[0].replace("out/traces", "roamcheck-traces")
     return done.returncode, re.sub(r"[\d.]+ s\b", "", " ".join(text.split()))
 
 
@@ -160,7 +161,7 @@ def test_a_job_that_dies_is_an_error_until_it_is_resumed(monkeypatch):
     with monkeypatch.context() as patch:
         patch.setattr(workers.Speculator, "outcome", lambda *_: os._exit(9))
         died = roamcheck(*command)
-    assert (died.returncode, died.stdout) == (3, "")
+    assert (died.returncode, closing(died.stdout).word) == (3, "UNDECIDED")
     assert "a worker process exited" in died.stderr
     assert "no verdict yet" in roamcheck("report", "out").stdout
     assert roamcheck(*command, "--resume").returncode == 0

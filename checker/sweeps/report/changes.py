@@ -14,6 +14,9 @@ from roamcheck.checker.pubsub.presenter.scenario import describe_scenario
 from roamcheck.nodes.errors import RoamcheckError
 
 from . import overview
+from .kinds import (
+    Summary,
+)
 from .overview import Row
 from .tables import TraceKey
 
@@ -53,7 +56,7 @@ class ChangeList(NamedTuple):
     entries: list[Entry]
 
 
-def change_lists(summary: Row) -> Iterator[ChangeList]:
+def change_lists(summary: Summary) -> Iterator[ChangeList]:
     """Yield each list, even if it is empty. Those of the required properties come first."""
     comparison = summary["comparison"]
     varied = overview.varied_settings(summary)
@@ -98,7 +101,9 @@ def overlap_sentence(comparison: Row) -> str:
 # ---- the traces that explain a change ------------------------------------------------------------
 
 
-def choose_traces(summary: Row, keys: Mapping[tuple[str, ...], TraceKey]) -> list[dict[str, Any]]:
+def choose_traces(
+    summary: Summary, keys: Mapping[tuple[str, ...], TraceKey]
+) -> list[dict[str, Any]]:
     """Return the shortest violation of each broken or fixed configuration, a required one if any.
 
     `keys` has the trace by configuration and property.
@@ -123,7 +128,7 @@ def description(trace: str) -> str | None:
         return None
 
 
-def explanations(summary: Row, change: str) -> dict[tuple[str, ...], Row]:
+def explanations(summary: Summary, change: str) -> dict[tuple[str, ...], Row]:
     """Return the explained ones of the configurations with this change, by their key."""
     rows = (row for row in summary["changes"] if row["change"] == change)
     return {overview.configuration_key(row): row for row in rows}

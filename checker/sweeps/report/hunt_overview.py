@@ -18,13 +18,16 @@ from roamcheck.checker.hunts.scenarios.cost_wording import cost_sentence
 from roamcheck.checker.hunts.scenarios.hunt import NO_LONG_RUN, misses_long_runs
 from roamcheck.checker.hunts.sizes import drawn_bounds, refused_note
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
-from roamcheck.checker.pubsub.presenter.labels import IN_FLIGHT, NOTICES
 from roamcheck.checker.sweeps.schema import shown_warnings
-from roamcheck.model.worlds import WORLDS
 
-from .hunt_comparison import property_sentences, rate_phrase
+from .hunt_comparison import property_sentences, rate_phrase, seeds_by_property
+from .kinds import (
+    Summary,
+)
+from .limits import assumptions
 from .overview import Row, replay_command, variant_options
 
+MAX_HUNT_COLUMNS = 3  # with more configurations, each gets a row
 SHRUNK_NOTE = (
     "Failures are of one kind if they break the same part of the same property. Only the lowest"
     " seeds of each kind, and a sample of later ones, were shrunk and given a cause; the others"
@@ -38,6 +41,14 @@ BASE_EVIDENCE = {
     "survives": "survives this schedule, but fails in another of that scenario",
     "undecided": "could not be checked in full in that scenario",
 }
+
+
+class Outcome(str):
+    """A sentence of the result that is about one configuration, and compares it with no other."""
+
+
+class WarningOutcome(Outcome):
+    """One that gives a warning, which the terminal prints in another place."""
 
 
 class CauseGroup(NamedTuple):
@@ -79,33 +90,39 @@ def size_column(asked: Row) -> str:
     return "nodes" if "nodes" in asked else "brokers"
 
 
-def causes_of(summary: Row, hunt: Row) -> list[Row]:
+def causes_of(summary: Summary, hunt: Row) -> list[Row]:
     return [cause for cause in summary["causes"] if cause["number"] == hunt["number"]]
 
 
-def failures_first(summary: Row) -> list[Row]:
+def failures_first(summary: Summary) -> list[Row]:
     worst_first = ("violated", "errors", "suspected")
     return sorted(summary["hunts"], key=lambda hunt: [not hunt[key] for key in worst_first])
 
 
-def by_urgency(summary: Row) -> list[tuple[Row, list[Row]]]:
+def by_urgency(summary: Summary) -> list[tuple[Row, list[Row]]]:
     """Return each configuration with its causes. A variant that breaks something comes first."""
     groups = [(hunt, causes_of(summary, hunt)) for hunt in failures_first(summary)]
     return sorted(groups, key=lambda group: not blamed(group[1], "own"))
 
 
-def causes_by_hunt(summary: Row) -> list[tuple[Row, list[Row]]]:
+def causes_by_hunt(summary: Summary) -> list[tuple[Row, list[Row]]]:
     return [(hunt, causes) for hunt, causes in by_urgency(summary) if causes]
+
+
+def worst_causes(summary: Summary) -> list[Row]:
+    """Return all causes: regressions first, and the inherited and suspected ones last."""
+    causes = [cause for _, own in by_urgency(summary) for cause in own]
+    return sorted(causes, key=lambda cause: (cause["suspected"], cause["blame"] == "inherited"))
 
 
 # ---- the result ----------------------------------------------------------------------------------
 
 
-def result_sentences(summary: Row) -> list[str]:
+def result_sentences(summary: Summary) -> list[str]:
     return [*comparison_sentences(summary), *outcome_sentences(summary)]
 
 
-def comparison_sentences(summary: Row) -> Iterator[str]:
+def comparison_sentences(summary: Summary) -> Iterator[str]:
     """Yield what each variant improves, breaks and costs."""
     for hunt, causes in by_urgency(summary):
         if hunt["protocol"] == hunt["base"] and not hunt["mutant"]:
@@ -118,7 +135,7 @@ def comparison_sentences(summary: Row) -> Iterator[str]:
             yield cost_sentence(hunt["cost"], hunt["label"], hunt["base_label"])
 
 
-def outcome_sentences(summary: Row) -> list[str]:
+def outcome_sentences(summary: Summary) -> list[str]:
     outcomes = []
     for hunt in failures_first(summary):
         causes = causes_of(summary, hunt)
@@ -143,14 +160,16 @@ def outcome_sentences(summary: Row) -> list[str]:
             )
     if summary["errors"]:
         outcomes.append("Some jobs ended in an error, so the results are incomplete.")
-    return outcomes
+    return [text if isinstance(text, Outcome) else Outcome(text) for text in outcomes]
 
 
 def warning_sentences(hunt: Row) -> list[str]:
-    return [f"Warning for {hunt['label']}: {text}." for text in shown_warnings(hunt)]
+    return [
+        WarningOutcome(f"Warning for {hunt['label']}: {text}.") for text in shown_warnings(hunt)
+    ]
 
 
-def tested_sentences(summary: Row, hunt: Row) -> Iterator[str]:
+def tested_sentences(summary: Summary, hunt: Row) -> Iterator[str]:
     label = hunt["label"]
     peaks = Peaks(**hunt["exercised"])
     yield f"{label} has exercised {peaks.describe()}."
@@ -216,18 +235,12 @@ def shrunk(causes: list[Row]) -> int:
     return sum(cause["shrunk"] for cause in causes)
 
 
-def bounds(summary: Row) -> list[str]:
+def bounds(summary: Summary) -> list[str]:
     """Return what the seeds drew and assumed. A line names its configurations unless it has all."""
     entries = summary["asked"]["configurations"]
     owners: dict[str, list[str]] = {}
     for entry, hunt in zip(entries, summary["hunts"], strict=True):
-        lines = [*map(display_heading, entry["bounds"])]
-        if refused_note() in hunt["notes"]:  # the manifest has only the sizes that were asked for
-            sizes = [row["nodes"] for row in hunt["sizes"]]
-            lines[0] = drawn_bounds(sizes, summary["asked"]["max_steps"])
-        if "network" not in entry:  # whose bounds have its assumptions
-            phrases = assumptions(entry, summary["asked"]["reading"])
-            lines.append(display_heading(f"assumes: {'; '.join(phrases)}"))
+        lines = bound_lines(summary["asked"], entry, hunt)
         for line in (*lines, f"checks: {', '.join(entry['properties']) or 'no_exception'}"):
             owners.setdefault(line, []).append(entry["label"])
     return [
@@ -236,18 +249,15 @@ def bounds(summary: Row) -> list[str]:
     ]
 
 
-def assumptions(entry: Row, readings: Row) -> Iterator[str]:
-    """Yield a configuration's settings in the words of `check`. A sweep stores only their names."""
-    preset = "with amended readings" if entry["readings"] == "amended" else "as printed"
-    changed = ", ".join(f"{name}={value}" for name, value in readings.items())
-    yield f"the pseudocode {preset}{changed and f', except for {changed}'}"
-    world = entry["world"]  # one with overrides names them itself
-    yield f"world {world}" + (f" ({NOTICES[WORLDS[world]['notice']]})" if world in WORLDS else "")
-    when = "at once" if entry["bounce"] == "atomic" else "later"
-    yield IN_FLIGHT.get(entry["in_flight"], "").format(when=when) or entry["in_flight"]
-    yield f"client links {'are instant' if entry['client_links'] == 'instant' else 'take time'}"
-    radio, _, losses = entry["radio"].partition(":")
-    yield f"{radio} radio losses, at most {losses} in a run" if losses else f"{radio} radio"
+def bound_lines(asked: Row, entry: Row, hunt: Row | None) -> list[str]:
+    """Return those of one configuration, given its `entry` in the manifest."""
+    lines = [*entry["bounds"]]
+    # The manifest has only the sizes that were asked for.
+    if hunt is not None and refused_note() in hunt["notes"]:
+        lines[0] = drawn_bounds([row["nodes"] for row in hunt["sizes"]], asked["max_steps"])
+    if "network" not in entry:  # whose bounds have its assumptions
+        lines.append(f"assumes: {'; '.join(assumptions(entry, asked['reading']))}")
+    return [*map(display_heading, lines)]
 
 
 # ---- causes --------------------------------------------------------------------------------------
@@ -313,7 +323,7 @@ def cause_command(cause: Row) -> str:
     return shell_command(*command)
 
 
-def discoveries(summary: Row) -> list[Discoveries]:
+def discoveries(summary: Summary) -> list[Discoveries]:
     """Return the curves of the configurations that have failures."""
     before = summary["asked"]["seed"] - 1
 
@@ -331,7 +341,7 @@ def discoveries(summary: Row) -> list[Discoveries]:
     return curves
 
 
-def stopping_sentences(summary: Row) -> Iterator[str]:
+def stopping_sentences(summary: Summary) -> Iterator[str]:
     """Yield the evidence on whether more seeds would find more."""
     for label, causes, kinds in discoveries(summary):
         # As Good and Turing observed, what was seen once estimates what was never seen.
@@ -358,13 +368,13 @@ def stopping_sentences(summary: Row) -> Iterator[str]:
 # ---- tables --------------------------------------------------------------------------------------
 
 
-def tables(summary: Row) -> list[Table]:
+def tables(summary: Summary) -> list[Table]:
     """Return the tables that have rows. They cover all seeds, shrunk or not."""
     candidates = (failure_table(summary), size_table(summary), coverage_table(summary))
     return [table for table in candidates if table.rows]
 
 
-def failure_table(summary: Row) -> Table:
+def failure_table(summary: Summary, has_all_hunts: bool = False) -> Table:
     counts: dict[tuple[str, bool], Counter[int]] = {}
     for hunt in summary["hunts"]:
         for kind in hunt["failures"]:
@@ -372,7 +382,7 @@ def failure_table(summary: Row) -> Table:
             seeds[hunt["number"]] += kind["seeds"]
     entries = summary["asked"]["configurations"]
     checked = {name for entry in entries for name in entry["properties"]}
-    failing = [hunt for hunt in summary["hunts"] if hunt["failures"]]
+    failing = [hunt for hunt in summary["hunts"] if has_all_hunts or hunt["failures"]]
     rows = []
     for (name, is_suspected), seeds in sorted(counts.items(), key=lambda item: -item[1].total()):
         cells = []
@@ -390,7 +400,32 @@ def failure_table(summary: Row) -> Table:
     )
 
 
-def size_table(summary: Row) -> Table:
+def comparison_table(summary: Summary, max_properties: int | None) -> Table:
+    """Return the failing seeds of the configurations side by side, in all and by property."""
+    hunts = summary["hunts"]
+    totals = [f"{hunt['cut_short']:,} of {hunt['seeds'] - hunt['errors']:,}" for hunt in hunts]
+    trends = [hunt["comparison"] for hunt in hunts]
+    by_property = failure_table(summary, has_all_hunts=True)
+    if len(hunts) > MAX_HUNT_COLUMNS and not any(trends):
+        rows = []
+        for hunt, total in zip(hunts, totals, strict=True):
+            parts = (f"{name} {count:,}" for name, count in seeds_by_property(hunt).most_common())
+            rows.append([hunt["label"], total, ", ".join(parts)])
+        return Table("", ["configuration", "failing seeds", "by property"], rows)
+    rows = [["in all", *totals], *by_property.rows[:max_properties]]
+    for column, comparison in enumerate(trends, 1):
+        if comparison and (comparison["failing"]["base"] or comparison["failing"]["variant"]):
+            trend = comparison["failing"]["trend"]
+            rows[0][column] += f" ({'may be chance' if trend == 'unclear' else trend})"
+            for row in rows[1:]:
+                trend = comparison["properties"].get(row[0], {}).get("trend", "unclear")
+                row[column] += "" if trend == "unclear" else f" ({trend})"
+    if omitted := len(by_property.rows) - len(rows[1:]):
+        rows.append([f"{omitted:,} more; see report", *[""] * len(hunts)])
+    return Table("", ["failing seeds", *by_property.columns[1:]], rows)
+
+
+def size_table(summary: Summary) -> Table:
     """Return the seeds in bands of 1–2, 3–4, 5–8 brokers and so on. The largest size is apart."""
     hunts = summary["hunts"]
     unit = size_column(summary["asked"])
@@ -416,7 +451,7 @@ def failing_share(hunt: Row, unit: str, band: list[int]) -> str:
     return f"{failed:,} of {seeds:,} ({share})"
 
 
-def coverage_table(summary: Row) -> Table:
+def coverage_table(summary: Summary) -> Table:
     rows = []
     note = ""
     for hunt in summary["hunts"]:

@@ -26,13 +26,16 @@ from roamcheck.checker.pubsub.presenter.scenario import describe_scenario
 from roamcheck.checker.sweeps.plans.hunts.bases import base_number
 from roamcheck.checker.sweeps.plans.hunts.results import tally
 from roamcheck.checker.sweeps.schema import JobRow, Row
-from roamcheck.checker.sweeps.stores.store import Store
+from roamcheck.checker.sweeps.stores.store import HUNT, Store
 from roamcheck.model.scenario.parser import parse_scenario
 from roamcheck.nodes.errors import RoamcheckError
 
 from . import queries
 from .hunt_comparison import compare_failures
 from .hunt_overview import result_sentences, size_column
+from .kinds import (
+    HuntSummary,
+)
 from .sql import load, select, temporary_database
 
 NAMES = ("label", "protocol", "base", "mutant")
@@ -45,7 +48,7 @@ def summarize_hunt(
     asked: Row,
     on_progress: Callable[[str], None],
     is_brief: bool,
-) -> Row:
+) -> HuntSummary:
     """Return the sections of the report. A brief one has no coverage, and checks no base."""
     unit = size_column(asked)
     with temporary_database() as database:
@@ -103,8 +106,8 @@ def summarize_hunt(
         base = None if "network" in hunt else base_number(asked["configurations"], hunt["number"])
         hunt["base_label"] = hunt["base"] if base is None else hunts[base]["label"]
         hunt["comparison"] = None if base is None else compare_failures(hunt, hunts[base])
-    summary = {"asked": asked, "hunts": hunts, "causes": causes, "errors": errors}
-    return {**summary, "result": result_sentences(summary)}
+    summary = HuntSummary(kind=HUNT, asked=asked, hunts=hunts, causes=causes, errors=errors)
+    return HuntSummary(summary, result=result_sentences(summary))
 
 
 def rows_of(rows: Sequence[Row], number: int) -> list[Row]:

@@ -13,13 +13,19 @@ from dataclasses import dataclass
 from math import sqrt
 from typing import Any
 
-from roamcheck.checker.core.results.result import NOT_STRICT, display_status
+from roamcheck.checker.core.results.result import display_status
 from roamcheck.checker.core.support.text import plural, shell_command
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.gate import NOT_STRICT
 from roamcheck.checker.sweeps.schema import fails_only_strict
 from roamcheck.spec.properties import PROPERTIES
 
 from . import probabilities
+from .kinds import (
+    GridSummary,
+    ProbabilitySummary,
+    Summary,
+)
 
 Row = Mapping[str, Any]
 Group = tuple[str, ...]  # the phrases that name some configurations, such as ("modular", "n=2")
@@ -99,7 +105,7 @@ HeatMap = dict[Group, dict[str, Counts]]  # by column, then by property
 # ---- the result ----------------------------------------------------------------------------------
 
 
-def result_sentences(summary: Row) -> list[str]:
+def result_sentences(summary: Summary) -> list[str]:
     """Return the result of the sweep: a sentence per model, and one that compares two protocols."""
     sentences = []
     if summary["explored"] < summary["questions"]:
@@ -107,7 +113,7 @@ def result_sentences(summary: Row) -> list[str]:
             f"Not finished: {summary['explored']:,} of"
             f" {plural(summary['questions'], 'configuration')} explored."
         )
-    if "probabilities" in summary:
+    if isinstance(summary, ProbabilitySummary):
         return [*sentences, probabilities.result_sentence(summary["probabilities"])]
     if summary["comparison"]:
         sentences.append(comparison_sentence(summary["comparison"]))
@@ -118,14 +124,14 @@ def result_sentences(summary: Row) -> list[str]:
     return sentences or ["The sweep has no configurations."]
 
 
-def model_name(summary: Row, row: Row) -> str | None:
+def model_name(summary: Summary, row: Row) -> str | None:
     """Return a row's protocol or network. An invalid scenario has none."""
-    if "combinations" in summary:
+    if isinstance(summary, GridSummary):
         return str(summary["asked"].get("network") or "The network")
     return row["protocol"] or None
 
 
-def outcomes_by_model(summary: Row) -> dict[str, Counter[str]]:
+def outcomes_by_model(summary: Summary) -> dict[str, Counter[str]]:
     """Return the number of configurations per outcome, for each protocol or for the network."""
     models: dict[str, Counter[str]] = {}
     for row in summary["outcomes"]:
@@ -189,9 +195,9 @@ def is_required(asked: Row, name: str) -> bool:
 # ---- the heat map --------------------------------------------------------------------------------
 
 
-def heat_map(summary: Row) -> HeatMap:
+def heat_map(summary: Summary) -> HeatMap:
     """Return the verdicts by group of configurations. Each group has the same properties."""
-    if "combinations" not in summary:
+    if not isinstance(summary, GridSummary):
         return scenario_heat_map(summary)
     by_parameter: HeatMap = {
         (f"{name}={value}",): cells
@@ -231,7 +237,7 @@ def natural_order(text: str) -> list[tuple[int, str]]:
     return [(len(part) if part.isdigit() else 0, part) for part in re.split(r"(\d+)", text)]
 
 
-def scenario_heat_map(summary: Row) -> HeatMap:
+def scenario_heat_map(summary: Summary) -> HeatMap:
     names = varied_settings(summary)
     applicable = [row for row in summary["verdicts"] if row["jobs"] > row["not_applicable"]]
     # If every job failed, one row still shows that.
@@ -257,11 +263,11 @@ def scenario_heat_map(summary: Row) -> HeatMap:
     }
 
 
-def setting_values(summary: Row, name: str) -> set[str]:
+def setting_values(summary: Summary, name: str) -> set[str]:
     return {row[name] for row in summary["outcomes"] if row["protocol"]}
 
 
-def varied_settings(summary: Row) -> list[str]:
+def varied_settings(summary: Summary) -> list[str]:
     """Return the settings that the sweep varied, and the radio if the scenarios differ in it."""
     return [
         name
@@ -271,7 +277,7 @@ def varied_settings(summary: Row) -> list[str]:
     ]
 
 
-def shared_settings(summary: Row) -> str:
+def shared_settings(summary: Summary) -> str:
     """Return the settings in which all configurations of a sweep of scenarios agree."""
     values = {name: setting_values(summary, name) for name in SETTINGS}
     return ", ".join(setting_text(name, *one) for name, one in values.items() if len(one) == 1)
@@ -294,7 +300,7 @@ def combination_name(row: Row) -> str:
     return ", ".join(filter(None, (row["label"], row["world"]))) or "the default parameters"
 
 
-def counts_by_parameter(summary: Row) -> dict[str, dict[str, dict[str, Counts]]]:
+def counts_by_parameter(summary: Summary) -> dict[str, dict[str, dict[str, Counts]]]:
     """Return the verdicts by parameter, value and property. The world counts as a parameter."""
     groups: dict[str, dict[str, list[Row]]] = {}
     for row in summary["combinations"]:
@@ -308,7 +314,7 @@ def counts_by_parameter(summary: Row) -> dict[str, dict[str, dict[str, Counts]]]
     }
 
 
-def verdicts_by_combination(summary: Row) -> dict[str, dict[int, Row]]:
+def verdicts_by_combination(summary: Summary) -> dict[str, dict[int, Row]]:
     """Return a network's verdicts by property, and then by the number of the combination."""
     verdicts: dict[str, dict[int, Row]] = {}
     for row in sorted(summary["verdicts"], key=lambda row: row["property"]):
@@ -336,7 +342,7 @@ def network_cells(
     return tally(properties, counted, len(combinations) - errors, errors)
 
 
-def combination_table(summary: Row, room: int) -> tuple[list[str], list[tuple[Row, list[str]]]]:
+def combination_table(summary: Summary, room: int) -> tuple[list[str], list[tuple[Row, list[str]]]]:
     """Return the properties, and each combination with its states and verdicts in words.
 
     If there is `room` for only some rows, the failing ones come first, and those that hold last.
@@ -398,9 +404,9 @@ def with_rate(row: Row) -> dict[str, Any]:
     return {**row, "rate": rate, "low": low, "high": high}
 
 
-def violation_rates(summary: Row) -> list[dict[str, Any]]:
+def violation_rates(summary: Summary) -> list[dict[str, Any]]:
     """Return the rates above zero by "group" and property, the highest and surest first."""
-    is_network = "combinations" in summary
+    is_network = isinstance(summary, GridSummary)
     names = [] if is_network else varied_settings(summary)
     sums: dict[tuple[str, str], Counter[str]] = {}
     for row in summary["rates"]:

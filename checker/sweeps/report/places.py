@@ -8,22 +8,29 @@ from __future__ import annotations
 import os
 
 from roamcheck.checker.core.networks.loading import split_target
-from roamcheck.checker.sweeps.schema import Row
 from roamcheck.checker.sweeps.stores.store import DIRECTORY, Store
 
+from .kinds import (
+    GridSummary,
+    Summary,
+)
 
-def with_local_paths(summary: Row, store: Store) -> Row:
+
+def with_local_paths(summary: Summary, store: Store) -> Summary:
     """Give each example whose file has another path from here a "local_file". Return the report."""
-    recorded = (store.manifest() or {}).get(DIRECTORY)
-    # An older sweep has no record, and a copied one a wrong one. Most lie beside their model.
-    folders = [str(recorded or "."), ".", os.path.join(store.location, os.pardir)]
-    sections = [summary.get(name, ()) for name in ("causes", "changes", "suspicions")]
-    sections.append(summary.get("table", {}).get("traces", ()))
-    for row in (row for rows in sections for row in rows):
+    folders = source_folders(store)
+    suspicions = summary["suspicions"] if isinstance(summary, GridSummary) else ()
+    for row in (*summary.examples, *suspicions):
         stored = row.get("variant") or row.get("place")
         if stored and (local := local_target(stored, folders)) != stored:
             row["local_file"] = local
     return summary
+
+
+def source_folders(store: Store) -> list[str]:
+    recorded = (store.manifest() or {}).get(DIRECTORY)
+    # An older sweep has no record, and a copied one a wrong one. Most lie beside their model.
+    return [str(recorded or "."), ".", os.path.join(store.location, os.pardir)]
 
 
 def local_target(target: str, folders: list[str]) -> str:

@@ -6,8 +6,9 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
-from roamcheck.checker.core.results.result import NOT_STRICT
+from roamcheck.checker.core.support.facts import Fact
 from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.verdicts.gate import NOT_STRICT
 from roamcheck.checker.probability.interval import Interval, format_interval
 from roamcheck.checker.sweeps.schema import JobRow, as_judged, fails_only_strict, shown_warnings
 from roamcheck.checker.sweeps.stores.store import Store
@@ -128,6 +129,6 @@ def notes(rows: Sequence[JobRow]) -> Iterator[str]:
     assumed = Counter(phrase for row in solved for phrase in row["fault_model"] or ())
     if common := [phrase for phrase, count in assumed.items() if count == len(solved)]:
         others = "; --json has what only some assume" if len(common) < len(assumed) else ""
-        yield f"assumes: {'; '.join(common)}{others}"
+        yield Fact("assumes", "; ".join(common) + others)
     for warning, count in Counter(text for row in rows for text in shown_warnings(row)).items():
         yield f"note on {plural(count, 'configuration')}: {warning}"

@@ -13,8 +13,9 @@ from itertools import product
 from operator import itemgetter
 from typing import Any
 
-from roamcheck.checker.core.results.result import NOT_STRICT, display_status
+from roamcheck.checker.core.results.result import display_status
 from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.verdicts.gate import NOT_STRICT
 from roamcheck.checker.hunts.scenarios.blame import BLAMES
 from roamcheck.checker.pubsub.presenter.scenario import describe_scenario
 from roamcheck.checker.sweeps.plans.scopes import file_stem, finding_files, record_of
@@ -29,6 +30,9 @@ from roamcheck.checker.sweeps.stores.store import SCOPES, Store
 from roamcheck.model.scenario.parser import parse_scenario
 
 from .hunts import NAMES, example_network, recorded_variant_file
+from .kinds import (
+    ScopeSummary,
+)
 
 COLUMNS = ("scope", "result", "states", "at rest", "seconds")
 LEGEND = (
@@ -62,7 +66,7 @@ VERDICTS = (
 )
 
 
-def summarize_scopes(store: Store, asked: Row, passing: Container[int] = ()) -> Row:
+def summarize_scopes(store: Store, asked: Row, passing: Container[int] = ()) -> ScopeSummary:
     """Return the sections of the report. A cause holds the text of its trace."""
     rows = {row["number"]: as_judged(row, passing) for row in store.rows()}
     numbered = [*enumerate(product(asked["configurations"], asked["scopes"]))]
@@ -79,7 +83,7 @@ def summarize_scopes(store: Store, asked: Row, passing: Container[int] = ()) -> 
     ]
     summary = {"kind": SCOPES, "asked": asked, "scopes": scopes}
     result = [result_sentence(entry["label"], own) for entry, own in by_configuration(summary)]
-    return summary | {"causes": causes, "errors": errors, "result": result}
+    return ScopeSummary(summary, causes=causes, errors=errors, result=result)
 
 
 def legend(summary: Mapping[str, Any]) -> str:
@@ -182,7 +186,11 @@ def example_start(row: JobRow, finding: Row, stem: str) -> Row:
 def cause_extent(cause: Row) -> str:
     unit = "node" if "nodes" in cause else "broker"
     size = ", ".join(plural(cause[f"{noun}s"], noun) for noun in (unit, "move", "step"))
-    return f"{', '.join(cause['properties'])} in {', '.join(cause['scopes'])}. Shrunk to {size}."
+    text = f"{', '.join(cause['properties'])} in {', '.join(cause['scopes'])}. Shrunk to {size}."
+    if cause["blame"] != "own":
+        return text
+    order = "any order" if cause["base_holds"] else "this order"
+    return f"{text} There, {cause['base']} does not violate it in {order} of steps."
 
 
 # ---- words and cells -----------------------------------------------------------------------------

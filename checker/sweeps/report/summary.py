@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Collection
-from typing import Any
 
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.support.text import plural
@@ -20,6 +19,16 @@ from . import changes, probabilities, queries
 from .batches import JobBatches
 from .comparison import compare_protocols
 from .hunts import summarize_hunt, trace_variant_file
+from .kinds import (
+    CheckSummary,
+    GridMatrixSummary,
+    GridSummary,
+    HuntMatrixSummary,
+    HuntSummary,
+    ProbabilitySummary,
+    ScenarioSummary,
+    Summary,
+)
 from .matrix import headline, summarize_matrix
 from .migration import sweep_manifest
 from .on_arrow import ArrowReader, hunt_query, hunt_tables
@@ -54,6 +63,11 @@ SCENARIO_SECTIONS = {
     "coverage": queries.COVERED_LINES,
     "causes": queries.causes(queries.SCENARIO_NAMES),
 }
+SUMMARIES: dict[str, type[CheckSummary]] = {
+    NETWORK: GridSummary,
+    SCENARIOS: ScenarioSummary,
+    PROBABILITY: ProbabilitySummary,
+}
 
 
 def summarize(
@@ -61,7 +75,7 @@ def summarize(
     printed_lines: Callable[[str], Collection[str]],
     on_progress: Callable[[str], None] = lambda _: None,
     passing: Collection[int] = (),
-) -> dict[str, Any]:
+) -> Summary:
     """Return every section of the report. A cause or change holds the text of its trace.
 
     `printed_lines` returns the pseudocode lines of a protocol, or none if they are unknown.
@@ -92,7 +106,7 @@ def summarize(
             on_progress("comparing the protocols")
             comparison, keys = compare_protocols(database, manifest["asked"])
         if comparison is not None:
-            known = {**results, "asked": manifest["asked"], "comparison": comparison}
+            known = ScenarioSummary(results, asked=manifest["asked"], comparison=comparison)
             results["changes"] = changes.choose_traces(known, keys)
         on_progress("reading the shortest traces")
         add_traces(results, reader, variant_file(manifest["asked"]))
@@ -101,21 +115,21 @@ def summarize(
             dict(row) for row in probabilities.configurations(store, passing=passing)
         ]
     results["rates"] = [*map(with_rate, results["rates"])]
-    if "coverage" in results:
+    if manifest["kind"] == SCENARIOS:
         results["coverage"] = coverage(results["coverage"], printed_lines)
     for row in results.get("combinations", ()):  # Spark does not keep the order of a map
         row["params"] = dict(sorted((row["params"] or {}).items()))
     # Count the exhaustive checks, one per configuration. "searched" marks random searches, and
     # "questions" is the number of configurations that were planned.
     explored = sum(row["jobs"] for row in results["totals"] if not row["searched"])
-    summary = {
-        "kind": manifest["kind"],
-        "questions": max(manifest["questions"], explored),  # --resume can extend a grid
-        "explored": explored,
-        "asked": manifest["asked"],
+    summary: Summary = SUMMARIES[manifest["kind"]](
+        kind=manifest["kind"],
+        questions=max(manifest["questions"], explored),  # --resume can extend a grid
+        explored=explored,
+        asked=manifest["asked"],
         **results,
-        "comparison": comparison,
-    }
+        comparison=comparison,
+    )
     summary["result"] = result_sentences(summary)
     summary = with_local_paths(with_table(summary, store), store)
     for row in results.get("suspicions", ()):
@@ -124,24 +138,25 @@ def summarize(
     return with_missing_seeds(summary, planned and store.stored().missing_searches(planned))
 
 
-def with_table(summary: Row, store: Store) -> Row:
+def with_table(summary: Summary, store: Store) -> Summary:
     """With several models, the table takes the place of a sentence for each configuration."""
     if MODELS not in summary["asked"]:
         return summary
     table = summarize_matrix(store, summary["asked"])
     result = [headline(table)]
-    if missing := summary.get("questions", 0) - summary.get("explored", 0):
-        cells = plural(missing, "cell")
+    if summary.unexplored:
+        cells = plural(summary.unexplored, "cell")
         result.insert(0, f"Not finished: {cells} missing; repeat the sweep with --resume.")
-    return {**summary, "table": table, "result": result}
+    kind = HuntMatrixSummary if isinstance(summary, HuntSummary) else GridMatrixSummary
+    return kind(summary, table=table, result=result)
 
 
-def with_missing_seeds(summary: Row, missing: int | None) -> Row:
+def with_missing_seeds(summary: Summary, missing: int | None) -> Summary:
     result = [*summary["result"]]
     if missing:
         seeds = plural(missing, "seed")
         result.insert(0, f"Not finished: {seeds} missing; repeat the sweep with --resume.")
-    return {**summary, "missing_seeds": missing, "result": result}
+    return type(summary)(summary, missing_seeds=missing, result=result)
 
 
 def expect_hunt_summary(store: Store, is_brief: bool = False) -> None:
@@ -150,7 +165,9 @@ def expect_hunt_summary(store: Store, is_brief: bool = False) -> None:
     store.expect(*hunt_query(is_brief))
 
 
-def hunt_summary(store: Store, on_progress: Callable[[str], None], is_brief: bool = False) -> Row:
+def hunt_summary(
+    store: Store, on_progress: Callable[[str], None], is_brief: bool = False
+) -> Summary:
     """Return the report of a hunt. A brief one leaves out what takes long; see `summarize_hunt`."""
     manifest = sweep_manifest(store)
     if isinstance(store, LocalStore) and not store.is_read_by_spark():
@@ -162,7 +179,7 @@ def hunt_summary(store: Store, on_progress: Callable[[str], None], is_brief: boo
     summary = summarize_hunt(store, tables, manifest["asked"], on_progress, is_brief)
     planned = planned_seeds(manifest)
     missing = planned and sum(max(0, planned - hunt["seeds"]) for hunt in summary["hunts"])
-    return with_missing_seeds(with_table({"kind": HUNT, **summary}, store), missing)
+    return with_missing_seeds(with_table(summary, store), missing)
 
 
 def add_traces(results: dict[str, list[Row]], reader: Reader, variant: str | None) -> None:

@@ -10,9 +10,9 @@ import json
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import pyarrow as pa
 
@@ -31,6 +31,7 @@ from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.notices import Code, Notice
 
 from .migration import reporting_damage, sweep_manifest
+from .overview import FAILING, SETTINGS
 
 if TYPE_CHECKING:
     from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
@@ -38,11 +39,23 @@ if TYPE_CHECKING:
 COLUMNS = (
     *("number", "network", "label", "scenario", "outcome", "exit_code"),
     *("warnings", "warning_codes", "warning_subjects", "gate_facts"),
+    *("seed", "place", "protocol", "loss", *SETTINGS),
+    *("fault_model", "complete", "bounded", "states", "verdicts"),
 )
+# The random searches of a configuration count as one if they agree in these.
+SEARCH_KEYS = ("number", "outcome", "exit_code", "gate_facts", "warnings", "warning_codes")
 EXIT_CODES = {outcome: code for code, outcome in OUTCOMES.items()}
 OLD_ROWS = Notice(
     Code.OLD_RESULT, "an older release stored this without the codes of warnings; repeat the sweep"
 )
+
+
+class Failure(NamedTuple):
+    """A property that has failed in a configuration. An unreachable goal has no trace."""
+
+    number: int
+    name: str
+    length: int | None
 
 
 @dataclass
@@ -52,6 +65,8 @@ class Configuration:
     name: str = ""
     code: ExitCode = ExitCode.HOLDS  # without strict mode
     has_error: bool = False
+    has_violation: bool = False  # the code of an error can hide it
+    exploration: JobRow = field(default_factory=JobRow)
     notices: list[Notice] = field(default_factory=list)
     doubted: set[str] = field(default_factory=set)  # see `GateFacts`
     tested: set[str] = field(default_factory=set)
@@ -65,12 +80,26 @@ class Configuration:
             code = EXIT_CODES.get(row["outcome"], ExitCode.UNDECIDED)
         self.code = worst([self.code, ExitCode(code)])
         self.has_error |= row.get("outcome") == "error"
+        self.has_violation |= code == ExitCode.VIOLATED
+        if row.get("seed") is None:
+            self.exploration = row
         facts = GateFacts(**json.loads(row.get("gate_facts") or "{}"))
         unlisted = (Notice.stored(label, text) for label, text in facts.unlisted)
         warnings = [OLD_ROWS] if row.get("warning_codes") is None else stored_warnings(row)
         self.notices = [*dict.fromkeys([*self.notices, *warnings, *unlisted])]
         self.doubted.update(facts.doubts, [OLD_ROWS.label])
         self.tested.update(facts.tested)
+
+    @property
+    def outcome(self) -> str:
+        """That of its worst job."""
+        if self.has_violation:
+            return "violated"
+        if self.has_error:
+            return "error"
+        if self.exploration.get("outcome") == "not-applicable":
+            return "not-applicable"
+        return OUTCOMES.get(self.code, "error")
 
     @property
     def doubts(self) -> list[Notice]:
@@ -85,6 +114,10 @@ class SweepVerdict:
     configurations: Mapping[int, Configuration]  # by number
     missing: int = 0  # the jobs without a row
     has_ended_early: bool = False
+    # The closing block needs these too. The first two are from the manifest.
+    kind: str = NETWORK
+    asked: Row = field(default_factory=dict)
+    failures: Sequence[Failure] = ()
 
     @cached_property
     def doubts(self) -> list[Notice]:
@@ -137,24 +170,20 @@ class SweepVerdict:
             if number not in self.passing
         )
         reasons = [f"{noun} in {plural(n, 'configuration')}" for noun, n in counts.items()]
-        if self.missing:
-            reasons.append(f"{plural(self.missing, 'job')} missing, so continue with --resume")
-        elif self.has_ended_early:
-            reasons.append("the sweep has not finished, so continue with --resume")
+        if self.unfinished:
+            reasons.append(f"{self.unfinished}, so continue with --resume")
         return reasons
 
-    def lines(self, is_command: bool = True) -> list[str]:
-        """Return what to print after the warnings."""
-        lines = self.gate.assumptions(self.notices)
-        if self.gate.is_strict:
-            why = "; ".join(self.reasons)
-            lines.append(f"not passed in strict mode: {why}" if why else "passed in strict mode")
-        # Otherwise no advice would help, and the accepted warning may be yet to come.
-        if self.lenient_code is ExitCode.HOLDS and OLD_ROWS not in self.doubts:
-            lines += self.gate.unused_notes(self.notices)
-            if self.gate.is_strict:
-                lines += self.gate.advice(self.doubts, is_command=is_command)
-        return lines
+    @property
+    def unfinished(self) -> str:
+        """What is left to do, if anything is."""
+        if self.missing:
+            return f"{plural(self.missing, 'job')} missing"
+        return "the sweep has not finished" if self.has_ended_early else ""
+
+    @property
+    def passes_warnings_aside(self) -> bool:
+        return self.lenient_code is ExitCode.HOLDS
 
     def to_json(self) -> Row:
         return {
@@ -194,9 +223,10 @@ def judge_sweep(store: Store, gate: Gate, plan: Plan | None = None) -> SweepVerd
 
         return judge_hunts(store, gate)
     if kind == DEVIATIONS:
-        return judge_conclusion(store, gate)
+        return replace(judge_conclusion(store, gate), kind=kind, asked=manifest["asked"])
     stored = store.stored()
-    texts = set[str]().union(*store.summarize(distinct_rows, COLUMNS))
+    parts = store.summarize(distinct_rows, COLUMNS)
+    texts = {text for own, _ in parts for text in own}
     rows: list[JobRow] = [*map(json.loads, sorted(texts))]
     if plan is not None and kind in (NETWORK, PROBABILITY):
         numbers = {stored.firsts[job.key].number for job in plan.jobs if job.key in stored.firsts}
@@ -209,9 +239,14 @@ def judge_sweep(store: Store, gate: Gate, plan: Plan | None = None) -> SweepVerd
         configurations = by_number(rows)
     if kind == SCOPES:
         count = len(manifest["asked"]["scopes"])
-        for index in range(len(manifest["asked"]["configurations"])):
+        entries = len(manifest["asked"]["configurations"])
+        for index in range(entries):
             drop_refuted([each for n, each in configurations.items() if n // count == index])
-    return SweepVerdict(gate, configurations, missing)
+        missing = max(missing, count * entries - len(configurations))
+    failures = [each for _, own in parts for each in own if each.number in configurations]
+    return SweepVerdict(
+        gate, configurations, missing, kind=kind, asked=manifest["asked"], failures=failures
+    )
 
 
 def judge_conclusion(store: Store, gate: Gate) -> SweepVerdict:
@@ -225,12 +260,56 @@ def judge_conclusion(store: Store, gate: Gate) -> SweepVerdict:
             properties = conclusion["result"]["properties"].values()
             verdicts = {each["verdict"] for each in properties if each["required"]}
             row = {"outcome": "violated" if verdicts & {"violated", "never"} else "undecided"}
-        return SweepVerdict(gate, by_number([row | {"number": 0}]))
+        configurations = by_number([row | {"number": 0}])
+        return SweepVerdict(gate, configurations, failures=json_failures(conclusion["result"]))
 
 
-def distinct_rows(tables: Iterable[pa.Table]) -> set[str]:
-    """Return the rows as JSON. In COLUMNS, the many seeds of a configuration hardly differ."""
-    return {json.dumps(row) for table in tables for row in table_rows(table)}
+def json_failures(result: Row) -> list[Failure]:
+    """Return those of a sweep that has only this one result."""
+    return [
+        Failure(0, name, each["length"])
+        for name, each in result["properties"].items()
+        if each["required"] and each["verdict"] in FAILING
+    ]
+
+
+def distinct_rows(tables: Iterable[pa.Table]) -> tuple[set[str], set[Failure]]:
+    """Return the rows as JSON, and their failures. The seeds of a configuration hardly differ."""
+    texts = set[str]()
+    failures = set[Failure]()
+    for table in tables:
+        failures.update(shortest_failures(table))
+        for row in table_rows(without_repeats(table.drop_columns("verdicts"))):
+            if row["seed"] is not None:
+                row |= {"seed": 0, "states": 0}  # or else each table would add a row
+            texts.add(json.dumps(row))
+    return texts, failures
+
+
+def without_repeats(table: pa.Table) -> pa.Table:
+    """Keep one of all searches that are alike, since Python would take long to read millions."""
+    import pyarrow.compute as pc
+
+    keys = {"is_search": table["seed"].is_valid()}
+    for name in {*SEARCH_KEYS} & {*table.column_names}:  # an older release has fewer
+        column = table[name]
+        keys[name] = pc.binary_join(column, "\0") if pa.types.is_list(column.type) else column
+    numbered = pa.table(keys | {"row": pa.array(range(len(table)), pa.int64())})
+    firsts = numbered.group_by([*keys], use_threads=False).aggregate([("row", "min")])
+    return table.take(firsts["row_min"])
+
+
+def shortest_failures(table: pa.Table) -> list[Failure]:
+    import pyarrow.compute as pc
+
+    failed = table.select(["number", "verdicts"]).filter(pc.equal(table["outcome"], "violated"))
+    lists = failed["verdicts"].combine_chunks()
+    entries = pa.Table.from_struct_array(lists.flatten())
+    entries = entries.append_column("number", failed["number"].take(lists.value_parent_indices()))
+    entries = entries.filter(pc.is_in(entries["verdict"], pa.array(FAILING)))
+    groups = entries.group_by(["number", "property"], use_threads=False)
+    rows = groups.aggregate([("length", "min")]).to_pylist()
+    return [Failure(row["number"], row["property"], row["length_min"]) for row in rows]
 
 
 def by_number(rows: Iterable[JobRow]) -> dict[int, Configuration]:

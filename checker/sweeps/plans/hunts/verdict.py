@@ -23,10 +23,15 @@ class HuntsVerdict:
     """The answer for all configurations of a swept hunt."""
 
     counts: Tally
-    configurations: list[Row]
+    asked: Row  # from the manifest
     planned_seeds: int | None
     gate: Gate
     has_ended_early: bool = False
+
+    @property
+    def configurations(self) -> list[Row]:
+        entries: list[Row] = self.asked["configurations"]
+        return entries
 
     @property
     def notices(self) -> list[Notice]:
@@ -85,20 +90,22 @@ class HuntsVerdict:
             return ExitCode.HOLDS
         return self.counts.exit_code
 
-    def lines(self, is_command: bool = True) -> list[str]:
-        """Return what to print after the warnings."""
-        gate = self.gate
-        notices = self.notices
-        lines = gate.assumptions(notices)
-        if gate.is_strict:
-            why = "; ".join(self.reasons)
-            lines.append(f"not passed in strict mode: {why}" if why else "passed in strict mode")
-        accepting_all = replace(gate, accept=tuple(each.label for each in notices))
-        if replace(self, gate=accepting_all).passes_strict:
-            lines += gate.unused_notes(notices)
-            if gate.is_strict:
-                lines += gate.advice(notices, is_command=is_command)
-        return lines
+    @property
+    def unfinished(self) -> str:
+        """What is left to do, if anything is."""
+        planned = (self.planned_seeds or 0) * len(self.configurations)
+        missing = planned - self.counts.outcomes.total()
+        if missing > 0:
+            return f"{plural(missing, 'seed')} missing"
+        return "the sweep has not finished" if self.has_ended_early else ""
+
+    def accepting_all(self) -> HuntsVerdict:
+        labels = tuple(each.label for each in self.notices)
+        return replace(self, gate=replace(self.gate, accept=labels))
+
+    @property
+    def passes_warnings_aside(self) -> bool:
+        return self.accepting_all().passes_strict
 
     def to_json(self) -> Row:
         return {
@@ -116,7 +123,7 @@ def judge_hunts(store: Store, gate: Gate) -> HuntsVerdict:
     assert manifest is not None
     return HuntsVerdict(
         counts=tally(store),
-        configurations=manifest["asked"]["configurations"],
+        asked=manifest["asked"],
         planned_seeds=planned_seeds(manifest),
         gate=replace(gate, is_hunt=True),
     )

@@ -117,9 +117,10 @@ def test_a_sweep_stores_all_that_the_comparison_needs(tmp_path):
     assert variant["comparison"]["failing"]["base"] == base["cut_short"]
     own = [cause for cause in summary["causes"] if cause["blame"] == "own"]
     assert {name for cause in own for name in cause["functions"]} == {"on_return"}
-    text = " ".join(roamcheck("report", tmp_path / "d").stdout.split())
+    text = " ".join(roamcheck("report", tmp_path / "d", "-v").stdout.split())
     assert "The trace runs the variant's on_return." in text
     assert "bytes per run" in text
+    assert "exactly 0.0%" not in roamcheck("report", tmp_path / "d").stdout
     assert "go back to their sender later" in text
     for name in ("drawn.html", "listed.html"):
         page = (tmp_path / name).read_text()

@@ -1,6 +1,7 @@
 """The report of a hunt agrees with its rows, and its commands show the failures."""
 
 import json
+import re
 import shlex
 import shutil
 from collections import Counter
@@ -11,6 +12,7 @@ import pytest
 
 from roamcheck.checker.sweeps.report import hunt_overview
 from support.commands import roamcheck
+from support.endings import closing
 from support.reports import FIRST_SEED, SEEDS, report_json, small_hunt
 
 pytestmark = pytest.mark.xdist_group("hunt-report")
@@ -130,7 +132,7 @@ def test_the_curve_of_causes_ends_at_the_last_shrunk_seed(hunt):
 
 def test_a_variant_that_changes_nothing_breaks_nothing(tmp_path):
     body = "return alg6_bmig.is_closer(broker, subscriber, hops, listed_hops, rules)"
-    text = roamcheck("report", variant_hunt(tmp_path, body)).stdout
+    text = roamcheck("report", variant_hunt(tmp_path, body), "-v").stdout
     assert text.startswith("Compared with mft-pubsub, mft-pubsub+mine is not shown to break")
     assert "where mft-pubsub fails too" in text
 
@@ -139,7 +141,9 @@ def test_what_a_variant_breaks_comes_first_and_needs_none_of_its_code(tmp_path):
     folder = variant_hunt(tmp_path, "raise ValueError('<b>')")
     hidden = (tmp_path / "sub/mine.py").rename(tmp_path / "hidden")
     text = roamcheck("report", folder, "--html=page.html", cwd=tmp_path).stdout
-    assert text.startswith("mft-pubsub+mine has a regression in the property")
+    assert re.match(
+        r"FAILED \d+ regressions? in mft-pubsub\+mine.* base mft-pubsub", closing(text).text
+    )
     assert "pass --model" in (tmp_path / "page.html").read_text()
     hidden.rename(tmp_path / "sub/mine.py")
     assert run_first_command(text, tmp_path).returncode == 0
@@ -162,7 +166,9 @@ def test_a_mutant_has_a_scenario_instead_of_a_trace(tmp_path):
     ],
 )
 def test_an_incomplete_result_says_so(hunt, tmp_path, change, expected):
-    result = roamcheck("report", rewritten(hunt, tmp_path, change), "--html=p.html", cwd=tmp_path)
+    folder = rewritten(hunt, tmp_path, change)
+    result = roamcheck("report", folder, "--html=p.html", "-v", cwd=tmp_path)
+    assert closing(result.stdout).word != "PASSED"
     assert result.returncode == 0
     assert expected in result.stdout
     assert expected.replace("<i>", "&lt;i&gt;") in (tmp_path / "p.html").read_text()

@@ -19,6 +19,7 @@ from roamcheck.checker.sweeps.report.summary import trace_name
 from roamcheck.checker.sweeps.stores.parquet import to_table
 from roamcheck.checker.sweeps.stores.storage import LocalStore
 from support.commands import roamcheck
+from support.endings import closing
 from support.recordings import replay_parsed
 from support.reports import MODEL, NOTE, report_json, sweep_counting
 from support.sweeps import small_plan, stable_rows, sweep_into
@@ -75,7 +76,7 @@ def test_report_of_a_file_uri_writes_replayable_traces_without_java(network, tmp
     monkeypatch.delenv("JAVA_HOME", raising=False)
     monkeypatch.setenv("PATH", "")
     monkeypatch.setitem(sys.modules, "pyspark", None)  # an import of it fails
-    result = roamcheck("report", network.as_uri(), "--master=none", cwd=tmp_path)
+    result = roamcheck("report", network.as_uri(), "--master=none", "-v", cwd=tmp_path)
     assert result.returncode == 0
     assert "combinations by limit" in result.stdout
     assert "\x1b" not in result.stdout + result.stderr
@@ -125,7 +126,9 @@ def test_report_does_not_depend_on_batches_or_repeated_tasks(network, tmp_path, 
 
 def test_report_says_that_a_sweep_is_unfinished(network, tmp_path):
     shutil.copy(network / "sweep.json", tmp_path)
-    assert roamcheck("report", tmp_path, "--master=none").stdout.startswith("Not finished: 0 of 8")
+    block = closing(roamcheck("report", tmp_path, "--master=none").stdout)
+    assert block.word == "UNDECIDED"
+    assert "8 jobs missing" in block.text
 
 
 def test_report_rejects_bad_input_in_one_line(network, tmp_path):
@@ -164,7 +167,7 @@ def test_rates_have_wilson_confidence_intervals(violated, interval):
 @pytest.mark.parametrize("kind", ["network", "scenarios"])
 def test_report_prints_each_section_and_draws_figures(kind, request, tmp_path):
     result = roamcheck(
-        "report", request.getfixturevalue(kind), "--master=none", "--figures", tmp_path
+        "report", request.getfixturevalue(kind), "--master=none", "-v", "--figures", tmp_path
     )
     for heading in ("undecided", "random searches", "distinct cause", "slowest jobs:"):
         assert heading in result.stdout

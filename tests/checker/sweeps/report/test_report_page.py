@@ -70,7 +70,8 @@ def properties(rows):
     return {row["property"] for row in rows}
 
 
-def test_violation_of_a_random_search_counts_and_undecided_is_no_fix(tmp_path):
+def test_violation_of_a_random_search_counts_and_undecided_is_no_fix(tmp_path, monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
     limits = ("--max-states=10", "--seeds=2", "--examples=30")
     folder = sweep(tmp_path / "out", "free-cut-and-merge", (PUBLISHED, REPAIRED), *limits)
     summary = report_json(folder)
@@ -83,7 +84,8 @@ def test_violation_of_a_random_search_counts_and_undecided_is_no_fix(tmp_path):
     cells = {text.get_text() for text in plot_verdicts(heat_map(summary)).axes[0].texts}
     assert cells == {"violated", "undecided", "not applicable"}
     stdout, page = page_of(folder, tmp_path)
-    assert all(len(line) <= 80 or str(tmp_path) in line for line in stdout.splitlines())
+    long = [line for line in stdout.splitlines() if len(line) > 80 and str(tmp_path) not in line]
+    assert [line for line in long if "roamcheck replay" not in line] == []
     assert 'class="holds"' not in page
 
 
@@ -100,7 +102,7 @@ def test_comparison_follows_the_order_in_which_the_protocols_were_named(pair, tm
 def test_page_is_self_contained_and_quotes_the_pseudocode(pair, tmp_path, monkeypatch):
     for name in ("matplotlib", "pyspark"):
         monkeypatch.setitem(sys.modules, name, None)
-    stdout, page = page_of(pair, tmp_path)
+    stdout, page = page_of(pair, tmp_path, "-v")
     assert stdout.startswith(
         f"Compared with {PUBLISHED}, {REPAIRED} fixes a required property in 1 of"
     )

@@ -1,6 +1,7 @@
 """A swept hunt and its report give the warnings and the exit code of `hunt --strict`."""
 
 import json
+import re
 import shlex
 from dataclasses import replace
 
@@ -62,8 +63,7 @@ def strictly(folder, *words):
     """Return the exit code, the JSON, and the options that the command advises."""
     done = roamcheck(*words, "--strict", "--json=out.json", cwd=folder)
     assert done.returncode != 2, done.stderr
-    lines = (done.stdout + done.stderr).splitlines()
-    advice = shlex.split(" ".join(line for line in lines if line.startswith("  --accept")))
+    advice = shlex.split(" ".join(re.findall(r"--accept (?:'[^']*'|\S+)", done.stdout)))
     return done.returncode, json.loads((folder / "out.json").read_text()), advice
 
 

@@ -14,6 +14,7 @@ from roamcheck.checker.sweeps.report.verdict import SweepVerdict, judge_sweep, l
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from roamcheck.checker.sweeps.stores.storage import RemoteStore
 from support.commands import roamcheck
+from support.endings import closing
 from support.stored import copy_sample
 from support.sweeps import seeded_plan
 
@@ -96,7 +97,7 @@ def test_sweep_and_report_agree_with_check(words, code, label):
         if label:
             result = roamcheck(*command, "--strict", "--accept", label)
             assert result.returncode == 0
-            assert f"accepted: {label}" in result.stdout
+            assert f"accepted {label}" in closing(result.stdout).text
         assert result.returncode or "would fail" not in " ".join(result.stdout.split())
     assert roamcheck("report", "out").returncode == 0
 

@@ -49,4 +49,4 @@ def test_an_executor_with_another_hypothesis_is_named_once(
     with sweep_session(connect_url) as spark:
         api.sweep(MODEL, graph=nx.path_graph(2), seeds=4, out=tmp_path, spark=spark)
     assert caplog.text.count(f"an executor has Hypothesis {seed_record.hypothesis_version()}") == 1
-    assert "no violation in 4 seeds" in roamcheck("report", tmp_path).stdout
+    assert "no violation in 4 seeds" in roamcheck("report", tmp_path, "-v").stdout

@@ -1,0 +1,166 @@
+"""The closing block of a stored sweep, which `sweep`, `report` and Python share."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from roamcheck.checker.core.support.facts import Fact
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.verdicts.ending import Ending, Word
+from roamcheck.checker.core.wording.display import display_heading
+from roamcheck.checker.sweeps.plans.assumptions import in_words
+from roamcheck.checker.sweeps.plans.sweep import NETWORK, PROBABILITY, SCENARIOS
+from roamcheck.checker.sweeps.stores.store import DEVIATIONS, SCOPES
+
+from .kinds import Summary
+from .limits import assumptions, merged, some_of, stored_facts
+from .overview import SETTINGS, is_required
+from .verdict import OLD_ROWS, Configuration, Failure, SweepVerdict
+
+if TYPE_CHECKING:
+    from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
+
+MAX_ASSUMPTION_GROUPS = 6  # with more, the block does not say which configuration has which
+OUTCOMES = {
+    "violated": "a violation in",
+    "error": "an error in",
+    "undecided": "undecided in",
+    "holds": "all required properties hold in",
+    "not-applicable": "not applicable in",
+}
+
+
+def sweep_ending(
+    verdict: SweepVerdict | HuntsVerdict, summary: Summary | None = None, is_command: bool = True
+) -> Ending:
+    """Return the block without its next step. A hunt takes its causes from the `summary`."""
+    gate = verdict.gate
+    if isinstance(verdict, SweepVerdict):
+        ending = checks_ending(verdict)
+        doubts = verdict.doubts
+    else:
+        from .hunt_endings import hunts_ending  # slow to import
+
+        ending = hunts_ending(verdict, summary)
+        doubts = verdict.notices
+    has_passed = verdict.passes_warnings_aside
+    if has_passed and gate.is_strict and not verdict.passes_strict:
+        ending = ending._replace(word=Word.NOT_PASSED, refused=gate.refused(doubts))
+    if verdict.unfinished:
+        resume = "--resume" if is_command else "resume=True"
+        ending = ending.adding(
+            Fact("partial", f"{verdict.unfinished}; repeat the sweep with {resume}")
+        )
+    # A warning about a property that is not required is no doubt, so it must get no advice.
+    excused = {each.label for each in gate.objections(verdict.notices)}
+    excused -= {each.label for each in doubts}
+    notices = [each for each in verdict.notices if each.label not in excused]
+    # No advice would help old rows.
+    facts = gate.facts(notices, has_passed and OLD_ROWS not in doubts, is_command=is_command)
+    return ending.adding(*facts)._replace(exit_code=verdict.exit_code)
+
+
+def checks_ending(verdict: SweepVerdict) -> Ending:
+    configurations = verdict.configurations.values()
+    counts = Counter(each.outcome for each in configurations)
+    word = Word.of(verdict.lenient_code, has_failed=counts["violated"] > 0)
+    if word is Word.PASSED and not counts["holds"]:
+        word = Word.UNDECIDED
+    parts = [f"{phrase} {counts[key]:,}" for key, phrase in OUTCOMES.items() if counts[key]]
+    if parts:
+        noun = "scope" if verdict.kind == SCOPES else "configuration"
+        parts[0] += f" of {plural(len(configurations), noun)}"
+    return Ending(
+        word,
+        "; ".join(parts) or "no configuration has a result",
+        cause=cause_of(verdict),
+        facts=[*outcome_facts(verdict), *assumption_facts(verdict)],
+        exit_reason="no job has found a violation",
+    )
+
+
+def required_failures(verdict: SweepVerdict) -> list[Failure]:
+    """Return what has failed the sweep: the shortest trace first, and goals last."""
+    failures = (
+        each
+        for each in verdict.failures
+        if verdict.kind != SCENARIOS or is_required(verdict.asked, each.name)
+    )
+    return sorted(failures, key=lambda each: (each.length is None, each.length, each[:2]))
+
+
+def cause_of(verdict: SweepVerdict) -> str:
+    for number, name, length in required_failures(verdict):
+        what = "unreachable" if length is None else f"violated in {plural(length, 'step')}"
+        title = title_of(verdict.configurations[number]) or verdict.asked.get("network")
+        return f"{name} is {what} ({title})"
+    failing = [title_of(c) for c in verdict.configurations.values() if c.outcome == "violated"]
+    return f"a required property can be violated ({some_of(failing)})" if any(failing) else ""
+
+
+def title_of(configuration: Configuration) -> str:
+    """Return its name, with the settings in which it may differ from another of that name."""
+    row = configuration.exploration
+    parts = [configuration.name]
+    if row.get("scenario") and not row.get("label"):
+        parts.append(row.get("protocol", ""))
+    usual = {"radio": "reliable", "world": "real", "loss": None}
+    parts += [f"{key} {row.get(key)}" for key in usual if row.get(key) not in (None, usual[key])]
+    return ", ".join(filter(None, parts)) or row.get("place") or ""
+
+
+def outcome_facts(verdict: SweepVerdict) -> Iterator[Fact]:
+    configurations = verdict.configurations.values()
+    failed = Counter(name for _, name in {each[:2] for each in required_failures(verdict)})
+    if len(failed) > 1:
+        ranked = sorted(failed.items(), key=lambda item: (-item[1], item[0]))
+        yield Fact("violated", ", ".join(f"{name} in {count:,}" for name, count in ranked))
+    for outcome in ("error", "undecided"):
+        yield Fact(outcome, some_of([title_of(c) for c in configurations if c.outcome == outcome]))
+    explorations = [each.exploration for each in configurations if each.exploration.get("states")]
+    if verdict.kind in (NETWORK, SCENARIOS) and explorations:
+        if cut := sum(not row["complete"] for row in explorations):
+            limit = verdict.asked.get("--max-states") or verdict.asked.get("max_states")
+            text = f"only some of the states in {plural(cut, 'configuration')}"
+            yield Fact("explored", f"{text} (the limit is {limit:,})" if limit else text)
+        else:
+            yield Fact("explored", f"all {sum(row['states'] for row in explorations):,} states")
+    bounded = sum(bool(row.get("bounded")) for row in explorations)
+    if bounded and verdict.kind != SCOPES:  # which lists its bounds
+        yield Fact("bounded", f"{plural(bounded, 'configuration')} only within the model's bounds")
+    if selected := verdict.asked.get("--property") or verdict.asked.get("properties"):
+        yield Fact("checks", f"only {', '.join(selected)}")
+
+
+def assumption_facts(verdict: SweepVerdict) -> Iterator[Fact]:
+    asked = verdict.asked
+    if verdict.kind == SCOPES:
+        yield from merged(
+            [(entry["label"], stored_facts(entry["bounds"])) for entry in asked["configurations"]]
+        )
+        return
+    if verdict.kind == DEVIATIONS:
+        yield Fact(
+            "bounds", f"at most {plural(asked['--deviations'], 'deviation')} in an execution"
+        )
+    # The command records each reading as a text, and Python as a pair.
+    pairs = (
+        each.split("=") if isinstance(each, str) else each for each in asked.get("reading", ())
+    )
+    readings = dict(pairs)
+    assumed = []
+    for each in verdict.configurations.values():
+        row = each.exploration
+        if verdict.kind == SCENARIOS and all(map(row.get, SETTINGS)):
+            assumed.append((title_of(each), [*map(display_heading, assumptions(row, readings))]))
+        elif phrases := row.get("fault_model"):
+            assumed.append((title_of(each), [*map(display_heading, in_words(phrases))]))
+    facts = [*merged([(name, [Fact("assumes", text) for text in own]) for name, own in assumed])]
+    if verdict.kind in (NETWORK, PROBABILITY) and len(facts) <= MAX_ASSUMPTION_GROUPS:
+        yield from facts
+        return
+    counts = Counter(text for _, own in assumed for text in own)
+    yield Fact("assumes", "; ".join(text for text, n in counts.items() if n == len(assumed)))
+    yield Fact("in some", "; ".join(text for text, n in counts.items() if n < len(assumed)))

@@ -1,0 +1,154 @@
+"""The closing block of a swept hunt, apart from what `sweep_ending` adds for every kind."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from roamcheck.checker.core.support.facts import Fact, detail
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.traces.elapsed import format_seconds
+from roamcheck.checker.core.verdicts.ending import Ending, Word
+from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.core.verdicts.unreached import MAX_SHOWN, Unreached
+from roamcheck.checker.hunts.cause_wording import cause_sentence
+from roamcheck.checker.hunts.scenarios.hunt import NO_LONG_RUN, misses_long_runs
+from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
+
+from . import hunt_overview
+from .kinds import Summary
+from .limits import merged, some_of, stored_facts
+from .overview import Row
+
+BASE_OUTCOMES = {
+    "holds": "never violates {} in the same scenario",
+    "lacks": "has no property {}",
+    "survives": "violates {} too, but only in another order",
+    "undecided": "could not be checked in full for {}",
+}
+
+
+def hunts_ending(verdict: HuntsVerdict, summary: Summary | None) -> Ending:
+    counts = verdict.counts
+    causes = hunt_overview.worst_causes(summary) if summary else []
+    if counts.has_violation or any(r["exit_code"] == ExitCode.VIOLATED for r in counts.findings):
+        word = Word.FAILED
+        headline = failure_headline(verdict, causes)
+        cause = cause_text(verdict, causes)
+    else:
+        word = Word.PASSED if verdict.passes_warnings_aside else Word.UNDECIDED
+        sought = "regression" if counts.inherited.total() else "violation"
+        found = f"no {sought}" if word is Word.PASSED else f"no confirmed {sought}"
+        headline = f"{found} in {runs_text(verdict)}; this is not a proof"
+        cause = "" if verdict.unfinished else some_of(verdict.accepting_all().reasons)
+    hunts = summary["hunts"] if summary else [None] * len(verdict.configurations)
+    limits = []
+    for number, (entry, hunt) in enumerate(zip(verdict.configurations, hunts, strict=True)):
+        bounds = stored_facts(hunt_overview.bound_lines(verdict.asked, entry, hunt))
+        limits.append((entry["label"], [*tested_facts(verdict, number), *bounds]))
+    facts = [*base_facts(verdict, causes)]
+    if counts.cut_short.total():
+        facts.append(Fact("untested", "a run ends at its first failure, which can hide others"))
+    facts += merged(limits)
+    names = dict.fromkeys(name for each in verdict.configurations for name in each["properties"])
+    if verdict.asked.get("properties") or verdict.asked.get("--property"):
+        facts.append(Fact("checks", f"only {', '.join(names)}"))
+    else:
+        facts.append(detail("checks", ", ".join(names)))
+    reason = "a swept hunt exits with 0 only under --strict"
+    return Ending(word, headline, cause, facts=facts, exit_reason=reason)
+
+
+def runs_text(verdict: HuntsVerdict) -> str:
+    labels = [entry["label"] for entry in verdict.configurations]
+    subject = labels[0] if len(labels) == 1 else plural(len(labels), "configuration")
+    return f"{plural(verdict.counts.outcomes.total(), 'run')} of {subject}"
+
+
+def failure_headline(verdict: HuntsVerdict, causes: list[Row]) -> str:
+    own = [cause for cause in hunt_overview.blamed(causes, "own") if not cause["suspected"]]
+    if own:
+        labels = [*dict.fromkeys(cause["label"] for cause in own)]
+        runs = plural(verdict.counts.outcomes.total(), "run")
+        return f"{plural(len(own), 'regression')} in {some_of(labels)}; {runs} sampled"
+    return f"a failure in {verdict.counts.cut_short.total():,} of {runs_text(verdict)}"
+
+
+def cause_text(verdict: HuntsVerdict, causes: list[Row]) -> str:
+    """Describe the worst cause, or the first failing seed if none was shrunk."""
+    if not causes or causes[0]["suspected"]:
+        seeds = verdict.counts.first_seeds
+        for kind in sorted(seeds, key=lambda kind: (kind.is_suspected, seeds[kind], kind)):
+            label = verdict.configurations[kind.number]["label"]
+            return f"{kind.property} is violated ({label}, seed {seeds[kind]})"
+        return ""
+    cause = causes[0]
+    text = cause_sentence(str(cause["text"]), cause["property"], is_suspected=False)
+    if cause["readings"]:  # any other cause is named after its property
+        text = f"{cause['property']} is violated: {text}"
+    unit = "node" if "nodes" in verdict.asked else "broker"
+    where = f"{cause['label']}, seed {cause['seed']}, {plural(cause[f'{unit}s'], unit)}"
+    functions = f"; it runs {', '.join(cause['functions'])}" if cause["functions"] else ""
+    return f"{text} ({where}{functions})"
+
+
+def base_facts(verdict: HuntsVerdict, causes: list[Row]) -> Iterator[Fact]:
+    """Yield what the base does where a variant fails. "Regression" alone would claim too much."""
+    properties: dict[tuple[str, str], list[str]] = {}
+    for cause in causes:
+        if phrase := BASE_OUTCOMES.get(cause["base_outcome"]):
+            properties.setdefault((cause["base"], phrase), []).append(cause["property"])
+    for (base, phrase), names in properties.items():
+        yield Fact("base", f"{base} {phrase.format(', '.join(dict.fromkeys(names)))}")
+    counts = verdict.counts
+    for number, entry in enumerate(verdict.configurations):
+        label = entry["label"]
+        own = [cause for cause in causes if cause["number"] == number]
+        runs = plural(counts.cut_short[number], "failing run")
+        if inherited := hunt_overview.blamed(own, "inherited"):
+            share = f"{len(inherited):,} of the {plural(len(own), 'cause')}"
+            yield Fact("base", f"{entry['base']} has {share} of {label} too")
+        if not counts.inherited[number]:
+            continue
+        if entry["protocol"] == entry["base"] and not entry["mutant"]:
+            yield Fact("base", f"{label} is no variant: its {runs} did not count")
+        else:
+            yield Fact(
+                "base", f"fails too in {counts.inherited[number]:,} of the {runs} of {label}"
+            )
+
+
+def tested_facts(verdict: HuntsVerdict, number: int) -> Iterator[Fact]:
+    """Yield what the seeds of one configuration have tested, and what they have not."""
+    counts = verdict.counts
+    entry = verdict.configurations[number]
+    evidence = counts.evidence[number]
+    if errors := counts.outcomes[number, "error"]:
+        yield Fact("error", f"in {plural(errors, 'seed')}")
+    if never := sorted(evidence.never_judged()):
+        yield Fact("untested", f"no seed has judged {', '.join(never)}")
+    yield from (Fact("note", text) for text in counts.notes_on(number))
+    if slowest := counts.slowest.get(number):
+        where = f"seed {slowest.seed}, {plural(slowest.nodes, 'node')}"
+        among = " in a passing run" if counts.cut_short[number] else ""
+        yield Fact(
+            "slowest", f"convergence{among} took {format_seconds(slowest.seconds)} ({where})"
+        )
+    if any(row["number"] == number for row in counts.findings):  # the rest only limits a pass
+        return
+    tested = counts.tested(number, entry)
+    partly: dict[int, list[str]] = {}
+    for name, runs in tested["judged_runs"].items():
+        if 0 < runs < evidence.runs - counts.cut_short[number]:
+            partly.setdefault(runs, []).append(name)
+    for runs, names in partly.items():
+        yield Fact("judged", f"{', '.join(names)} in only {runs:,} of {evidence.runs:,} runs")
+    if evidence.peaks:
+        # Where both this configuration and the sweep have failed, the peaks qualify no claim.
+        if not (counts.has_violation and counts.cut_short[number]):
+            yield Fact("exercised", evidence.peaks.describe())
+        if misses_long_runs(entry["settings"], evidence.peaks.moves):
+            yield Fact("untested", NO_LONG_RUN)
+    for place in tested["unreached"][:MAX_SHOWN]:
+        yield Fact("untested", str(Unreached(**place)))
+    if others := tested["unreached"][MAX_SHOWN:]:
+        yield Fact("untested", f"{plural(len(others), 'more place')}, which the JSON lists")

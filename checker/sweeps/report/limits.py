@@ -1,0 +1,70 @@
+"""The bounds and assumptions of a sweep's configurations, as rows of its closing block."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any
+
+from roamcheck.checker.core.support.facts import Fact
+from roamcheck.checker.core.support.text import ITEM
+from roamcheck.checker.core.wording.closing import LABEL_WIDTH
+from roamcheck.checker.core.wording.display import display_heading
+from roamcheck.checker.pubsub.presenter.labels import IN_FLIGHT, NOTICES
+from roamcheck.model.worlds import WORLDS
+
+MAX_NAMED = 3
+BETWEEN_PHRASES = re.compile(r"; (?![^()]*\))")  # but not within brackets
+READINGS = {"amended": "with amended readings", "file": "as each scenario reads it"}
+
+
+def some_of(names: Sequence[str]) -> str:
+    others = len(names) - MAX_NAMED
+    return "; ".join(names[:MAX_NAMED]) + (f" and {others:,} more" if others > 0 else "")
+
+
+def merged(configurations: Sequence[tuple[str, Iterable[Fact]]]) -> Iterator[Fact]:
+    """Yield each fact once. Unless all have it, the names of its configurations precede it."""
+    owners: dict[tuple[str, str], list[str]] = {}
+    for name, facts in configurations:
+        for key in dict.fromkeys((fact.label, fact.text) for fact in facts):
+            owners.setdefault(key, []).append(name)
+    rows: dict[tuple[str, str], list[str]] = {}
+    for (label, text), names in owners.items():
+        prefix = "" if len(names) == len(configurations) else f"{some_of(names)}: "
+        rows.setdefault((label, prefix), []).append(text)
+    for (label, prefix), texts in rows.items():
+        yield Fact(label, prefix + "; ".join(texts))
+
+
+def stored_facts(lines: Iterable[str], default: str = "bounds") -> Iterator[Fact]:
+    """Label the lines of a heading. A sweep stores only their text, so this has to parse it."""
+    label = default
+    for line in map(display_heading, lines):
+        title, colon, rest = line.partition(":")
+        if line.startswith((ITEM, "but ")):  # it continues the line before
+            text = line.removeprefix(ITEM)
+        elif colon and len(title) < LABEL_WIDTH:
+            label = title
+            text = rest
+        else:
+            label = default
+            text = line
+        # Configurations often differ in just one phrase of what they assume.
+        for phrase in BETWEEN_PHRASES.split(text) if label == "assumes" else [text]:
+            if phrase.strip():
+                yield Fact(label, phrase.strip())
+
+
+def assumptions(entry: Mapping[str, Any], readings: Mapping[str, str]) -> Iterator[str]:
+    """Yield a configuration's settings in the words of `check`. A sweep stores only their names."""
+    preset = READINGS.get(entry["readings"], "as printed")
+    changed = ", ".join(f"{name}={value}" for name, value in readings.items())
+    yield f"the pseudocode {preset}{changed and f', except for {changed}'}"
+    world = entry["world"]  # one with overrides names them itself
+    yield f"world {world}" + (f" ({NOTICES[WORLDS[world]['notice']]})" if world in WORLDS else "")
+    when = "at once" if entry["bounce"] == "atomic" else "later"
+    yield IN_FLIGHT.get(entry["in_flight"], "").format(when=when) or entry["in_flight"]
+    yield f"client links {'are instant' if entry['client_links'] == 'instant' else 'take time'}"
+    radio, _, losses = entry["radio"].partition(":")
+    yield f"{radio} radio losses, at most {losses} in a run" if losses else f"{radio} radio"

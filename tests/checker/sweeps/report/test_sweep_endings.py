@@ -1,0 +1,154 @@
+"""A sweep and its report end with the same verdict, its limits, and a command that works."""
+
+import json
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from roamcheck.app import report
+from roamcheck.app.sweep_options import starting_spark
+from roamcheck.checker.core.wording.display import display_heading
+from roamcheck.checker.sweeps.plans.assumptions import in_words
+from roamcheck.checker.sweeps.plans.sweep import Plan
+from support.commands import roamcheck
+from support.endings import closing, flat
+from support.reports import report_json
+
+pytestmark = pytest.mark.integration
+MODEL = """
+from roamcheck import Inject, Network, Node, Program
+
+class Sink(Node):
+    def __init__(self, total=0):
+        self.total = total
+
+    def receive(self, sender, message):
+        self.total = message
+        if self.name == "a":
+            self.send("b", message)
+
+class Large(Program):
+    total = 0
+
+    async def main(self):
+        self.total = 9
+
+def is_small(net):
+    return all(node.total < 9 for node in net.nodes.values())
+
+def blind(net):
+    return len(net.nodes) == 2
+
+def grid(n=1, losses=0):
+    if n == 0:
+        raise ValueError("too few")
+    nodes = {"a": Sink(), "b": Sink()}
+    always = [blind if n == 2 else is_small]
+    return Network(nodes, [("a", "b")], [Inject("a", n)], losses=losses, always=always)
+
+def rival(n=1):
+    return grid(n)
+
+def drawn(graph, n=1):
+    return Network({name: Sink(n) for name in graph}, links=graph, always=[is_small])
+
+def program():
+    return Network({"a": Large()}, always=[is_small])
+"""
+HUNT = "--brokers=3-4 --subscribers=1 --moves=6 --seed=100 --seeds=12 --strategy=random"
+
+
+@pytest.fixture(autouse=True)
+def model(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("model.py").write_text(MODEL)
+
+
+def sweep(words):
+    return roamcheck("sweep", *words.split(), "--master=none", "--out=my results")
+
+
+@pytest.mark.in_ci
+@pytest.mark.parametrize(
+    ("words", "word", "code"),
+    [
+        ("model.py:grid", "PASSED", 0),
+        ("model.py:grid --set=n=1,9", "FAILED", 1),
+        ("model.py:grid --set=n=9,0", "FAILED", 2),
+        ("model.py:grid --set=n=1,0", "UNDECIDED", 2),
+        ("model.py:grid --max-states=1", "UNDECIDED", 3),
+        ("model.py:grid --set=n=9 --max-states=1 --seeds=3", "FAILED", 1),
+        ("model.py:grid --set=n=2 --strict", "NOT PASSED", 3),
+        ("model.py:grid --set=n=9 --loss=0.1", "FAILED", 1),
+        ("model.py:grid model.py:rival --set=n=9", "FAILED", 1),
+        ("model.py:drawn --nodes=2-3 --seeds=2", "PASSED", 3),
+        ("model.py:drawn --nodes=2-3 --seeds=2 --set=n=9", "FAILED", 1),
+        ("model.py:drawn --nodes=2 --concurrent-moves=1 --set=n=9", "FAILED", 1),
+        ("model.py:program --deviations=1", "FAILED", 1),
+        ("client-then-broker", "FAILED", 1),
+        ("broker-migration --protocol=phoenix", "UNDECIDED", 0),  # which does not apply
+        (f"{HUNT} --kinds=migrate", "FAILED", 1),
+    ],
+)
+def test_each_step_leads_to_the_next(words, word, code):
+    swept = sweep(words)
+    first = closing(swept.stdout)
+    assert (first.word, swept.returncode) == (word, code)
+    assert first.command[:3] == ["roamcheck", "report", "my results"]
+    reported = roamcheck(*first.command[1:])
+    second = closing(reported.stdout)
+    assert second.word == word
+    assert "has no effect" not in reported.stderr
+    usual = {"PASSED": 0, "FAILED": 1}.get(word, 3)
+    for done, block in (swept, first), (reported, second):
+        assert (f"exit code {done.returncode}" in block.text) == (done.returncode != usual)
+    assert ("--open" in second.command) == (word == "FAILED" and "--loss" not in words)
+    following = roamcheck(*(each for each in second.command[1:] if each != "--open"))
+    assert following.returncode == reported.returncode, following.stderr
+
+
+def test_a_grid_states_every_assumption_and_warning():
+    texts = [sweep("model.py:grid --set=n=1,2 --set=losses=0,1"), roamcheck("report", "my results")]
+    summary = report_json(Path("my results").absolute(), "--accept=vacuous")
+    phrases = [text for row in summary["combinations"] for text in in_words(row["fault_model"])]
+    assert summary["warning_codes"]
+    for done in texts:
+        block = closing(done.stdout).text
+        assert [each for each in (*phrases, *summary["warning_codes"]) if each not in block] == []
+
+
+def test_a_hunt_states_its_bounds_and_what_it_has_judged():
+    texts = [sweep(f"{HUNT} --protocol=mft-pubsub-r"), roamcheck("report", "my results")]
+    (hunt,) = report_json(Path("my results").absolute())["hunts"]
+    (entry,) = json.loads(Path("my results/sweep.json").read_text())["asked"]["configurations"]
+    limits = [display_heading(line).partition(": ")[2] for line in entry["bounds"]]
+    limits += [f"only {hunt['judged_runs']['delivered']} of 12", "not a proof", "reliable radio"]
+    for done in texts:
+        assert [each for each in limits if each not in flat(done.stdout)] == []
+
+
+def test_an_interrupted_sweep_says_how_to_go_on(monkeypatch):
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(Plan, "run", interrupt)
+    block = closing(sweep("model.py:grid").stdout)
+    assert block.word == "UNDECIDED"
+    assert "--resume" in block.text
+    assert "exit code 130" in block.text
+
+
+def test_a_spinner_runs_only_while_spark_starts(monkeypatch):
+    events = []
+
+    @contextmanager
+    def logged(name):
+        events.append(name)
+        yield events.append
+        events.append(f"end of {name}")
+
+    monkeypatch.setenv("FORCE_COLOR", "1")
+    monkeypatch.setattr(report, "spinner_line", lambda: logged("spinner"))
+    with starting_spark(logged("session"), on_spark=True):
+        assert events == ["spinner", "starting Spark", "session", "end of spinner"]

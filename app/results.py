@@ -14,7 +14,7 @@ from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.storage.files import FileError, exists, require_writable_folder
 from roamcheck.checker.core.support.facts import detail
 from roamcheck.checker.core.support.output import HandlerOutput, output_shown
-from roamcheck.checker.core.support.text import plural, shell_command, text_width, wrap_lines
+from roamcheck.checker.core.support.text import plural, shell_command, text_width
 from roamcheck.checker.core.support.time_limit import TimeLimitReached
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
@@ -380,10 +380,7 @@ class Reporter:
 
     def print_trace(self, name: str, prop: PropertyResult) -> None:
         assert prop.trace is not None
-        with prop.trace.system.imports():  # or else each step of a long trace sets up the guards
-            text = prop.trace.text(report.is_verbose())
-        for line in wrap_lines(["", f"{name}: {prop.caption()}", *text.split("\n")]):
-            print(report.paint(line, "bold red") if line.startswith("◆") else line)
+        report.print_trace(f"\n{name}: {prop.caption()}\n{prop.trace.text(report.is_verbose())}")
         self.has_shown_trace = True
         if self.output.has_output:
             print_output(prop.trace)

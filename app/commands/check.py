@@ -216,7 +216,7 @@ def warn_if_stopped(target: str, result: Result, options: EngineOptions) -> None
     if result.stats.stopped is not None and not (ended_by_exception or ended_by_first):
         from roamcheck.checker.core.checkpoints import checkpoint_file
 
-        why = result.stats.stopped.removeprefix("the search did not finish").lstrip(": ")
+        why = result.stats.stop_reason
         hint = "; --resume continues from the last level" if checkpoint_file(options) else ""
         detail = f": {why}" if why else ""
         report.warn(f"warning: {target}: the search ended early{detail}{hint}")

@@ -307,7 +307,7 @@ def print_trace(trace: Trace, step: int | None, form: str, path: Path) -> None:
             text = str(replace(trace, shows_every_step=True))
         else:
             text = trace.text(is_verbose=True) if step is None else export.format_step(trace, step)
-    (report.prose if form in ("text", "steps") else report.say)(text)
+    (report.print_trace if form in ("text", "steps") else report.say)(text)
     is_whole_text = form == "steps" or (form == "text" and step is None)
     if is_whole_text and (output := trace.system.presenter.hidden_output(trace)):
         report.say("", flush=True)

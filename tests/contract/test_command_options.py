@@ -40,7 +40,7 @@ VALUES = examples(f"""
     --timeout 0.000001 --audit 9 --strict --stubs --secret-file SECRET --html report.html
     --accept vacuous --overlapping-filters
     --steps-only --pages --variant alg6 --example cafe --plot plot.svg --all-scenarios
-    --seconds 9
+    --seconds 9 --verbose
 """)
 PROTOCOL = "protocol readings reading mutant"
 ASSUMPTIONS = "in-flight bounce client-links radio notice repeats periods"

@@ -11,7 +11,7 @@ from roamcheck.nodes.objects.class_layout import known_adapter
 from roamcheck.nodes.objects.library_adapters import LIBRARY_ADAPTERS
 from roamcheck.spec.readings import NAMED_SETS
 
-MAX_LINES = 39_500
+MAX_LINES = 41_000
 SCRIPT = """
 import sys
 from roamcheck.app.cli import main

@@ -678,7 +678,10 @@ class Result:
             return ending
         prop = self.explained_by(name)
         places = prop.trace.places() if prop.trace and prop.failed else ()
-        facts = *self.failure_facts(name), *ending.facts
+        facts = [*self.failure_facts(name), *ending.facts]
+        # The headline names a time limit, and a failure that ends a search is its own explanation.
+        if self.stats.stop_reason and self.stats.time_limit is None and not prop.failed:
+            facts.append(Fact("stopped", self.stats.stop_reason))
         return ending._replace(cause=self.cause(name), places=places, facts=facts)
 
     def as_refused(self, ending: Ending, doubts: Sequence[Notice]) -> Ending:

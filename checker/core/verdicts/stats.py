@@ -101,6 +101,11 @@ class Stats:
         """The name of the `constraint` function, followed by any other bounds."""
         return self.bounds and self.bounds.removeprefix("constraint=")
 
+    @property
+    def stop_reason(self) -> str:
+        """What `stopped`, whose text is public, says beyond that the search has stopped."""
+        return (self.stopped or "").removeprefix("the search did not finish").lstrip(": ")
+
     def coverage(self) -> str:
         """Return how much was searched, in a few words."""
         if self.deviations is not None:

@@ -19,7 +19,6 @@ from .explanations import violation_subject
 
 # In rows of 80 columns, whatever the terminal, so that everybody sees the same steps.
 MAX_ROWS = 180  # of a trace that is shown whole
-MAX_MESSAGE_ROWS = 240  # of a failed assertion
 END_ROWS = 50
 PART_ROWS = 25  # of the start, of a cycle's start, and of the steps that name the event
 MAX_BRIEF_ROWS = END_ROWS + 2 * PART_ROWS  # or else `-v`, being folded, could be the shorter
@@ -29,18 +28,6 @@ KEPT_WORDS = 16  # at each end of a line
 
 def rows(text: str) -> int:
     return sum(len(wrap_words(line, 80, INDENT)) for line in text.split("\n"))
-
-
-def fits_message(*texts: str) -> bool:
-    return sum(map(rows, texts)) <= MAX_MESSAGE_ROWS
-
-
-def abridged(problem: str, before: Iterable[str]) -> str:
-    """Return a further problem of one assertion, or only its first line if there is no room."""
-    if fits_message(*before, problem):
-        return problem
-    headline, _, _ = problem.partition("\n")
-    return f"{headline}\nto see its trace, pass only this property to holds()"
 
 
 def clipped_line(line: str, kept: int = KEPT_WORDS) -> str:

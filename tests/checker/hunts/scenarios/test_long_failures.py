@@ -10,10 +10,8 @@ from roamcheck.checker.core.support.halving import blocks
 from roamcheck.checker.hunts.scenarios import shrinking
 from roamcheck.checker.hunts.scenarios.findings import ScenarioHunter
 from roamcheck.checker.hunts.scenarios.hunter import Hunter
-from roamcheck.checker.hunts.scenarios.result import scenario_text
 from roamcheck.checker.hunts.scenarios.runs import Placement, Setup
 from roamcheck.checker.hunts.scenarios.system import load_hunt
-from roamcheck.checker.pubsub.presenter.folding import abridged
 from support.commands import roamcheck as command
 
 VARIANTS = """\
@@ -84,8 +82,6 @@ def test_an_exception_is_worded_once_and_its_step_cites_the_variant() -> None:
     finding = result.findings[0]
     assert finding.cause_sentence().startswith("a handler raises AttributeError ")
     assert "[sized.py:9]" in str(finding.trace)
-    problem = result.explain(finding.name, "alas")
-    assert abridged(problem, ["short"]) == problem
-    assert abridged(problem, ["long\n" * 240]).count("\n") == 1
-    assert "[network]" in problem
-    assert "too long to show" in scenario_text(finding, ["long\n" * 240])
+    problems = {finding.name: "alas"}
+    assert "[network]" in result.assertion_text(problems, is_verbose=True)
+    assert "[network]" not in result.assertion_text(problems)

@@ -39,8 +39,8 @@ class Flag(click.Option):
 
 
 verbose_option = click.option(
-    "-v",
     "--verbose",
+    "-v",
     is_flag=True,
     expose_value=False,
     callback=lambda context, _, is_given: context.meta.update({report.VERBOSE: is_given}),

@@ -7,6 +7,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+import click
+from click.core import ParameterSource
+
+from roamcheck.app import report
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.facts import Fact, as_fact
 from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
@@ -67,3 +71,21 @@ def overall(endings: Sequence[Ending], targets: int) -> Ending:
     if worst.word is Word.FAILED:
         return ending.adding(Fact("untested", missing))
     return Ending(Word.UNDECIDED, missing, facts=facts)
+
+
+def given_words(*names: str) -> list[str]:
+    """Return the flags and values of those options among `names` that the user has passed."""
+    context = click.get_current_context()
+    words = []
+    for param in context.command.params:
+        name = str(param.name)
+        if name in names and context.get_parameter_source(name) is ParameterSource.COMMANDLINE:
+            value = context.params[name]
+            for each in value if param.multiple else [value]:
+                words += [param.opts[0], str(each)]
+    return words
+
+
+def details_command() -> list[Command]:
+    """Return the next step for a run that has no better one."""
+    return [] if report.is_verbose() else [again("-v", purpose="for the details")]

@@ -14,7 +14,7 @@ from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.storage.files import FileError, exists, require_writable_folder
 from roamcheck.checker.core.support.facts import detail
 from roamcheck.checker.core.support.output import HandlerOutput, output_shown
-from roamcheck.checker.core.support.text import plural, shell_command, text_width
+from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.support.time_limit import TimeLimitReached
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
@@ -26,7 +26,7 @@ from roamcheck.checker.questions.question import Question
 from roamcheck.nodes.errors import RoamcheckError
 
 from . import report
-from .next_steps import accepting, again, overall, replay_command, replay_options
+from .next_steps import accepting, again, details_command, overall, replay_command, replay_options
 from .output import print_message
 
 if TYPE_CHECKING:
@@ -142,8 +142,8 @@ class Reporter:
         """End a target's output with this block. It waits for any notes that are still to come."""
         if self.lines.quiet:
             return
-        if not ending.commands and not report.is_verbose():
-            ending = ending.adding(commands=[again("-v", purpose="for the details")])
+        if not ending.commands:
+            ending = ending.adding(commands=details_command())
         self.print_pending()
         self.endings.append(ending)
         self.pending = ending
@@ -175,6 +175,7 @@ class Reporter:
         """Report a target that was still being loaded when the time was up."""
         names = {"scenario": None, "network": None, "name": target, "file": target}
         self.lines.add(names | {"complete": False, "time_limit": reached.seconds, "properties": {}})
+        assert reached.seconds is not None
         longer = again("--seconds", f"{10 * reached.seconds:g}", purpose="to give it more time")
         self.conclude(Ending(Word.UNDECIDED, f"{target}: {reached}", commands=[longer]))
         return ExitCode.UNDECIDED
@@ -309,7 +310,7 @@ class Reporter:
         ending = result.ending(others=others).adding(*self.stale_trace_notes(result))
         culprit = result.culprit()
         urgent = []
-        optional = []
+        optional: list[Command] = []
         for name, path in paths.items():
             if name in result.warning_traces:
                 system = result.warning_traces[name].system
@@ -393,18 +394,6 @@ def print_output(trace: Trace) -> None:
     if output := output_of(trace):
         report.say("", flush=True)
         report.warn(output)
-
-
-def wrap_command(words: Sequence[str]) -> str:
-    """Return an indented shell command that can be pasted. It breaks only before an option."""
-    parts: list[str] = []
-    for word in map(shell_command, words):
-        if word.startswith("--") or not parts:
-            parts.append(word)
-        else:
-            parts[-1] += f" {word}"
-    line = "  " + " ".join(parts)
-    return line if len(line) <= text_width() else "  " + " \\\n    ".join(parts)
 
 
 def trace_folder(traces: str | None, lines: report.JsonLines) -> str | None:

@@ -30,6 +30,7 @@ def unwrapped_text(pytestconfig):
         writer.fullwidth = writer.fullwidth  # the setter fixes it, so pytest ignores COLUMNS
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("COLUMNS", "1000")
+        patch.setenv("BROWSER", "true")  # tests run the suggested commands, which have --open
         yield
 
 

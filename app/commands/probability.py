@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any, cast
 import click
 
 from roamcheck.app import report
-from roamcheck.app.commands.repeating import given_words
 from roamcheck.app.flags import ByteSize, flags_of, verbose_option
+from roamcheck.app.next_steps import given_words
 from roamcheck.app.options import (
     CONFIG,
     common_options,

@@ -6,8 +6,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from roamcheck.app import report
-from roamcheck.app.commands.repeating import given_words
-from roamcheck.app.next_steps import replay_command
+from roamcheck.app.next_steps import given_words, replay_command
 from roamcheck.app.options import parse_assignments, refuse
 from roamcheck.app.proving import ProofResult, prove_target
 from roamcheck.app.results import Reporter, trace_stem

@@ -9,9 +9,8 @@ from typing import Any
 import click
 
 from roamcheck.app import report
-from roamcheck.app.commands.repeating import given_words
 from roamcheck.app.flags import flags_of, verbose_option
-from roamcheck.app.next_steps import again, replay_command
+from roamcheck.app.next_steps import again, given_words, replay_command
 from roamcheck.app.options import (
     CONFIG,
     common_options,

@@ -74,9 +74,8 @@ STORED_AXES |= {name: name for name in ("readings", "in_flight", "bounce", "clie
 def sweep(models: tuple[str, ...], **flags: Any) -> None:
     """Check Python models, or scenarios, under every combination of options.
 
-    `bundled` names all bundled scenarios. Beyond --max-states, each seed makes a random search. The
-    results go to --out, which is required, for `roamcheck report`. Several Python models give a
-    table with a row for each.
+    `bundled` names all bundled scenarios. Beyond --max-states, each seed makes a random search.
+    Several Python models give a table. --out is required.
 
     \b
     These options choose other kinds of job:

@@ -230,7 +230,11 @@ class ModelAssertions:
                     "\n".join([trace.text(self._is_verbose), *self._remarks(trace, path)])
                 )
                 commands += self._replay_commands(trace, path)
-            fail(item, result.with_traces(traces, commands), *result.traces.values())
+            fail(
+                item,
+                result.with_traces(traces, commands, self._is_verbose),
+                *result.traces.values(),
+            )
         item.user_properties.extend((DOUBTFUL, name) for name in doubtful)
         return self
 

@@ -222,14 +222,14 @@ def test_all_five_ways_agree(name, roamcheck, tmp_path):
     }
     assert codes == dict.fromkeys(codes, row.code), (done, swept)
     assert passes_in_pytest(roamcheck, row) == (row.code == 0)
-    assert ("suspected" in done.stdout.partition(": ")[2]) == ("suspected" in name)
+    assert bool(re.search(r"^  suspected  ", done.stdout, re.MULTILINE)) == ("suspected" in name)
     if row.verb == "hunt" and name.endswith("cut-off"):
         assert "[unfinished-run]" in done.stderr
     for output in (done.stdout, swept.stdout):
-        assert ("accepted: " in output) == name.endswith("accepted")
+        assert ("\n  accepted  " in output) == name.endswith("accepted")
     if name == "hunt-warned":
         for each in (done, swept, reported):
-            assert (each.stdout + each.stderr).count("[unused-stub]") == 1
+            assert (each.stdout + each.stderr).count("[unused-stub]\n") == 1
 
 
 def test_pytest_blames_no_property_for_the_warning_of_a_hunt(roamcheck):
@@ -253,7 +253,7 @@ def test_real_spark_agrees_and_its_rows_can_be_judged_again(tmp_path):
 def test_the_advised_option_makes_the_gate_pass(name):
     words = [*TABLE[name].words(TABLE[name].verb), "--workers=1"]
     remedies, _, rest = command(*words).stdout.partition("or accept")
-    assert "to pass in strict mode" in remedies
+    assert "\n  to pass  " in remedies
     options = shlex.split(" ".join(re.findall(r"--accept .*", rest)))
     assert command(*words, *options).returncode == 0
 

@@ -14,6 +14,7 @@ from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.verdicts.findings import Findings
 from roamcheck.checker.explorer.sampling import sampler
 from support.commands import roamcheck
+from support.endings import COMMAND, closing
 from support.fault_traces import pair
 
 MODEL = """
@@ -96,19 +97,19 @@ class Waiter(Node):
 # ---- the summary and the assumptions -------------------------------------------------------------
 
 
-def test_output_begins_with_the_answer_and_the_assumptions(run):
+def test_output_ends_with_the_answer_and_the_assumptions(run):
     process = run("check")
-    assert process.stdout.splitlines()[:2] == [
-        "counters: FAILED (1 violated, 1 holds, 1 reachable); all 169 states explored",
-        "assumes: reliable FIFO links",
-    ]
+    block = closing(process.stdout).text
+    assert block.startswith("FAILED counters: small is violated; all 169 states explored")
+    assert "assumes reliable FIFO links" in block
     assert "violated after" not in process.stderr
 
 
 def test_summary_says_how_much_was_searched():
     def summary(result):
         assert result.summary() in result._repr_html_()
-        return re.sub(r"\d+ states", "N states", repr(result).splitlines()[0])
+        assert result.stats.coverage() in closing(repr(result)).text
+        return re.sub(r"\d+ states", "N states", result.summary())
 
     network = pair(always=[any_count])
     assert summary(check(network)) == "network: PASSED (1 holds); all N states explored"
@@ -171,7 +172,7 @@ def test_early_timeouts_are_mentioned_if_a_node_has_timers():
 def test_piped_output_fits_80_columns(arguments, run, impatient, tmp_path, monkeypatch):
     monkeypatch.setenv("COLUMNS", "80")
     process = roamcheck(*arguments, cwd=tmp_path)
-    lines = (process.stdout + process.stderr).splitlines()
+    lines = (COMMAND.sub("", process.stdout) + process.stderr).splitlines()
     assert lines
     assert [line for line in lines if len(line) > 80 and len(line.split()) > 1] == []
 

@@ -324,4 +324,7 @@ def adding(limit=9):
 )
 def test_network_without_properties_shows_the_verdict_of_no_exception(option, verdict, tmp_path):
     (tmp_path / "adding.py").write_text(WITHOUT_PROPERTIES, encoding="utf-8")
-    assert f"no_exception  {verdict}" in command("check", "adding.py", option, cwd=tmp_path).stdout
+    assert (
+        f"no_exception  {verdict}"
+        in command("check", "adding.py", option, "-v", cwd=tmp_path).stdout
+    )

@@ -28,12 +28,12 @@ RUNS = {
     "check broker-migration --protocol phoenix": (0, "UNDECIDED"),
     "check examples/classes/phone.py": (1, "FAILED"),
     "check examples/two_phase_commit.py --max-states 20": (3, "UNDECIDED"),
-    "check examples/programs/lock_service.py --deviations 0": (0, "PASSED"),
+    "check examples/programs/payment.py --deviations 0": (0, "PASSED"),
     f"check --brokers 1 --concurrent-moves 1 {REPAIR}": (0, "PASSED"),
     "search examples/two_phase_commit.py --examples 2": (3, "UNDECIDED"),
     f"hunt --brokers 2-3 --examples 4 {REPAIR}": (0, "PASSED"),
     "hunt --brokers 3-4 --first": (1, "FAILED"),
-    "hunt examples/brokers/home_agent.py --nodes 2 --examples 3": (0, "PASSED"),
+    "hunt examples/home_agent.py --nodes 2 --examples 3": (0, "PASSED"),
 }
 # All that `-v` may hide: counts, and an audit that agrees.
 DETAILS = r".*; [\d.]+ s|audit: .* with the search|\d+ runs? failed .* shrunk"

@@ -62,8 +62,8 @@ def test_a_cause_says_that_something_fails(stored, name, is_suspected, shown):
 def test_a_passing_hunt_says_what_its_runs_have_shown():
     result = hunt(greeters, **SMALL)
     text = " ".join(str(result).split())
-    assert "has_neighbours no violation in 2 runs" in text
-    assert "has_heard reached in 2 of 2 runs" in text
+    assert "no violation has_neighbours: in 2 runs" in text
+    assert "reached has_heard: in 2 of 2 runs" in text
     assert (result[has_neighbours].status, result[has_heard].status) == ("holds-within", "unknown")
 
 

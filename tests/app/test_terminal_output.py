@@ -17,6 +17,7 @@ from roamcheck.app.commands.papers import lists
 from roamcheck.app.output import CheckedStream
 from roamcheck.checker.core.verdicts.verdict import Progress
 from support.commands import roamcheck
+from support.endings import COMMAND, closing
 
 
 @pytest.fixture
@@ -27,8 +28,8 @@ def terminal(monkeypatch):
 
 
 def test_check_output_fits_80_columns_without_wrapping_file_paths(terminal, tmp_path):
-    output = roamcheck("check", "child-above-parent", cwd=tmp_path).stdout
-    assert max(map(len, output.splitlines())) <= 80
+    output = roamcheck("check", "child-above-parent", "-v", cwd=tmp_path).stdout
+    assert max(map(len, COMMAND.sub("", output).splitlines())) <= 80
     paths = {str(path.relative_to(tmp_path)) for path in tmp_path.rglob("*.jsonl")}
     assert paths
     assert paths <= {*output.split()}
@@ -50,7 +51,7 @@ def test_piped_output_has_no_trailing_spaces(command, tmp_path):
 
 def test_each_world_labels_its_own_assumptions(tmp_path):
     output = roamcheck("check", "child-above-parent", "--world", "both", cwd=tmp_path).stdout
-    assert re.findall(r"(?m)^(.*)assumes:", output) == ["real: ", "ideal: "]
+    assert re.search(r"assumes world real .* ideal .* assumes: world ideal", closing(output).text)
 
 
 @pytest.mark.parametrize(
@@ -93,7 +94,7 @@ def test_progress_line_is_erased_before_a_note_and_leaves_piped_output_alone(mon
 
 
 def test_check_help_lists_every_visible_option_once_with_model_options_first():
-    listed = re.findall(r"(?m)^  (--[\w-]+)", roamcheck("check", "--help-all").stdout)
+    listed = re.findall(r"(?m)^  (?:-v, )?(--[\w-]+)", roamcheck("check", "--help-all").stdout)
     options = [param for param in check_command.check.params if isinstance(param, click.Option)]
     assert sorted(listed) == sorted(option.opts[0] for option in options if not option.hidden)
     assert listed[0] == "--set"

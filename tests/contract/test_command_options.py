@@ -15,6 +15,7 @@ import pytest
 
 from roamcheck.app.cli import COMMANDS, commands
 from roamcheck.checker.questions.entries import KINDS
+from support import endings
 from support.commands import roamcheck
 from support.contract import FOLDER, MODELS, MUTANT, observe
 
@@ -255,7 +256,8 @@ def run(stored, kind, line):
 def output(stored, kind, line):
     result = run(stored, kind, line)
     assert result.returncode in (0, 1, 3), result.stderr
-    return f"{result.returncode}\n{result.stdout}\n{result.stderr}"
+    shown = endings.COMMAND.sub("", result.stdout)  # it may repeat an option that had no effect
+    return f"{result.returncode}\n{shown}\n{result.stderr}"
 
 
 @cache

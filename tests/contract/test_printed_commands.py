@@ -59,7 +59,7 @@ def project(tmp_path, monkeypatch):
 
 def follow_advice(text, folder):
     """Run the commands in a text, and return their verbs."""
-    pattern = r"(?:^ *|: )roamcheck ((?:replay|check|hunt|search|report) .*)"
+    pattern = r"(?:^ *|: +)roamcheck ((?:replay|check|hunt|search|report) .*)"
     commands = [*map(shlex.split, re.findall(pattern, text.replace("\\\n", ""), re.MULTILINE))]
     for words in commands:
         done = roamcheck(*words, cwd=folder)
@@ -85,7 +85,7 @@ def commands_on(page):
     ],
 )
 def test_the_advice_of_a_failure_runs(project, line):
-    done = roamcheck(*shlex.split(line), "--first", "--traces", "my traces", cwd=project)
+    done = roamcheck(*shlex.split(line), "--first", "-v", "--traces", "my traces", cwd=project)
     assert "replay" in follow_advice(done.stdout, project), done
 
 

@@ -19,7 +19,7 @@ from roamcheck import Harness, UsageError, check, search, simulate
 from roamcheck.app.cli import COMMANDS
 from roamcheck.app.pages.server import serve
 from roamcheck.checker.core.support.options import STRATEGIES
-from support import programs
+from support import endings, programs
 from support.commands import roamcheck
 from support.contract import FOLDER
 from support.programs import Server, echo
@@ -227,7 +227,8 @@ def test_ctrl_c_keeps_the_violation_found(command, tmp_path):
         finally:
             process.kill()
     assert "is_small is violated" in output
-    assert "INTERRUPTED" in output
+    assert (endings.closing(output).word, process.returncode) == ("FAILED", 130)
+    assert "interrupted" in endings.closing(output).text
     assert "Traceback" not in errors
 
 

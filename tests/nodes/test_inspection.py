@@ -10,6 +10,7 @@ import pytest
 from roamcheck.nodes.inspection import contents_of, is_a, own_dict, stored_attribute, unwrapped
 from roamcheck.nodes.values.identity import attributes
 from support.commands import roamcheck
+from support.endings import flat
 
 # No handler or property runs a hook. Each raises what no `except Exception` would hide.
 MODEL = """
@@ -86,7 +87,7 @@ def test_a_check_runs_no_hook(name, tmp_path):
     (tmp_path / "hooks.py").write_text(MODEL)
     done = roamcheck("check", f"hooks.py:{name}", cwd=tmp_path)
     assert done.returncode == 1, done.stderr
-    assert "1 violated, 1 holds" in done.stdout
+    assert flat(done.stdout).startswith("holds right violated wrong in")
     assert "HookRan" not in done.stdout + done.stderr
 
 

@@ -85,7 +85,7 @@ def test_the_orm_runs_and_its_release_is_stated(tmp_path):
     sqlalchemy = pytest.importorskip("sqlalchemy")
     code, text = check_orm(tmp_path)
     assert code == 0, text
-    assert f"- the globals of sqlalchemy {sqlalchemy.__version__} are only caches" in text
+    assert f"the globals of sqlalchemy {sqlalchemy.__version__} are only caches" in text
     assert "while it holds an unreadable object of sqlalchemy" in text
 
 

@@ -9,6 +9,7 @@ from roamcheck import check, hunt, pubsub
 from roamcheck.nodes.errors import ModelError
 from roamcheck.pubsub.promises import UNPROMISED
 from support.commands import roamcheck
+from support.endings import suggested
 
 MODELS = """
 from roamcheck import pubsub
@@ -88,7 +89,7 @@ def test_the_worst_failure_comes_first():
 def test_a_pass_names_the_check_with_races(options):
     text = printed(f"check m.py:modest {options}", 0)
     assert "no move overlaps a first attachment" in " ".join(text.split())
-    command = text.partition("races on:\n  roamcheck")[2].replace("\\\n", "")
+    command = " ".join(suggested(text)["to check with races on"][1:])
     assert {"overlap=2", "kinds=client-move+join"} <= {*command.split()}
     assert "races on" not in printed(command, 0)
 

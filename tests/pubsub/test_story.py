@@ -10,6 +10,7 @@ from roamcheck.app.pages.sweep_topology import topology_strip
 from roamcheck.checker.core.presenter.export import format_step, mermaid
 from roamcheck.checker.hunts.networks.findings import moves_of
 from support.commands import roamcheck as run
+from support.endings import closing
 
 INNER = re.compile(r"[Jj]udge|\bground|\d-line|Direct|_links|nodes\.py|from `may`")
 SMALL = {"brokers": 2, "moves": 1, "events": 1, "topics": "a"}
@@ -108,7 +109,10 @@ def test_the_example_is_short_and_has_one_bug(tmp_path):
     run("init", "--example", "pubsub", cwd=tmp_path)
     assert len((tmp_path / "pubsub.py").read_text(encoding="utf-8").splitlines()) < 60
     found = run("check", "pubsub.py", "--set", "brokers=2", "--set", "events=1", cwd=tmp_path)
-    assert "FAILED (1 violated" in found.stdout
+    block = closing(found.stdout).text
+    assert "no_duplicate is violated; all" in block
+    assert "twice, in steps" in block
+    assert "judge.py" not in block
     file = "roamcheck-traces/protocol.no_duplicate.jsonl"
     assert "twice, in steps" in run("replay", file, "--model", "pubsub.py", cwd=tmp_path).stdout
 

@@ -23,9 +23,9 @@ def closing(text):
     verdicts = [*VERDICT.finditer(text)]
     assert verdicts, f"there is no verdict in:\n{text}"
     block = text[verdicts[-1].start() :]
-    return Closing(verdicts[-1][1], flat(block), next(iter(commands(block).values()), []))
+    return Closing(verdicts[-1][1], flat(block), next(iter(suggested(block).values()), []))
 
 
-def commands(text):
+def suggested(text):
     """Return the words of each suggested command, by its purpose. A plain replay has none."""
     return {purpose: shlex.split(line) for purpose, line in COMMAND.findall(text)}

@@ -9,7 +9,7 @@ from functools import partial
 from random import Random
 
 from roamcheck.app import api, report
-from roamcheck.app.commands.repeating import given_words
+from roamcheck.app.next_steps import given_words
 from roamcheck.app.options import to_config
 from roamcheck.checker.core.storage.files import write_text
 from roamcheck.checker.core.support.facts import Fact, detail

@@ -14,8 +14,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, NamedTuple
 
 from roamcheck.app import report
-from roamcheck.app.commands.repeating import details_command, given_words
-from roamcheck.app.next_steps import replay_command
+from roamcheck.app.next_steps import details_command, given_words, replay_command
 from roamcheck.app.options import (
     refuse,
     require_z3,

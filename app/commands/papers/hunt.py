@@ -20,7 +20,7 @@ from roamcheck.model.scenario import to_toml
 
 BLAMES = {
     None: "",
-    "own": " (a regression: the base does not fail so)",
+    "own": " (a regression: the base survives these steps)",
     "inherited": " (inherited from the base protocol)",
     "undecided": " (perhaps a regression: the base is undecided)",
 }

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from roamcheck.app import report
-from roamcheck.app.commands.repeating import given_words
 from roamcheck.app.costs import compare_costs
+from roamcheck.app.next_steps import given_words
 from roamcheck.app.options import CONFIG
 from roamcheck.app.results import Reporter
 from roamcheck.checker.core.verdicts.ending import Command

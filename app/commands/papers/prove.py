@@ -11,9 +11,8 @@ from typing import TYPE_CHECKING, TypedDict, Unpack
 import click
 
 from roamcheck.app import report
-from roamcheck.app.commands.repeating import details_command, given_words
 from roamcheck.app.flags import flags_of, verbose_option
-from roamcheck.app.next_steps import again
+from roamcheck.app.next_steps import again, details_command, given_words
 from roamcheck.app.options import (
     common_options,
     parse_assignments,

@@ -10,8 +10,7 @@ from statistics import median
 from typing import Any, NamedTuple
 
 from roamcheck.app import api, report
-from roamcheck.app.commands.repeating import details_command, given_words
-from roamcheck.app.next_steps import again, replay_command
+from roamcheck.app.next_steps import again, details_command, given_words, replay_command
 from roamcheck.app.results import DEFAULT_FOLDER
 from roamcheck.checker import loader
 from roamcheck.checker.core.storage.files import write_text

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from inspect import unwrap
 from typing import Any
 
@@ -26,12 +26,16 @@ def marked_lines(number: int, lines: Sequence[str]) -> list[str]:
     return [CRITICAL + first.removeprefix(" "), *rest, meaning]
 
 
-def property_places(functions: Iterable[Any]) -> list[str]:
+def property_places(
+    functions: Iterable[Any], is_hidden: Callable[[str], bool] = lambda file: False
+) -> list[str]:
     """Return where the user has defined these functions of a property."""
     places = []
     for function in functions:
         plain = unwrap(getattr(function, "func", function))  # of a `partial`
-        if hasattr(plain, "__code__") and origin_of(plain.__globals__).is_checked:
+        if not hasattr(plain, "__code__") or not origin_of(plain.__globals__).is_checked:
+            continue
+        if not is_hidden(plain.__code__.co_filename):
             places.append(f"{location(plain.__code__, None)} ({plain.__name__})")
     return places
 

@@ -86,7 +86,7 @@ class HuntResult(SeedResult[SeedFinding]):
         """Return why a hunt of regressions does not clear a property, or None if it does."""
         base = self.hunt.config.protocol
         if self.finding(name) is not None:
-            return self.explain(name, f"which is a regression: {base} does not fail so")
+            return self.explain(name, f"which is a regression: {base} survives these steps")
         if best_finding(self.findings, name) is None:
             return None
         return f"{name} is violated, and may be a regression: {base} is undecided there"

@@ -110,10 +110,10 @@ def base_facts(verdict: HuntsVerdict, causes: list[Row]) -> Iterator[Fact]:
         if not counts.inherited[number]:
             continue
         if entry["protocol"] == entry["base"] and not entry["mutant"]:
-            yield Fact("base", f"{label} is no variant: its {runs} did not count")
+            yield Fact("base", f"the {runs} of {label} itself did not count")
         else:
             yield Fact(
-                "base", f"fails too in {counts.inherited[number]:,} of the {runs} of {label}"
+                "base", f"it fails too in {counts.inherited[number]:,} of the {runs} of {label}"
             )
 
 

@@ -12,6 +12,7 @@ from roamcheck.checker.core.verdicts.verdict import Unknown
 from roamcheck.checker.questions.hunt_verdict import HuntVerdict
 from support.commands import roamcheck
 from support.contract import FOLDER
+from support.endings import closing
 
 GRAPHS = FOLDER / "graphs.py"
 SMALL = {"nodes": 2, "examples": 2, "strategy": "swarm"}
@@ -41,7 +42,7 @@ def test_a_warning_fails_only_a_strict_hunt():
     assert hunt(GRAPHS, steps=1, **SMALL).ok
     strict = hunt(GRAPHS, steps=1, strict=True, **SMALL)
     assert strict.exit_code == 3
-    assert "not passed: strict" in str(strict)
+    assert closing(str(strict)).text.startswith("NOT PASSED [unfinished-run]")
     with pytest.raises(AssertionError, match="strict"):
         strict.assert_holds()
 

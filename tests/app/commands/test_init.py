@@ -5,6 +5,7 @@ import shlex
 import pytest
 
 from support.commands import roamcheck
+from support.endings import closing, suggested
 
 
 @pytest.mark.parametrize("args", [[], ["my model.py"]])
@@ -16,9 +17,9 @@ def test_commands_suggested_by_init_pass_then_find_a_replayable_bug(args, tmp_pa
     assert all("--strict" in command for command in commands)
     correct, buggy = map(run, commands)
     assert (correct.returncode, correct.stderr, buggy.returncode) == (0, "", 1)
-    assert run(buggy.stdout.splitlines()[-1]).returncode == 0
+    assert run(shlex.join(closing(buggy.stdout).command)).returncode == 0
     assert "earlier check" not in correct.stdout
-    assert "protocol.at_most_once.jsonl is from an earlier check" in run(commands[0]).stdout
+    assert "protocol.at_most_once.jsonl is from an earlier check" in run(f"{commands[0]} -v").stdout
 
 
 @pytest.mark.parametrize(
@@ -101,11 +102,11 @@ def test_routing_example_has_a_bug_that_its_commands_find_and_fix(tmp_path):
     written = roamcheck("init", "--example", "routing", cwd=tmp_path)
     assert len((tmp_path / "routing.py").read_text().splitlines()) < 80
     find, fix = (shlex.split(line)[1:] for line in written.stdout.splitlines()[1:])
-    found = roamcheck(*find, cwd=tmp_path)
+    found = roamcheck(*find, "-v", cwd=tmp_path)
     assert found.returncode == 1
     assert "shrunk to 4 nodes and 2 moves" in " ".join(found.stdout.split())
     assert roamcheck(*fix, "--examples", "40", cwd=tmp_path).returncode == 0
-    check = shlex.split(found.stdout[found.stdout.index("roamcheck check") :].replace("\\\n", ""))
+    check = suggested(found.stdout)["to check its graph"]
     assert roamcheck(*check[1:], cwd=tmp_path).returncode == 1
 
 

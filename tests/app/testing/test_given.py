@@ -82,7 +82,7 @@ def run(tmp_path, monkeypatch, capsys):
 def test_only_the_shrunk_trace_is_shown_and_saved(run, tmp_path, body):
     output = run(body)
     assert re.findall(r"count:? 0 → (\d)", output) == ["2"]
-    assert output.count("to replay it:") == 1
+    assert output.count("  help:  ") == 1
     assert len([*tmp_path.glob("out/*")]) == 1
 
 
@@ -98,7 +98,7 @@ def test_it(roamcheck, scenario):
     [text] = re.findall(r"(?ms)^format = .*?^]", output)
     scenario = parse_scenario(text, where="output")
     assert (scenario.protocol, scenario.assume.radio) == ("phoenix", "silent")
-    [words] = re.findall(r"roamcheck replay (.*)", output)
+    [words] = re.findall(r"roamcheck replay (.*) --open", output)
     assert check(scenario)[replay(*shlex.split(words)).property].failed
 
 

@@ -123,13 +123,13 @@ def test_pytest_failure_shows_the_counterexample_without_traceback(pytester):
     result.stdout.fnmatch_lines(
         [
             "*.py:2: no-routing-loop is violated, and was expected to hold",
-            "child-above-parent",
-            "protocol mft-pubsub (*), the pseudocode as printed",
-            "assumes: world ideal *",
-            "a shortest counterexample, 4 steps:",
-            "   1  b4 migrates to b1   [[]5a*",
-            "        path = b1 → b4 → b3 → b4",
-            "        5a  TR19 Alg. 5 *",
+            "no-routing-loop: a shortest counterexample, 4 steps",
+            "?  1  b4 migrates to b1 *Alg. 5*",
+            "*b4 → b3 → b4*",
+            "FAILED  child-above-parent: no-routing-loop is violated*",
+            "  protocol   mft-pubsub (*), the pseudocode as printed",
+            "  assumes    world ideal *",
+            "  help: *roamcheck replay * --open",
             "FAILED *::test_it*",
         ]
     )
@@ -155,7 +155,7 @@ def test_traces_are_saved_under_the_test_name_and_replay(pytester):
     for name in names:
         assert str(pytester.path / "kept" / name) in stdout_of(result)
         assert replay(pytester.path / "kept" / name).length in (4, 6)
-    assert f"trace: {pytester.path / 'kept' / names[1]}" in stdout_of(result)
+    assert f"replay {pytester.path / 'kept' / names[1]}" in stdout_of(result)
 
 
 def test_unwritable_trace_folder_fails_the_test(pytester):

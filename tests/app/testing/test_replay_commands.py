@@ -85,10 +85,10 @@ def pasted(tmp_path, test, *options):
     (folder / "test_it.py").write_text(TESTS)
     (folder / "mine" / "same.py").write_text(VARIANT)
     output = run([sys.executable, "-m", "pytest", f"test_it.py::{test}", *options], folder).stdout
-    commands = re.findall(r"^to replay it:\n(.*)", output, re.MULTILINE)
+    commands = re.findall(r"^  help: +(.*)", output, re.MULTILINE)
     assert commands, output
     assert not (folder / "roamcheck-traces").exists()
-    return run(commands[0], tmp_path)
+    return run(commands[0].removesuffix(" --open"), tmp_path)
 
 
 @pytest.mark.parametrize(

@@ -17,6 +17,7 @@ from roamcheck.model.interface import Disabled, Model, Step, StepKind, fire
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.scenario import Scenario, from_data
 from roamcheck.nodes.errors import UsageError
+from support.endings import flat
 
 TREES = {  # links, and the endpoints of a longest path
     "one broker": ("", "b1 b1"),
@@ -239,7 +240,7 @@ def test_cost_option_prints_table_and_json() -> None:
     args = "figure-1a", "--protocol", "modular", "--world", "ideal"
     table = check(*args, "--tell", "none", "--property", "well-formed")
     assert "messages in a run: at most 13;" in table.stdout
-    assert table.stdout.splitlines()[-1].split() == ["BMIG", "0", "6", "6"]
+    assert "BMIG 0 6 6 PASSED" in flat(table.stdout)
     record = json.loads(check(*args, "--json", "-").stdout)
     chain = {"client_links": 0, "broker_links": 6, "matchings": 6}
     assert record["cost"] == {"messages": 13, "chains": {"BMIG": chain}}

@@ -10,6 +10,7 @@ from roamcheck.checker.core.audit.lockstep import Lockstep
 from roamcheck.checker.core.engines.memoized import memo_tables, predicate_memo
 from roamcheck.checker.loader import load
 from support.commands import roamcheck as command
+from support.endings import COMMAND
 
 
 @dataclass(frozen=True)
@@ -104,7 +105,10 @@ def test_the_command_exits_with_3_and_fits_80_columns(blind_search, tmp_path):
     report = tmp_path / "report.json"
     run = command("check", str(model), "--json", str(report), "--traces", str(tmp_path))
     assert run.returncode == 3
-    assert max(map(len, run.stdout[run.stdout.index("audit: an") :].splitlines())) <= 80
+    assert (
+        max(map(len, COMMAND.sub("", run.stdout[run.stdout.index("an execution") :]).splitlines()))
+        <= 80
+    )
     assert json.loads(report.read_text())["audit"]["disagreement"]["subject"] == "is_empty"
 
 

@@ -335,7 +335,7 @@ def test_the_fixture_hunts(roamcheck):
     roamcheck(MODEL, nodes="2-6", examples=10).holds()
     faulty = roamcheck(MODEL, nodes="4-6", params={"forgets": True}, first=True)
     faulty.violated("in_step")
-    with pytest.raises(pytest.fail.Exception, match=r"graph=\{"):
+    with pytest.raises(pytest.fail.Exception, match=r"links +at the start: n\d+"):
         faulty.holds()
 
 

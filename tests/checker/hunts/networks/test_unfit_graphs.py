@@ -11,6 +11,7 @@ from roamcheck.checker.graphs.readers.reading import read_topology
 from roamcheck.checker.hunts.networks.runs import Shortfall
 from roamcheck.nodes.errors import ModelError, UsageError
 from support.commands import roamcheck as command
+from support.endings import closing
 
 pytestmark = pytest.mark.in_ci
 TOWN = {"x": ["y"], "y": ["x", "z"], "z": ["y"]}
@@ -126,6 +127,6 @@ def test_a_fallback_to_the_guards_is_announced_before_the_first_run():
 @pytest.mark.parametrize("latency", [None, 0.1])
 def test_a_check_is_suggested_only_without_a_clock(latency, tmp_path):
     settings = "--set", "fails=true", "--set", f"latency={latency}"
-    done = command("hunt", f"{__file__}:flood", *settings, "--first", "--traces", str(tmp_path))
-    assert "to replay it" in done.stdout
+    done = command("hunt", f"{__file__}:flood", *settings, "--first", "-v", "--traces", tmp_path)
+    assert closing(done.stdout).command[1] == "replay"
     assert ("to check its graph" in done.stdout) == (latency is None)

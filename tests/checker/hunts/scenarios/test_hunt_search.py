@@ -2,8 +2,6 @@
 
 import gc
 import json
-import re
-import shlex
 from itertools import count, islice
 from pathlib import Path
 from textwrap import indent
@@ -20,6 +18,7 @@ from roamcheck.checker.hunts.scenarios.system import load_hunt
 from roamcheck.nodes.errors import ReplayMismatch
 from support.commands import press_ctrl_c
 from support.commands import roamcheck as command
+from support.endings import suggested
 from support.garbage import collect_garbage
 
 REPAIR = {"protocol": "mft-pubsub-r", "brokers": 2, "moves": 3}
@@ -64,13 +63,12 @@ def write_variant(body, function="mftr_alg2_events.retain", parameters="i, e, s,
 
 def hunt(options):
     """Return the process and its JSON."""
-    process = command("search", "--brokers=2-4", "--json=out.json", *options.split())
+    process = command("search", "--brokers=2-4", "--json=out.json", "-v", *options.split())
     return process, json.loads(Path("out.json").read_text())
 
 
 def printed_commands(process):
-    lines = re.findall(r"^  roamcheck (.*)", process.stdout.replace("\\\n", ""), re.MULTILINE)
-    return [*map(shlex.split, lines)]
+    return [words[1:] for words in suggested(process.stdout).values()]
 
 
 @pytest.mark.parametrize(
@@ -351,8 +349,9 @@ def test_the_fixture_applies_each_bound(roamcheck):
 @pytest.mark.filterwarnings("ignore:.*unfinished-run")
 def test_a_failed_assertion_shows_the_scenario(roamcheck, request, monkeypatch):
     monkeypatch.setattr(request.config.option, "roamcheck_traces", "saved")
+    monkeypatch.setattr(request.config.option, "verbose", 1)
     for _ in range(2):  # the second time, there is a saved trace
-        with pytest.raises(pytest.fail.Exception, match=r"(?s)cause: .*seed \d+.*\[\[moves\]\]"):
+        with pytest.raises(pytest.fail.Exception, match=r"(?s)\[\[moves\]\].*cause .*seed \d+"):
             roamcheck(brokers=3, properties="delivered", first=True).holds("delivered")
     assert command("replay", *Path("saved").iterdir()).returncode == 0
 

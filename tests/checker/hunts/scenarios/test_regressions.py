@@ -204,7 +204,7 @@ def test_the_gate_fails_unless_the_base_fails_too(
     monkeypatch.setattr(confirmation, "MAX_STATES", max_states)
     monkeypatch.setitem(pytestconfig.stash, RESULTS, {})  # whose keys know nothing of that limit
     answer = roamcheck(**LOST, seed=4, examples=1, regressions=True)
-    with pytest.raises(pytest.fail.Exception, match=f"where mft-pubsub {words}"):
+    with pytest.raises(pytest.fail.Exception, match=f"base +mft-pubsub {words}"):
         getattr(answer, assertion)()
 
 

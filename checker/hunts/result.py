@@ -118,7 +118,7 @@ class SeedResult(Result, Generic[F]):
                 lines.append(
                     labelled(
                         "runs",
-                        f"{total} failed; a run ends at its first failure, which can hide others",
+                        "a run ends at its first failure, which can hide others",
                     )
                 )
         lines += (labelled("runs", line) for line in self.blame_lines())

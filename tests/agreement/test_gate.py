@@ -10,8 +10,10 @@ from typing import NamedTuple
 import pytest
 
 import roamcheck as api
+from roamcheck.checker.core.verdicts.ending import Word
 from roamcheck.nodes.errors import UsageError
 from support.commands import roamcheck as command
+from support.endings import closing
 
 pytest_plugins = ["pytester"]
 pytestmark = [pytest.mark.in_ci, pytest.mark.filterwarnings("ignore::roamcheck.RoamcheckWarning")]
@@ -222,7 +224,9 @@ def test_all_five_ways_agree(name, roamcheck, tmp_path):
     }
     assert codes == dict.fromkeys(codes, row.code), (done, swept)
     assert passes_in_pytest(roamcheck, row) == (row.code == 0)
-    assert bool(re.search(r"^  suspected  ", done.stdout, re.MULTILINE)) == ("suspected" in name)
+    for each in (done, swept, reported):
+        assert Word(closing(each.stdout).word).exit_code == row.code
+    assert ("suspected.unfinished_run" in done.stdout) == ("suspected" in name)
     if row.verb == "hunt" and name.endswith("cut-off"):
         assert "[unfinished-run]" in done.stderr
     for output in (done.stdout, swept.stdout):

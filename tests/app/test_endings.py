@@ -33,7 +33,7 @@ RUNS = {
     "search examples/two_phase_commit.py --examples 2": (3, "UNDECIDED"),
     f"hunt --brokers 2-3 --examples 4 {REPAIR}": (0, "PASSED"),
     "hunt --brokers 3-4 --first": (1, "FAILED"),
-    "hunt examples/home_agent.py --nodes 2 --examples 3": (0, "PASSED"),
+    "hunt examples/rivals/rebeca.py --nodes 2 --examples 3": (0, "PASSED"),
 }
 # All that `-v` may hide: counts, and an audit that agrees.
 DETAILS = r".*; [\d.]+ s|audit: .* with the search|\d+ runs? failed .* shrunk"
@@ -78,7 +78,7 @@ def test_the_default_text_has_every_limit_of_its_result(run, line, monkeypatch):
     if block.word == "FAILED":
         assert block.command[1 :: len(block.command) - 2] == ["replay", "--open"]
         assert block.command[2] in [each["trace"] for each in record["properties"].values()]
-    if "--deviations" not in line:  # its next level takes long
+    if not {"--deviations", "--nodes"} & {*line.split()}:  # their wider searches take minutes
         assert roamcheck(*block.command[1:]).returncode in (0, 1, 3)
 
 

@@ -8,7 +8,7 @@ from typing import Any
 from roamcheck.checker.core.support.facts import Fact, labelled
 from roamcheck.nodes.records import record
 
-WIDTH = 80
+WIDTH = 67  # 80 columns, less the margin of the closing block
 MAX_LINES = 3  # of one step or value
 
 

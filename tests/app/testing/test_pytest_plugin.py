@@ -124,7 +124,7 @@ def test_pytest_failure_shows_the_counterexample_without_traceback(pytester):
         [
             "*.py:2: no-routing-loop is violated, and was expected to hold",
             "no-routing-loop: a shortest counterexample, 4 steps",
-            "?  1  b4 migrates to b1 *Alg. 5*",
+            "?  1  b4 migrates from b3 to b1 *Alg. 5*",
             "*b4 → b3 → b4*",
             "FAILED  child-above-parent: no-routing-loop is violated*",
             "  protocol   mft-pubsub (*), the pseudocode as printed",

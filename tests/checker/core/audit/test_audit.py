@@ -91,7 +91,8 @@ def test_a_disagreement_leaves_violations_as_they_are(blind_search):
     assert result["is_small"].status == "unknown"
 
 
-def test_the_command_exits_with_3_and_fits_80_columns(blind_search, tmp_path):
+def test_the_command_exits_with_3_and_fits_80_columns(blind_search, tmp_path, monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
     model = tmp_path / "model.py"
     model.write_text(
         "from roamcheck import Network, Node, Tell\n"

@@ -45,9 +45,9 @@ if TYPE_CHECKING:
     from roamcheck.checker.core.results.schedule import ScheduleResult
     from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
     from roamcheck.checker.logs.validation import ValidationResult
+    from roamcheck.checker.papers.variants.variant import ProtocolChoice
     from roamcheck.checker.probability.rates import Loss
     from roamcheck.checker.probability.result import ProbabilityResult
-    from roamcheck.checker.pubsub.variants.variant import ProtocolChoice
     from roamcheck.checker.questions.hunt_verdict import HuntVerdict
     from roamcheck.checker.sweeps.stores.frames import DataFrame, SparkSession
     from roamcheck.simulator.timing import Timing

@@ -19,11 +19,11 @@ from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.gate import warnings_json
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.explorer.sampling.sampler import PROGRESS_INTERVAL, SamplingProgress
-from roamcheck.checker.hunts.scenarios import cost_wording
-from roamcheck.checker.hunts.scenarios.costs import summarize_costs
-from roamcheck.checker.hunts.scenarios.pairs import Pair, Pairing
-from roamcheck.checker.hunts.scenarios.system import HuntSystem, review_mutants
 from roamcheck.checker.hunts.search import seeds_from
+from roamcheck.checker.papers.hunts import cost_wording
+from roamcheck.checker.papers.hunts.costs import summarize_costs
+from roamcheck.checker.papers.hunts.pairs import Pair, Pairing
+from roamcheck.checker.papers.hunts.system import HuntSystem, review_mutants
 from roamcheck.checker.questions.question import Listener
 from roamcheck.checker.questions.samples import Costs
 from roamcheck.nodes.errors import UsageError

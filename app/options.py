@@ -20,8 +20,8 @@ from roamcheck.checker.questions.question import COMMAND, OfModel
 from roamcheck.nodes.errors import EngineSetupError, ModelError, UsageError
 
 if TYPE_CHECKING:
-    from roamcheck.checker.pubsub.config import ScenarioConfig
-    from roamcheck.model.scenario import Scenario
+    from roamcheck.checker.papers.config import ScenarioConfig
+    from roamcheck.model.papers.scenario import Scenario
 
 CONFIG = [
     "protocol",
@@ -130,7 +130,7 @@ def warn_of_params(system: System) -> None:
 
 def to_config(scenario: Scenario, question: OfModel) -> ScenarioConfig:
     """Return the configuration for the features that apply only to scenarios."""
-    from roamcheck.checker.pubsub.config import make_config
+    from roamcheck.checker.papers.config import make_config
 
     # A scenario's configuration has no parameters, and an injected bug is applied separately.
     keywords = {k: v for k, v in question.load_keywords().items() if k not in ("params", "mutant")}

@@ -28,9 +28,9 @@ from roamcheck.checker.core.support.options import (
 from roamcheck.checker.core.support.text import wrap_lines
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.wording.closing import closing_text
+from roamcheck.checker.papers.radio import Radio, budgeted_radio, parse_radio
+from roamcheck.checker.papers.variants.variant import Variant, resolve
 from roamcheck.checker.probability.rates import Loss, parse_losses
-from roamcheck.checker.pubsub.radio import Radio, budgeted_radio, parse_radio
-from roamcheck.checker.pubsub.variants.variant import Variant, resolve
 from roamcheck.checker.questions.asking import ONE_MODEL
 from roamcheck.checker.questions.question import BOTH_WORLDS, COMMAND, Listener
 from roamcheck.checker.questions.sweeps import (
@@ -86,7 +86,7 @@ from roamcheck.checker.sweeps.seeds import (
 from roamcheck.checker.sweeps.stores.parquet import to_table
 from roamcheck.checker.sweeps.stores.storage import open_store
 from roamcheck.checker.sweeps.stores.store import DEVIATIONS, Store
-from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Scenario
+from roamcheck.model.papers.scenario import ASSUMPTIONS, WORLDS, Scenario
 from roamcheck.nodes.errors import RoamcheckWarning, UsageError
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS

@@ -20,11 +20,11 @@ from collections import Counter
 from pathlib import Path
 from typing import Any
 
-from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
-from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.checker.papers.config import ScenarioConfig, make_config
+from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.model.encoding import is_omitted
 from roamcheck.model.interface import Disabled, Model, State, fire
-from roamcheck.model.scenario import Scenario
+from roamcheck.model.papers.scenario import Scenario
 from roamcheck.spec.messages import EVENT_MESSAGES, Message, Pub
 
 ROOT = Path(__file__).parent.parent

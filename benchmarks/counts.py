@@ -21,8 +21,8 @@ from typing import Any
 ROOT = Path(__file__).parent.parent
 sys.path.insert(0, str(ROOT / "tests"))
 
-from roamcheck.checker.explorer.enumeration.generator import enumerate_scenarios  # noqa: E402
-from roamcheck.checker.explorer.enumeration.space import (  # noqa: E402
+from roamcheck.checker.papers.enumeration.generator import enumerate_scenarios  # noqa: E402
+from roamcheck.checker.papers.enumeration.space import (
     DEFAULT_KINDS,
     EnumerationBounds,
     ScenarioSize,

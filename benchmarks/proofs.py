@@ -18,8 +18,8 @@ from pathlib import Path
 import z3
 
 from roamcheck import __version__
-from roamcheck.checker.proofs.formatting import as_record
-from roamcheck.checker.proofs.prover import Prover, select_readings
+from roamcheck.checker.papers.proofs.formatting import as_record
+from roamcheck.checker.papers.proofs.prover import Prover, select_readings
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS
 

@@ -16,7 +16,7 @@ from typing import Any
 
 from roamcheck import Result, check, load
 from roamcheck.checker.core.verdicts.verdict import Violated
-from roamcheck.model.scenario import WORLDS
+from roamcheck.model.papers.scenario import WORLDS
 
 ROOT = Path(__file__).parent.parent
 

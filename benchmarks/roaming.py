@@ -12,9 +12,9 @@ from typing import Any
 from roamcheck import check
 from roamcheck.checker.core.verdicts.verdict import Violated
 from roamcheck.checker.loader import scenario_system
-from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
-from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
-from roamcheck.model.scenario import Scenario
+from roamcheck.checker.papers.config import ScenarioConfig, make_config
+from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.model.papers.scenario import Scenario
 from roamcheck.spec.readings import PHOENIX
 
 TABLES = Path(__file__).parent.parent / "tests" / "agreement"

@@ -20,8 +20,8 @@ from roamcheck import load
 from roamcheck.app.commands.run import execute_runs
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.logs.validation import Conformance, validate_logs
-from roamcheck.checker.pubsub.mutants import MUTANTS
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.mutants import MUTANTS
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.nodes.errors import ModelError
 from roamcheck.server.driver import RunTiming
 

@@ -8,7 +8,7 @@ from functools import cache
 from itertools import permutations, product
 from typing import Any
 
-from roamcheck.model.scenario import FORMAT, Scenario, from_data
+from roamcheck.model.papers.scenario import FORMAT, Scenario, from_data
 
 # Each broker's parent, or None for a leader. Parents precede their children.
 Forest = tuple[int | None, ...]

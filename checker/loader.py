@@ -25,10 +25,10 @@ from .core.support.options import require_integer, require_known
 from .core.system.system import System
 
 if TYPE_CHECKING:
-    from roamcheck.model.scenario import Scenario
+    from roamcheck.model.papers.scenario import Scenario
 
-    from .pubsub.config import ScenarioConfig
-    from .pubsub.variants.variant import ProtocolChoice
+    from .papers.config import ScenarioConfig
+    from .papers.variants.variant import ProtocolChoice
 
 Target: TypeAlias = "Network | Callable[..., Network] | Scenario | System | str | os.PathLike[str]"
 """What names a model. `load` lists the forms of the string."""
@@ -98,8 +98,8 @@ def load(
     if is_python(target):
         overrides = network_overrides(params, world, losses, **scenario)
         return load_network(target, params or {}).assuming(**overrides)
-    from .pubsub.loading import configure_scenario
-    from .pubsub.radio import split_radio
+    from .papers.loading import configure_scenario
+    from .papers.radio import split_radio
 
     file = target if isinstance(target, str) else None
     return configure_scenario(read_scenario(target), file, params, split_radio(overrides | options))
@@ -166,16 +166,16 @@ def require_scenario(target: str, feature: str) -> None:
 
 def scenario_system(config: ScenarioConfig, **fields: Any) -> System:
     """Return the system of a scenario that is already configured."""
-    from .pubsub.system import ScenarioSystem
+    from .papers.system import ScenarioSystem
 
     return ScenarioSystem(config, **fields)
 
 
 def read_scenario(target: object) -> Scenario:
     """Return the scenario of a target that is not Python."""
-    from roamcheck.model.scenario import Scenario
+    from roamcheck.model.papers.scenario import Scenario
 
-    from .pubsub.scenario_files import load_scenario
+    from .papers.scenario_files import load_scenario
 
     if not isinstance(target, str | Scenario):
         raise UsageError(f"expected a Network, a file or a scenario name, got {target!r}")

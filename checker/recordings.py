@@ -27,9 +27,9 @@ from .loader import Target, is_python, load
 if TYPE_CHECKING:
     from .core.traces.stored.network_reader import NetworkRecording
     from .core.traces.stored.recording import Recording
-    from .pubsub.config import ScenarioConfig
-    from .pubsub.trace_format import Header
-    from .pubsub.variants.variant import ProtocolChoice
+    from .papers.config import ScenarioConfig
+    from .papers.trace_format import Header
+    from .papers.variants.variant import ProtocolChoice
 
 LOG_MANIFESTS = (formats.SCENARIO_MANIFEST, LOG_MANIFEST)
 
@@ -62,7 +62,7 @@ def load_recording(
     target = os.fspath(target) if isinstance(target, os.PathLike) else target
     family = str(read_header(text).get("format")).partition("/")[0]
     if family != formats.NETWORK_TRACE.partition("/")[0]:
-        from .pubsub import trace_format
+        from .papers import trace_format
 
         scenario = trace_format.loads(text, path)
         config = config_for_trace(path, scenario.header, target, protocol)
@@ -79,7 +79,7 @@ def load_recording(
 def released_states(step: TraceStep) -> Iterator[tuple[State, str]]:
     """Yield the core's `former_states`, and then that of the bundled AODV router."""
     # Slow to import.
-    from roamcheck.model.pubsub.aodv_corrections import CORRECTION, former_aodv_state
+    from roamcheck.model.papers.aodv_corrections import CORRECTION, former_aodv_state
 
     from .core.traces.stored.network_corrections import former_states
 
@@ -94,7 +94,7 @@ def config_for_trace(
     path: str, header: Header, target: Target | None, protocol: ProtocolChoice | None
 ) -> ScenarioConfig:
     """Return the recorded configuration, with the variant that `protocol` names, if any."""
-    from .pubsub.variants.variant import split
+    from .papers.variants.variant import split
 
     if isinstance(target, System):
         if protocol is not None:
@@ -124,7 +124,7 @@ def system_for_scenario_trace(path: str, config: ScenarioConfig, target: Target 
     scenario, but keeps the recorded options and the budgets for lost and repeated messages. A
     `target` that is already loaded is returned unchanged.
     """
-    from .pubsub.system import ScenarioSystem
+    from .papers.system import ScenarioSystem
 
     if is_python(target) or isinstance(target, NetworkSystem):
         raise UsageError(f"{path}: is a trace of a scenario, which it contains; leave out --model")
@@ -175,8 +175,8 @@ def protocol_change(system: System, recording: Recording) -> str | None:
 
     if isinstance(recording, network_reader.NetworkRecording):
         return None
-    from .pubsub.system import ScenarioSystem
-    from .pubsub.trace_format import ScenarioRecording
+    from .papers.system import ScenarioSystem
+    from .papers.trace_format import ScenarioRecording
 
     assert isinstance(system, ScenarioSystem)
     assert isinstance(recording, ScenarioRecording)

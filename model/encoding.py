@@ -17,7 +17,7 @@ from functools import cache
 from hashlib import blake2b
 from typing import Any, get_args, get_origin, get_type_hints
 
-from roamcheck.model.pubsub.overlay import Overlay
+from roamcheck.model.papers.overlay import Overlay
 from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.quoting import printable, show
 from roamcheck.nodes.values.identity import SERIALIZATION_TAGS
@@ -28,8 +28,8 @@ from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.state import Broker
 
 from .interface import State, Value
-from .pubsub.budget import ScenarioBudget
-from .scenario import JSON
+from .papers.budget import ScenarioBudget
+from .papers.scenario import JSON
 
 DIGEST = re.compile(r"[0-9a-f]{32}")  # what `digest` returns
 MAPS = {

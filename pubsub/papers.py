@@ -18,7 +18,7 @@ from roamcheck.spec.readings import ALL_READINGS, PRINTED, require_applicable
 from .nodes import Broker, Participant, Subscriber, topic_of
 
 if TYPE_CHECKING:
-    from roamcheck.checker.pubsub.variants.variant import Variant
+    from roamcheck.checker.papers.variants.variant import Variant
     from roamcheck.nodes.guards.functions import FunctionGuards
 
 PUBLISHER = PublisherId("publisher")
@@ -55,7 +55,7 @@ def family_of(protocol: str | Variant, values: Mapping[str, str]) -> LinkedFamil
     algorithms: Mapping[str, ModuleType] | None = None
     guards: tuple[FunctionGuards, ...] = ()
     if readings.removed:
-        from roamcheck.checker.pubsub.coverage.ablations import ablated  # slow to import
+        from roamcheck.checker.papers.coverage.ablations import ablated  # slow to import
 
         algorithms = ablated(readings.removed, None)
     if not isinstance(protocol, str):

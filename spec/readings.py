@@ -277,7 +277,7 @@ READINGS: tuple[Reading, ...] = (
 )
 
 # Deprecated readings. Each removes one mechanism of the repaired protocol; the checker implements
-# them as mutations (`checker/pubsub/coverage/ablations.py`).
+# them as mutations (`checker/papers/coverage/ablations.py`).
 ABLATIONS: dict[str, Reading] = {
     name: Reading(
         name,

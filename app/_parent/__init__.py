@@ -38,9 +38,9 @@ if TYPE_CHECKING:
     from roamcheck.checker.core.traces.trace import Trace as Trace
     from roamcheck.checker.core.verdicts.stats import Stats as Stats
     from roamcheck.checker.logs.validation import ValidationResult as ValidationResult
+    from roamcheck.checker.papers.variants.variant import Variant as Variant
+    from roamcheck.checker.papers.variants.variant import variant as variant
     from roamcheck.checker.probability.result import ProbabilityResult as ProbabilityResult
-    from roamcheck.checker.pubsub.variants.variant import Variant as Variant
-    from roamcheck.checker.pubsub.variants.variant import variant as variant
     from roamcheck.model.acyclic import acyclic as acyclic
     from roamcheck.model.history import Call as Call
     from roamcheck.model.history import History as History
@@ -140,7 +140,7 @@ _EXPORTS = {
         "RoamcheckWarning",
         "UsageError",
     ),
-    "roamcheck.checker.pubsub.variants.variant": ("Variant", "variant"),
+    "roamcheck.checker.papers.variants.variant": ("Variant", "variant"),
     "roamcheck.spec.own": ("Link",),
     "roamcheck.spec.declared": ("EventRecord", "SequenceNumber", "SortedSet"),
     "roamcheck.checker.core.system.system": ("System",),

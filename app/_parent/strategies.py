@@ -19,28 +19,28 @@ from hypothesis import note, reject
 from hypothesis import strategies as st
 
 from roamcheck.checker.core.support.options import as_sizes
-from roamcheck.checker.explorer.enumeration.drawing import draw_candidate
-from roamcheck.checker.explorer.enumeration.space import (
+from roamcheck.checker.graphs.adjacency import named, node_names
+from roamcheck.checker.papers.config import make_config
+from roamcheck.checker.papers.enumeration.drawing import draw_candidate
+from roamcheck.checker.papers.enumeration.space import (
     KINDS,
     MERGE,
     EnumerationBounds,
     ScenarioSize,
     to_scenario,
 )
-from roamcheck.checker.graphs.adjacency import named, node_names
-from roamcheck.checker.hunts.scenarios.hunt import make_hunt
-from roamcheck.checker.hunts.scenarios.system import as_kinds
-from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.provenance import drawn_for, found_with
-from roamcheck.checker.pubsub.system import ScenarioSystem
-from roamcheck.model.scenario import Scenario
-from roamcheck.model.scenario.serializer import to_compact_toml, to_toml
+from roamcheck.checker.papers.hunts.hunt import make_hunt
+from roamcheck.checker.papers.hunts.system import as_kinds
+from roamcheck.checker.papers.provenance import drawn_for, found_with
+from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.model.papers.scenario import Scenario
+from roamcheck.model.papers.scenario.serializer import to_compact_toml, to_toml
 from roamcheck.nodes.errors import UsageError
 
 if TYPE_CHECKING:
     from roamcheck.app.api import Sizes
     from roamcheck.checker.graphs.adjacency import Graph
-    from roamcheck.checker.pubsub.variants.variant import ProtocolChoice
+    from roamcheck.checker.papers.variants.variant import ProtocolChoice
 
 __all__ = ["graphs", "scenarios"]
 

@@ -22,7 +22,7 @@ from roamcheck.app.restart import restart_for_trace
 from roamcheck.checker import loader, recordings
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
+from roamcheck.checker.papers.scenario_files import bundled_scenarios
 from roamcheck.nodes.errors import UsageError
 
 # How many states are searched for counterexamples to link to.

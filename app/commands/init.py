@@ -169,7 +169,7 @@ def init_example(file: str | None, name: str) -> None:
 
 
 def init_variant(file: str, algorithm: str) -> None:
-    from roamcheck.checker.pubsub.variants.starter import (
+    from roamcheck.checker.papers.variants.starter import (
         SCENARIO,
         find_algorithm,
         starter,

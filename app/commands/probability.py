@@ -36,7 +36,7 @@ from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import UsageError
 
 if TYPE_CHECKING:
-    from roamcheck.checker.pubsub.system import ScenarioSystem
+    from roamcheck.checker.papers.system import ScenarioSystem
 
 LIMITS = ("max_states", "max_depth", "max_memory")
 ADVISED_LOSSES = 3  # enough to defeat two retries, and still a small search

@@ -23,7 +23,7 @@ from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.gate import Gate
 from roamcheck.checker.hunts.networks.search import GraphResult
 from roamcheck.checker.loader import takes_params
-from roamcheck.checker.pubsub.variants.variant import Variant
+from roamcheck.checker.papers.variants.variant import Variant
 
 
 def is_model(target: str) -> bool:

@@ -27,7 +27,7 @@ from roamcheck.checker.core.storage.filenames import log_file_name
 from roamcheck.checker.core.storage.files import FileError, require_writable_folder
 from roamcheck.checker.logs.marker import reject_newer_log
 from roamcheck.checker.logs.writer import LogWriter
-from roamcheck.model.pubsub.world import World
+from roamcheck.model.papers.world import World
 from roamcheck.model.runtime.live import stub_names
 from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.nodes.errors import ModelError, RoamcheckError, UsageError

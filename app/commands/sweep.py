@@ -146,7 +146,7 @@ def sweep(models: tuple[str, ...], **flags: Any) -> None:
 def page_options(question: Sweep) -> list[str]:
     """Return the options with which `report` draws the traces of this sweep."""
     from roamcheck.app.sweeping import axis
-    from roamcheck.checker.pubsub.variants.variant import is_variant_file
+    from roamcheck.checker.papers.variants.variant import is_variant_file
 
     if "loss" in question.asked.given:  # it has none
         return []
@@ -178,7 +178,7 @@ def make_plan(question: Sweep) -> Plan:
 def scenario_plan(question: ScenarioSweep) -> Plan:
     """Return the plan for scenarios. Exits if their enumeration is declined or interrupted."""
     from roamcheck.app.sweeping import axes_of, limits_of
-    from roamcheck.checker.pubsub.variants.variant import is_variant_file
+    from roamcheck.checker.papers.variants.variant import is_variant_file
     from roamcheck.checker.sweeps.plans.scenarios.jobs import Source, plan_scenarios
     from roamcheck.checker.sweeps.plans.scenarios.sources import load_sources
 
@@ -210,8 +210,8 @@ def scenario_plan(question: ScenarioSweep) -> Plan:
 
 def generated_sources(question: ScenarioSweep, axes: Axes) -> Iterator[Source]:
     """Yield the scenarios of `--generate`."""
-    from roamcheck.checker.pubsub.config import split_protocol
-    from roamcheck.checker.pubsub.random_scenarios import GenerationLimits
+    from roamcheck.checker.papers.config import split_protocol
+    from roamcheck.checker.papers.random_scenarios import GenerationLimits
     from roamcheck.checker.sweeps.plans.scenarios.jobs import Source
     from roamcheck.checker.sweeps.plans.scenarios.sources import generate_sources
 

@@ -42,7 +42,7 @@ from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.gate import Gate
 from roamcheck.checker.core.wording.display import display_text
-from roamcheck.checker.pubsub.coverage.line_coverage import printed_lines
+from roamcheck.checker.papers.coverage.line_coverage import printed_lines
 from roamcheck.checker.questions.sweeps import Sweep
 from roamcheck.checker.sweeps.report.kinds import (
     CheckSummary,

@@ -19,9 +19,9 @@ from roamcheck.checker.core.support.text import (
 )
 from roamcheck.checker.core.verdicts.gate import NOT_STRICT
 from roamcheck.checker.core.wording.display import display_text
-from roamcheck.checker.hunts.scenarios import cost_wording
-from roamcheck.checker.hunts.scenarios.costs import UNITS
-from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
+from roamcheck.checker.papers.coverage.line_tags import describe, parse_citations
+from roamcheck.checker.papers.hunts import cost_wording
+from roamcheck.checker.papers.hunts.costs import UNITS
 from roamcheck.checker.sweeps.plans.assumptions import in_words
 from roamcheck.checker.sweeps.plans.sweep import PROBABILITY
 from roamcheck.checker.sweeps.report import (

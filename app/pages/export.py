@@ -8,7 +8,7 @@ from pathlib import Path
 
 from roamcheck.checker.core.storage.files import read_text, write_text
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.pubsub.presenter.trace import PubSubPresenter
+from roamcheck.checker.papers.presenter.trace import PubSubPresenter
 from roamcheck.pubsub.wording import StoryPresenter
 
 from . import page, shiviz

@@ -14,23 +14,23 @@ from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.traces.tracking import TrackedMessage
 from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.checker.core.wording.published import message_kind
-from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
-from roamcheck.checker.pubsub.coverage.instrumentation import source
-from roamcheck.checker.pubsub.coverage.line_tags import executable_tags, executed
-from roamcheck.checker.pubsub.presenter import explanations
-from roamcheck.checker.pubsub.presenter.changes import (
+from roamcheck.checker.papers.config import ScenarioConfig, make_config
+from roamcheck.checker.papers.coverage.instrumentation import source
+from roamcheck.checker.papers.coverage.line_tags import executable_tags, executed
+from roamcheck.checker.papers.presenter import explanations
+from roamcheck.checker.papers.presenter.changes import (
     DrawnChange,
     NodeChange,
     RouteChange,
     format_history,
 )
-from roamcheck.checker.pubsub.presenter.own_fields import field_items, own_names
-from roamcheck.checker.pubsub.presenter.trace import citation, config_of, headline
-from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.checker.papers.presenter.own_fields import field_items, own_names
+from roamcheck.checker.papers.presenter.trace import citation, config_of, headline
+from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.model.interface import State
-from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay
-from roamcheck.model.pubsub.overlay import Overlay
-from roamcheck.model.scenario.data import BROKERS_APART
+from roamcheck.model.papers.heartbeats import HeartbeatOverlay
+from roamcheck.model.papers.overlay import Overlay
+from roamcheck.model.papers.scenario.data import BROKERS_APART
 from roamcheck.spec.messages import KINDS, describe, format_hops, unwrapped
 from roamcheck.spec.own import show
 from roamcheck.spec.protocols import OVERLAY

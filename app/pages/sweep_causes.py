@@ -15,9 +15,9 @@ from roamcheck.checker.core.storage.files import write_text
 from roamcheck.checker.core.support.html import escape
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.stored import network_reader
-from roamcheck.checker.pubsub import trace_format
-from roamcheck.checker.pubsub.coverage.instrumentation import source, tags
-from roamcheck.checker.pubsub.coverage.line_tags import (
+from roamcheck.checker.papers import trace_format
+from roamcheck.checker.papers.coverage.instrumentation import source, tags
+from roamcheck.checker.papers.coverage.line_tags import (
     Lines,
     describe,
     format_ranges,

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from roamcheck.checker.core.support.html import escape
-from roamcheck.checker.hunts.scenarios import cost_wording
-from roamcheck.checker.hunts.scenarios.cost_wording import CostRow, Record
-from roamcheck.checker.hunts.scenarios.costs import UNITS
+from roamcheck.checker.papers.hunts import cost_wording
+from roamcheck.checker.papers.hunts.cost_wording import CostRow, Record
+from roamcheck.checker.papers.hunts.costs import UNITS
 from roamcheck.checker.sweeps.report.overview import Row
 
 from .sweep_page import note

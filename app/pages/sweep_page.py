@@ -8,7 +8,7 @@ from typing import TypeVar
 
 from roamcheck.checker.core.support.html import escape
 from roamcheck.checker.core.support.text import plural, shell_command
-from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
+from roamcheck.checker.papers.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.sweeps.plans.assumptions import in_words
 from roamcheck.checker.sweeps.report import changes, overview, probabilities
 from roamcheck.checker.sweeps.report.kinds import (

@@ -11,7 +11,7 @@ from itertools import count
 from math import atan2, degrees, dist
 
 from roamcheck.checker.core.support.html import escape
-from roamcheck.model.scenario import Scenario
+from roamcheck.model.papers.scenario import Scenario
 
 from .chart import Box, Point, draw_text, text_width
 from .view import Topology, TraceView

@@ -71,8 +71,8 @@ from .names import ACCEPT_ENTRY, ACCEPTED, BY_DEVIATIONS, DOUBTFUL, OMITTED, SAM
 
 if TYPE_CHECKING:
     from roamcheck.checker.hunts.result import SeedResult
-    from roamcheck.checker.hunts.scenarios.result import HuntResult
     from roamcheck.checker.logs.validation import ValidationResult
+    from roamcheck.checker.papers.hunts.result import HuntResult
 
 T = TypeVar("T")
 WRITTEN = pytest.StashKey[dict[Path, str]]()  # the traces that a test has written

@@ -12,11 +12,11 @@ import pytest
 
 from roamcheck.app import api
 from roamcheck.checker.core.system.system import System
-from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.pubsub.variants.variant import Variant, is_variant_file, load_variant
-from roamcheck.model.scenario import Expectation, Expected, Scenario
-from roamcheck.model.scenario.tables import choices_hint
+from roamcheck.checker.papers.config import make_config
+from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.papers.variants.variant import Variant, is_variant_file, load_variant
+from roamcheck.model.papers.scenario import Expectation, Expected, Scenario
+from roamcheck.model.papers.scenario.tables import choices_hint
 from roamcheck.nodes.errors import RoamcheckError, UsageError
 from roamcheck.spec.properties import PROPERTIES, is_required
 

@@ -3,7 +3,7 @@
 import json
 from functools import cache
 
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.spec.properties import PROPERTIES, not_applicable
 from roamcheck.spec.protocols import OVERLAY, PROTOCOLS
 from roamcheck.spec.readings import READINGS

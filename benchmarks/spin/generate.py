@@ -15,10 +15,10 @@ from collections import Counter
 from collections.abc import Iterator
 
 from roamcheck.checker.core.storage.files import FileError
-from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.model.pubsub.overlay import Overlay, initial_overlay
-from roamcheck.model.scenario import Assumptions, Free, Scenario, ScenarioError
+from roamcheck.checker.papers.config import make_config
+from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.model.papers.overlay import Overlay, initial_overlay
+from roamcheck.model.papers.scenario import Assumptions, Free, Scenario, ScenarioError
 from roamcheck.spec.filters import matches
 from roamcheck.spec.messages import BrokerId
 from roamcheck.spec.readings import PRINTED

@@ -30,7 +30,7 @@ from roamcheck.checker.core.loading.projects import Project, model_errors
 from roamcheck.checker.core.networks.loading import LocatedTarget, locate, split_target
 from roamcheck.checker.core.networks.system import ASSUMPTIONS, NetworkSystem
 from roamcheck.checker.core.system.system import System, json_digest
-from roamcheck.model.scenario import Scenario, as_data
+from roamcheck.model.papers.scenario import Scenario, as_data
 from roamcheck.nodes.analysis.origins import is_user_path
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.learned import Learned

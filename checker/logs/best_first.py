@@ -21,7 +21,7 @@ from time import monotonic
 from roamcheck.checker.core.verdicts.failures import summarize
 from roamcheck.checker.explorer.sampling.lazy_graph import StateNode
 from roamcheck.model.interface import Disabled, State, StepKind, fire, state_after
-from roamcheck.model.pubsub.world import World
+from roamcheck.model.papers.world import World
 from roamcheck.model.text import ADDRESS
 from roamcheck.nodes.values.identity import ExactTuple
 

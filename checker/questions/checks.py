@@ -35,10 +35,10 @@ if TYPE_CHECKING:
     from roamcheck.checker.core.dispatch import Engine
     from roamcheck.checker.core.results.result import Result
     from roamcheck.checker.core.support.time_limit import TimeLimit
+    from roamcheck.checker.papers.scopes.result import ResultOfScopes
+    from roamcheck.checker.papers.scopes.scopes import ScopesSystem
     from roamcheck.checker.scopes.networks.check import ResultOfGraphScopes
     from roamcheck.checker.scopes.networks.system import GraphScopesSystem
-    from roamcheck.checker.scopes.result import ResultOfScopes
-    from roamcheck.checker.scopes.scopes import ScopesSystem
 
 ENGINES_BY_OPTION = {  # the options that only some engines have
     "checkpoint": ("tabled", "spark"),
@@ -236,7 +236,7 @@ class Scopes(ScopeSizes, Exhaustive, StoresStates, OfProtocol):
         return replace(super().limits(), debug=False)  # it only shows tracebacks and output
 
     def load(self) -> ScopesSystem:
-        from roamcheck.checker.scopes.scopes import load_scopes
+        from roamcheck.checker.papers.scopes.scopes import load_scopes
 
         sizes = self.values(*SCOPE_BOUNDS)
         return load_scopes(properties=self.selected, **sizes, **self.load_keywords())
@@ -245,7 +245,7 @@ class Scopes(ScopeSizes, Exhaustive, StoresStates, OfProtocol):
         self, system: Any, limit: TimeLimit, progress: Listener = None, on_found: Listener = None
     ) -> ResultOfScopes:
         """`progress` gets the scope too."""
-        from roamcheck.checker.scopes.check import check_scopes
+        from roamcheck.checker.papers.scopes.check import check_scopes
 
         return check_scopes(system, self.limits(), progress or ignore, on_found or ignore, limit)
 

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from roamcheck.checker.core.support.time_limit import TimeLimit
     from roamcheck.checker.core.system.system import System
     from roamcheck.checker.loader import Target
-    from roamcheck.checker.pubsub.variants.variant import ProtocolChoice
+    from roamcheck.checker.papers.variants.variant import ProtocolChoice
 
 COMMAND, PYTHON, PYTEST = DOORS = ("command", "python", "pytest")
 BOTH_WORLDS = "both"
@@ -255,7 +255,7 @@ class OfProtocol(LocalQuestion):
                 assumptions = {**(assumptions or {}), name: value}
         if not assumptions:
             return keywords
-        from roamcheck.checker.pubsub.radio import split_radio
+        from roamcheck.checker.papers.radio import split_radio
 
         return split_radio(keywords | {"assumptions": assumptions})
 

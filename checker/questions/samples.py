@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from roamcheck.checker.core.verdicts.gate import Gate
     from roamcheck.checker.hunts.networks.system import GraphSystem
     from roamcheck.checker.hunts.result import SeedResult
-    from roamcheck.checker.hunts.scenarios.system import HuntSystem
+    from roamcheck.checker.papers.hunts.system import HuntSystem
 
     from .hunt_verdict import HuntVerdict
 
@@ -233,7 +233,7 @@ class HuntSizes(Question):
 @record(frozen=True, kw_only=True)
 class ProtocolRuns(HuntSizes, Runs, OfProtocol):
     def load(self) -> HuntSystem:
-        from roamcheck.checker.hunts.scenarios.system import load_hunt
+        from roamcheck.checker.papers.hunts.system import load_hunt
 
         return load_hunt(**self.values(*HUNT_BOUNDS, "regressions"), **self.run_keywords())
 
@@ -250,7 +250,7 @@ class Hunt(AnyHunt, ProtocolRuns):
     )
 
     def search(self, system: Any, **options: Any) -> SeedResult[Any]:
-        from roamcheck.checker.scopes.rungs import run_hunt
+        from roamcheck.checker.papers.scopes.rungs import run_hunt
 
         return run_hunt(system, **options)
 

@@ -28,8 +28,8 @@ from .samples import Hunt, HuntedGraphs, HuntSizes, Runs
 from .sizes import SIZES, GeneratedSizes, ScopeSizes
 
 if TYPE_CHECKING:
+    from roamcheck.checker.papers.variants.variant import ProtocolChoice
     from roamcheck.checker.probability.rates import Loss
-    from roamcheck.checker.pubsub.variants.variant import ProtocolChoice
 
 Axis = str | Sequence[str] | None
 ALL = "all"

@@ -25,9 +25,9 @@ from roamcheck.model.network import (
     action_of,
     change_of,
 )
-from roamcheck.model.pubsub.build import overlay_steps
-from roamcheck.model.pubsub.moves import moves
-from roamcheck.model.pubsub.world import World
+from roamcheck.model.papers.build import overlay_steps
+from roamcheck.model.papers.moves import moves
+from roamcheck.model.papers.world import World
 from roamcheck.nodes.errors import ModelError
 
 from .faults import TIMEOUT, uses_tcp

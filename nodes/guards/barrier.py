@@ -80,8 +80,8 @@ MODEL_PACKAGES = (
     "roamcheck.model.",
     "roamcheck.checker.core.live.",
     "roamcheck.checker.core.networks.idle_properties",
-    "roamcheck.checker.pubsub.variants.linking",
-    "roamcheck.checker.pubsub.variants.supervision",
+    "roamcheck.checker.papers.variants.linking",
+    "roamcheck.checker.papers.variants.supervision",
 )
 # Of the caller's own code, the checker trusts `as_callback`, signal handlers, log handlers, and
 # these methods of the standard streams.

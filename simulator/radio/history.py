@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from roamcheck.model.scenario import (
+from roamcheck.model.papers.scenario import (
     Scenario,
     ScenarioEvent,
     ScenarioMove,

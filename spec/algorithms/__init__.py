@@ -9,6 +9,6 @@ Functions follow the paper's order and notation: broker `i` handles message `m` 
 Each guard and effect ends in a tag with its line number in the paper (`# l.16`), and `NOT_MODELLED`
 lists the remaining lines. Each ambiguous passage is a named reading (`spec/readings.py`).
 
-`checker/pubsub/coverage/` parses the tags and the first paragraph of each module docstring, and its
+`checker/papers/coverage/` parses the tags and the first paragraph of each module docstring, and its
 mutants quote source text and function names from these modules.
 """

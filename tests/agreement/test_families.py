@@ -13,7 +13,7 @@ from scenario_families import Family, members
 
 from roamcheck import check, load
 from roamcheck.checker.core.verdicts.verdict import Violated
-from roamcheck.model.scenario import Scenario, ScenarioMove
+from roamcheck.model.papers.scenario import Scenario, ScenarioMove
 from roamcheck.spec.properties import PROPERTIES
 
 # brokers, subscribers, free budget, bounce; then scenarios, and how many fail as printed and

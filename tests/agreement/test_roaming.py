@@ -13,8 +13,8 @@ import pytest
 from roaming import RESULTS, roams, row_config, row_of
 
 from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
-from roamcheck.model.pubsub.build import build
+from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.model.papers.build import build
 
 ROWS = json.loads(RESULTS.read_text(encoding="utf-8"))
 

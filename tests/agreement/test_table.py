@@ -17,8 +17,8 @@ from roamcheck import check, load
 from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.engines.compiled import memory, reduced_search, workers
 from roamcheck.checker.core.verdicts.verdict import Holds, Violated
-from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
-from roamcheck.model.scenario import WORLDS
+from roamcheck.checker.papers.scenario_files import bundled_scenarios
+from roamcheck.model.papers.scenario import WORLDS
 from roamcheck.spec.properties import PROPERTIES
 from support.commands import roamcheck
 from support.stored_counts import TABLES, distinct

@@ -12,12 +12,12 @@ import pytest
 
 from roamcheck import check, load
 from roamcheck.app.pages.pubsub_presenter import PubSubPagePresenter
-from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.costs import Chain, worst_case_cost
-from roamcheck.checker.pubsub.presenter.explanations import explain_violation
-from roamcheck.checker.pubsub.presenter.trace import config_of
-from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.model.scenario import ScenarioError, parse_scenario, to_toml
+from roamcheck.checker.papers.config import make_config
+from roamcheck.checker.papers.costs import Chain, worst_case_cost
+from roamcheck.checker.papers.presenter.explanations import explain_violation
+from roamcheck.checker.papers.presenter.trace import config_of
+from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.model.papers.scenario import ScenarioError, parse_scenario, to_toml
 from roamcheck.spec.messages import EventId, SubscriberId
 from support import boxes
 from support.commands import roamcheck

@@ -7,9 +7,9 @@ import pytest
 from hypothesis import Phase, find, given, settings
 
 from roamcheck import UsageError, check, load
-from roamcheck.checker.explorer.enumeration.feasibility import all_moves_fire
-from roamcheck.model.scenario import parse_scenario
-from roamcheck.model.scenario.serializer import to_toml
+from roamcheck.checker.papers.enumeration.feasibility import all_moves_fire
+from roamcheck.model.papers.scenario import parse_scenario
+from roamcheck.model.papers.scenario.serializer import to_toml
 from roamcheck.strategies import graphs, scenarios
 
 QUICK = settings(max_examples=30, derandomize=True, database=None, deadline=None)

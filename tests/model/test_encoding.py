@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.model.encoding import (
     DIGEST,
     InvalidMessage,
@@ -18,8 +18,8 @@ from roamcheck.model.encoding import (
     message_from_data,
     to_data,
 )
-from roamcheck.model.pubsub.budget import ScenarioBudget
-from roamcheck.model.pubsub.overlay import Overlay
+from roamcheck.model.papers.budget import ScenarioBudget
+from roamcheck.model.papers.overlay import Overlay
 from roamcheck.spec.messages import (
     INFINITE,
     KINDS,

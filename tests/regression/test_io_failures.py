@@ -22,7 +22,7 @@ from roamcheck.checker.core.engines.compiled.storage import shard
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.support import system_memory
 from roamcheck.checker.core.verdicts.verdict import Violated
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.scenario_files import load_scenario
 from support.ideal_world import ideal_config
 from support.spark_cluster import processes
 

@@ -15,7 +15,7 @@ import pytest
 from roamcheck.checker.core.engines.compiled import engine as compiled
 from roamcheck.checker.core.engines.compiled.checkpoint import Checkpoint
 from roamcheck.checker.core.verdicts.verdict import Exploration
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.scenario_files import load_scenario
 from support import local_cluster
 from support.ideal_world import ideal_config
 from support.sweeps import small_plan, stable_rows, sweep_into

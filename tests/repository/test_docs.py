@@ -17,7 +17,7 @@ from doc_parts import asyncio_tutorial
 from doc_parts.transcripts import reproducible
 
 from roamcheck import check, load
-from roamcheck.model.scenario import ASSUMPTIONS, WORLDS
+from roamcheck.model.papers.scenario import ASSUMPTIONS, WORLDS
 from roamcheck.spec.properties import PROPERTIES
 
 ROOT = Path(__file__).parent.parent.parent

@@ -7,12 +7,12 @@ import pytest
 
 from roamcheck import check, load
 from roamcheck.app.commands.papers.radio_simulation import parse_config, run_experiment
-from roamcheck.checker.hunts.scenarios.hunter import Hunter
-from roamcheck.checker.hunts.scenarios.system import load_hunt
-from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.costs import worst_case_cost
-from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
-from roamcheck.checker.pubsub.variants.variant import load_variant
+from roamcheck.checker.papers.config import make_config
+from roamcheck.checker.papers.costs import worst_case_cost
+from roamcheck.checker.papers.hunts.hunter import Hunter
+from roamcheck.checker.papers.hunts.system import load_hunt
+from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.checker.papers.variants.variant import load_variant
 
 FILE = Path(__file__).parents[2] / "examples" / "variants" / "repair.py"
 BUNDLED = "mft-pubsub-r"

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import check, load
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.scenario_files import load_scenario
 
 ROOT = Path(__file__).parents[2]
 PEERS = load_scenario("peers-b")

@@ -4,7 +4,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from roamcheck.checker.explorer.enumeration.space import KINDS, ScenarioSize
+from roamcheck.checker.papers.enumeration.space import KINDS, ScenarioSize
 from roamcheck.checker.questions.checks import Enumeration
 from roamcheck.checker.questions.question import COMMAND
 from roamcheck.nodes.objects.class_layout import known_adapter

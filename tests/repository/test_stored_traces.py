@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from roamcheck import replay
-from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.pubsub.trace_format import dumps, loads
+from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.papers.trace_format import dumps, loads
 from support.figures import FIGURES, OVERLAYS
 from support.stored_counts import TABLES
 

@@ -35,7 +35,7 @@ MAKERS = {
     *("Suspected", "Unknown", "doubted"),
 }
 # Elsewhere, a UsageError is about an option. In these folders it may refuse a model.
-REFUSING_FOLDERS = ("checker/pubsub/variants/", "checker/core/networks/", "model/", "programs/")
+REFUSING_FOLDERS = ("checker/papers/variants/", "checker/core/networks/", "model/", "programs/")
 # Here, a constant that ends in advice is a message, which some other module may fill in and give.
 GUARDING_FOLDERS = ("nodes/", "model/classes/", "programs/")
 ADVICE = re.compile(r"[a-z}]; [a-z]+ ")

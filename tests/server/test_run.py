@@ -17,8 +17,8 @@ import pytest
 from roamcheck import load
 from roamcheck.app.commands.run import execute_runs
 from roamcheck.checker.logs.validation import Conformance, ValidationResult
-from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
-from roamcheck.model.scenario import Free
+from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.model.papers.scenario import Free
 from roamcheck.server.driver import RunRecord, RunTiming
 from roamcheck.server.processes import start
 

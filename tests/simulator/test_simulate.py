@@ -10,7 +10,7 @@ import pytest
 
 from roamcheck import Network, Tell, load, simulate
 from roamcheck.app.simulation import simulate_system
-from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
+from roamcheck.checker.papers.scenario_files import bundled_scenarios
 from roamcheck.simulator.timing import Timing
 from support.commands import roamcheck
 from support.stored_counts import TABLES

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 import pytest
 
-from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
+from roamcheck.checker.papers.scenario_files import bundled_scenarios
 from roamcheck.model.interface import Disabled, fire
-from roamcheck.model.scenario import parse_scenario
+from roamcheck.model.papers.scenario import parse_scenario
 from support.figures import FIGURES, follow, step_of
 from support.ideal_world import ideal_config
 

@@ -6,7 +6,7 @@ from collections import Counter
 
 import pytest
 
-from roamcheck.checker.pubsub.coverage.instrumentation import (
+from roamcheck.checker.papers.coverage.instrumentation import (
     LineRange,
     source,
     tags,

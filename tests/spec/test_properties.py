@@ -15,7 +15,7 @@ import pytest
 from roamcheck import check, load
 from roamcheck.checker.core.verdicts.verdict import Holds, Violated
 from roamcheck.model.interface import Model, PropertyKind, State
-from roamcheck.model.scenario import parse_scenario
+from roamcheck.model.papers.scenario import parse_scenario
 from roamcheck.spec import own
 from roamcheck.spec.messages import (
     LOST,

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.model.interface import State, fire
 from roamcheck.spec.algorithms import (
     alg1_mobile_clients,

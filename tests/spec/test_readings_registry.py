@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import AMENDED, NAMED_SETS, PRINTED, READINGS, ReadingError, Readings
 from support.ideal_world import ideal_config

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from roamcheck.model.pubsub.overlay import Overlay, OverlayView
+from roamcheck.model.papers.overlay import Overlay, OverlayView
 from roamcheck.spec.messages import BrokerId, Entry, FilterId, SubscriberId
 from roamcheck.spec.properties import no_routing_loop
 from roamcheck.spec.state import Broker, Subscriber

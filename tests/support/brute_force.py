@@ -12,7 +12,7 @@ from itertools import combinations, permutations, product
 
 import networkx as nx
 
-from roamcheck.checker.explorer.enumeration.space import (
+from roamcheck.checker.papers.enumeration.space import (
     CLIENT_MOVE,
     FILTER_KINDS,
     JOIN,

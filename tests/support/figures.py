@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.model.interface import Disabled, Model, State, fire, step_input
 from roamcheck.spec.messages import (
     Bmig,

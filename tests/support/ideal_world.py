@@ -2,6 +2,6 @@
 
 from functools import partial
 
-from roamcheck.checker.pubsub.config import make_config
+from roamcheck.checker.papers.config import make_config
 
 ideal_config = partial(make_config, world="ideal")

@@ -3,7 +3,7 @@
 from roamcheck.checker.core.results.recorded import replay_recording
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.loader import scenario_system
-from roamcheck.checker.pubsub.trace_format import ScenarioRecording
+from roamcheck.checker.papers.trace_format import ScenarioRecording
 
 
 def replay_parsed(recording: ScenarioRecording) -> Trace:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from roamcheck.model.interface import Disabled, Model, State, Step, StepKind, fire
-from roamcheck.model.scenario import from_data
+from roamcheck.model.papers.scenario import from_data
 from roamcheck.spec.messages import Pub
 from support.footprints import enabled
 from support.ideal_world import ideal_config

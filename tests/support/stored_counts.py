@@ -8,7 +8,7 @@ tests run only the distinct ones.
 import json
 from pathlib import Path
 
-from roamcheck.model.scenario import WORLDS
+from roamcheck.model.papers.scenario import WORLDS
 
 FOLDER = Path(__file__).parents[1] / "agreement"
 TABLES = {world: json.loads((FOLDER / f"{world}.json").read_text()) for world in WORLDS}

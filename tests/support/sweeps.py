@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 from typing import Any
 
-from roamcheck.checker.pubsub.radio import Radio
+from roamcheck.checker.papers.radio import Radio
 from roamcheck.checker.sweeps.jobs import Batch, Job, JobList
 from roamcheck.checker.sweeps.plans.rows import JobLimits
 from roamcheck.checker.sweeps.plans.scenarios.jobs import Axes, Source, plan_scenarios

@@ -10,13 +10,13 @@ from roamcheck.checker.loader import read_scenario
 from roamcheck.checker.questions.checks import Check
 
 if TYPE_CHECKING:
-    from roamcheck.checker.pubsub.config import ScenarioConfig
-    from roamcheck.checker.pubsub.costs import Cost
+    from roamcheck.checker.papers.config import ScenarioConfig
+    from roamcheck.checker.papers.costs import Cost
 
 
 def countable_config(target: str, question: Check) -> ScenarioConfig:
     """Return the target's configuration, or refuse it if its messages cannot be counted."""
-    from roamcheck.checker.pubsub.costs import require_countable_messages
+    from roamcheck.checker.papers.costs import require_countable_messages
 
     config = to_config(read_scenario(target), question)
     require_countable_messages(config)
@@ -25,7 +25,7 @@ def countable_config(target: str, question: Check) -> ScenarioConfig:
 
 def cost_record(config: ScenarioConfig, max_states: int | None) -> dict[str, Any]:
     """Return the `cost` entry of the JSON result. A null value means unbounded."""
-    from roamcheck.checker.pubsub.costs import DEFAULT_MAX_STATES, worst_case_cost
+    from roamcheck.checker.papers.costs import DEFAULT_MAX_STATES, worst_case_cost
 
     with report.progress(f"{config.scenario.name}, cost") as observe:
         result = worst_case_cost(config, max_states or DEFAULT_MAX_STATES, observe)

@@ -17,14 +17,14 @@ from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.explorer.enumeration.space import EnumerationBounds, ScenarioSize
 from roamcheck.checker.explorer.sampling import search
-from roamcheck.checker.pubsub.config import split_protocol
-from roamcheck.checker.pubsub.provenance import found_with
-from roamcheck.checker.pubsub.random_scenarios import GenerationLimits, draw_scenario
+from roamcheck.checker.papers.config import split_protocol
+from roamcheck.checker.papers.enumeration.space import EnumerationBounds, ScenarioSize
+from roamcheck.checker.papers.provenance import found_with
+from roamcheck.checker.papers.random_scenarios import GenerationLimits, draw_scenario
 from roamcheck.checker.questions.samples import Generation
-from roamcheck.model.scenario import Scenario, to_toml
-from roamcheck.model.scenario.serializer import as_json_output
+from roamcheck.model.papers.scenario import Scenario, to_toml
+from roamcheck.model.papers.scenario.serializer import as_json_output
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.protocols import PROTOCOLS
 

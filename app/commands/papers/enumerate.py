@@ -31,7 +31,7 @@ from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.core.verdicts.exit_code import worst
 from roamcheck.checker.core.verdicts.verdict import ExitCode
-from roamcheck.checker.explorer.enumeration.space import (
+from roamcheck.checker.papers.enumeration.space import (
     DEFAULT_KINDS,
     KINDS,
     LINK_KINDS,
@@ -50,9 +50,9 @@ from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
 if TYPE_CHECKING:
     from roamcheck.checker.core.system.system import System
     from roamcheck.checker.core.traces.trace import Trace
-    from roamcheck.checker.explorer.enumeration.batch import BatchSummary, ScenarioResult
-    from roamcheck.checker.pubsub.causes import Cause
-    from roamcheck.model.scenario import Scenario
+    from roamcheck.checker.papers.causes import Cause
+    from roamcheck.checker.papers.enumeration.batch import BatchSummary, ScenarioResult
+    from roamcheck.model.papers.scenario import Scenario
 
 MAX_SIZE = 99  # of each of SIZES in a generated scenario; hunts and scopes have their own limits
 MAX_CAUSES_SHOWN = 20  # JSON lists all of them
@@ -129,8 +129,8 @@ def require_few_renamings(bounds: EnumerationBounds) -> None:
 
 def generate_scenarios(question: GeneratedSizes) -> Iterator[Scenario]:
     """Yield the scenarios while showing progress. Raises BoundsError, PhraseError or Undecided."""
-    from roamcheck.checker.explorer.enumeration import generator
-    from roamcheck.checker.explorer.enumeration.constraints import parse_constraint
+    from roamcheck.checker.papers.enumeration import generator
+    from roamcheck.checker.papers.enumeration.constraints import parse_constraint
 
     bounds = to_bounds(question)
     require_few_renamings(bounds)
@@ -224,7 +224,7 @@ def run_enumeration(task: Callable[[], int], question: GeneratedSizes) -> ExitCo
     # The solver module needs Z3, so it is imported only after that check.
     from concurrent.futures.process import BrokenProcessPool
 
-    from roamcheck.checker.pubsub.solver import Undecided
+    from roamcheck.checker.papers.solver import Undecided
 
     try:
         with defer_interrupts():
@@ -245,8 +245,8 @@ def run_enumeration(task: Callable[[], int], question: GeneratedSizes) -> ExitCo
 
 def explain_empty_result(question: GeneratedSizes) -> str:
     """Return a message that names the unsatisfiable constraint or bounds."""
-    from roamcheck.checker.explorer.enumeration import generator
-    from roamcheck.checker.explorer.enumeration.constraints import parse_constraint
+    from roamcheck.checker.papers.enumeration import generator
+    from roamcheck.checker.papers.enumeration.constraints import parse_constraint
 
     bounds = to_bounds(question)
     for text in question.where:
@@ -267,8 +267,8 @@ def explain_empty_result(question: GeneratedSizes) -> str:
 def list_all(question: GeneratedSizes, out: str | None, json_to: str | None) -> None:
     """Print one line per scenario, or save each in the folder `out`, then exit."""
     from roamcheck.checker.core.storage.files import require_writable_folder, write_text
-    from roamcheck.model.scenario import to_toml
-    from roamcheck.model.scenario.serializer import as_json_output
+    from roamcheck.model.papers.scenario import to_toml
+    from roamcheck.model.papers.scenario.serializer import as_json_output
 
     lines = report.JsonLines(json_to)
     start_time = monotonic()
@@ -327,8 +327,8 @@ class Caveats:
 def check_all(question: Enumeration) -> None:
     """Check every scenario, summarize the violations by property and cause, then exit."""
     from roamcheck.checker.core.storage.files import require_writable_folder
-    from roamcheck.checker.explorer.enumeration import batch
-    from roamcheck.checker.pubsub.config import split_protocol
+    from roamcheck.checker.papers.config import split_protocol
+    from roamcheck.checker.papers.enumeration import batch
 
     lines = report.JsonLines(question.json)
     start_time = monotonic()
@@ -533,7 +533,7 @@ def with_next_step(
 
 def print_causes(totals: BatchSummary, examples: Mapping[Cause, Example]) -> None:
     """Print the smallest scenario for each distinct cause."""
-    from roamcheck.checker.pubsub.coverage.line_tags import describe
+    from roamcheck.checker.papers.coverage.line_tags import describe
 
     paths = {cause: example.path for cause, example in examples.items()}
     causes = totals.ranked_causes()

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, fields
 
 import pyarrow as pa
 
-from roamcheck.checker.pubsub.variants.variant import Variant
+from roamcheck.checker.papers.variants.variant import Variant
 from roamcheck.checker.sweeps.jobs import Job, signature
 from roamcheck.checker.sweeps.plans.grid import Point
 from roamcheck.checker.sweeps.schema import BOOKKEEPING, Row

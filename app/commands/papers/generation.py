@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING
 
 from roamcheck.app import report
 from roamcheck.app.options import given_options
-from roamcheck.checker.explorer.enumeration.space import (
+from roamcheck.checker.explorer.sampling.search import import_hypothesis_guide
+from roamcheck.checker.papers.enumeration.space import (
     KINDS,
     MERGE,
     MIGRATE,
@@ -23,13 +24,12 @@ from roamcheck.checker.explorer.enumeration.space import (
     protocol_move,
     to_scenario,
 )
-from roamcheck.checker.explorer.sampling.search import import_hypothesis_guide
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 from .enumerate import scenario_title
 
 if TYPE_CHECKING:
-    from roamcheck.model.scenario import Scenario
+    from roamcheck.model.papers.scenario import Scenario
 
 DEFAULT_MOVES = range(1, 4)  # a merge takes two: a tree must be cut first
 # Draws can repeat a scenario or run into a dead end, so there are some to spare.
@@ -130,7 +130,7 @@ def pick_from_pool(
     bounds: EnumerationBounds, *, draws: int, count: int, seed: int, hypothesis: bool
 ) -> list[Candidate]:
     """Make all `draws`, and return up to `count` distinct candidates among them."""
-    from roamcheck.checker.explorer.enumeration.drawing import Choose, draw_candidate
+    from roamcheck.checker.papers.enumeration.drawing import Choose, draw_candidate
 
     random = Random(seed)
     draw: Callable[[Choose], Candidate | None] = partial(draw_candidate, bounds=bounds)
@@ -151,7 +151,7 @@ def distinct_candidates(
     bounds: EnumerationBounds, draws: int, random: Random
 ) -> Iterator[Candidate]:
     """Yield each new candidate as soon as it is drawn."""
-    from roamcheck.checker.explorer.enumeration.drawing import draw_candidate
+    from roamcheck.checker.papers.enumeration.drawing import draw_candidate
 
     seen = set()
     for _ in range(draws):

@@ -14,9 +14,9 @@ from roamcheck.checker.core.storage.files import read_text, write_text
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.ending import Command
 from roamcheck.checker.hunts.interface import FindingFiles
-from roamcheck.checker.hunts.scenarios.findings import SeedFinding
-from roamcheck.checker.hunts.scenarios.system import HuntSystem
-from roamcheck.model.scenario import to_toml
+from roamcheck.checker.papers.hunts.findings import SeedFinding
+from roamcheck.checker.papers.hunts.system import HuntSystem
+from roamcheck.model.papers.scenario import to_toml
 
 BLAMES = {
     None: "",

@@ -10,8 +10,8 @@ import click
 
 from roamcheck.app import report
 from roamcheck.app.options import common_options, refuse
-from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
-from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Scenario
+from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.model.papers.scenario import ASSUMPTIONS, WORLDS, Scenario
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
@@ -133,7 +133,7 @@ def scenario_rows() -> list[dict[str, Any]]:
 
 
 def mutant_rows() -> list[dict[str, Any]]:
-    from roamcheck.checker.pubsub.mutants import as_rows
+    from roamcheck.checker.papers.mutants import as_rows
 
     return as_rows()
 

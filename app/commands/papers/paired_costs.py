@@ -9,8 +9,8 @@ from roamcheck.app.options import CONFIG
 from roamcheck.app.results import Reporter
 from roamcheck.checker.core.verdicts.ending import Command
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.hunts.scenarios import cost_wording
-from roamcheck.checker.hunts.scenarios.costs import UNITS
+from roamcheck.checker.papers.hunts import cost_wording
+from roamcheck.checker.papers.hunts.costs import UNITS
 from roamcheck.checker.questions.samples import Costs
 
 

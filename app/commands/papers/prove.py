@@ -35,7 +35,7 @@ from roamcheck.checker.questions.checks import Exhaustive
 from roamcheck.nodes.errors import RoamcheckError, UsageError
 
 if TYPE_CHECKING:  # the prover imports Z3, which is optional
-    from roamcheck.checker.proofs.prover import Proof
+    from roamcheck.checker.papers.proofs.prover import Proof
 
 DEFAULT_TIMEOUT = 300.0
 
@@ -183,9 +183,9 @@ def prove_all(
     protocols: tuple[str, ...], lines: report.JsonLines, options: ProveOptions
 ) -> ExitCode:
     """Prove and report the selected properties of each protocol. Raises UsageError."""
-    from roamcheck.checker.proofs import formatting, prover
-    from roamcheck.checker.proofs.unbounded.theorems import THEOREMS
-    from roamcheck.checker.pubsub.config import split_protocol
+    from roamcheck.checker.papers.config import split_protocol
+    from roamcheck.checker.papers.proofs import formatting, prover
+    from roamcheck.checker.papers.proofs.unbounded.theorems import THEOREMS
     from roamcheck.spec.readings import REPAIRED
 
     for name in options["properties"]:
@@ -256,7 +256,7 @@ def exit_code(proofs: Sequence[Proof]) -> ExitCode:
 
 def print_evidence(proofs: Sequence[Proof], has_passed: bool) -> None:
     """Print the step that breaks the worst attempt; with `-v`, a table and every such step."""
-    from roamcheck.checker.proofs import formatting
+    from roamcheck.checker.papers.proofs import formatting
 
     if report.is_verbose():
         rows = [
@@ -284,9 +284,9 @@ def next_commands(
     proofs: Sequence[Proof], files: Mapping[str, str], options: ProveOptions, seconds: float
 ) -> Iterator[Command]:
     """Yield what to do about the worst attempt. `files` has the file of each variant."""
-    from roamcheck.checker.proofs.formatting import worst_first
-    from roamcheck.checker.proofs.witness import Witness
-    from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
+    from roamcheck.checker.papers.proofs.formatting import worst_first
+    from roamcheck.checker.papers.proofs.witness import Witness
+    from roamcheck.checker.papers.scenario_files import bundled_scenarios
     from roamcheck.spec.properties import PROPERTIES
     from roamcheck.spec.protocols import OVERLAY
 
@@ -311,8 +311,8 @@ def next_commands(
 
 def compare_filters(name: str, lines: report.JsonLines) -> ExitCode:
     """Print the relations between the filters of a scenario. Raises RoamcheckError."""
-    from roamcheck.checker.proofs.filter_logic import relations
-    from roamcheck.checker.pubsub.scenario_files import load_scenario
+    from roamcheck.checker.papers.proofs.filter_logic import relations
+    from roamcheck.checker.papers.scenario_files import load_scenario
     from roamcheck.spec.filters import describe
 
     scenario = load_scenario(name)

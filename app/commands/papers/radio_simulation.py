@@ -20,11 +20,11 @@ from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.core.verdicts.failures import format_error
 from roamcheck.checker.core.verdicts.verdict import ExitCode
-from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.mutants import apply
-from roamcheck.checker.pubsub.provenance import found_with
-from roamcheck.checker.pubsub.variants.variant import Variant, is_variant_file, load_variant
-from roamcheck.model.scenario import to_toml
+from roamcheck.checker.papers.config import make_config
+from roamcheck.checker.papers.mutants import apply
+from roamcheck.checker.papers.provenance import found_with
+from roamcheck.checker.papers.variants.variant import Variant, is_variant_file, load_variant
+from roamcheck.model.papers.scenario import to_toml
 from roamcheck.nodes.errors import ModelError, RoamcheckError, UsageError
 from roamcheck.simulator.radio.experiment import Experiment, Metrics
 from roamcheck.simulator.radio.history import DeliveryFailure, failure_scenario

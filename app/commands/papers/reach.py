@@ -20,13 +20,13 @@ from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.core.verdicts.gate import Gate
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.loader import scenario_system
-from roamcheck.checker.pubsub.provenance import other_protocol
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.provenance import other_protocol
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.checker.questions.samples import Reach
 from roamcheck.nodes.errors import RoamcheckError
 
 if TYPE_CHECKING:
-    from roamcheck.checker.explorer.reach.query import ReachResult
+    from roamcheck.checker.papers.reach.query import ReachResult
 
 
 def reach_all(question: Reach) -> None:
@@ -56,7 +56,7 @@ def reach_all(question: Reach) -> None:
 
 def reach_one(name: str, question: Reach, reporter: Reporter, folder: str | None) -> ExitCode:
     """Run the query on one scenario. Bad input is reported without stopping the others."""
-    from roamcheck.checker.explorer.reach import query as search
+    from roamcheck.checker.papers.reach import query as search
 
     lines = reporter.lines
     start_time = monotonic()

@@ -13,12 +13,12 @@ from roamcheck.app.options import common_options, refuse, warn_unused
 from roamcheck.checker.core.verdicts.gate import warnings_json
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.loader import require_scenario
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.checker.questions.question import COMMAND
 from roamcheck.checker.questions.sizes import GeneratedSizes
-from roamcheck.model.scenario import to_toml
-from roamcheck.model.scenario import warnings as scenario_warnings
-from roamcheck.model.scenario.serializer import as_json_output
+from roamcheck.model.papers.scenario import to_toml
+from roamcheck.model.papers.scenario import warnings as scenario_warnings
+from roamcheck.model.papers.scenario.serializer import as_json_output
 from roamcheck.nodes.errors import RoamcheckError
 
 from .lists import list_command

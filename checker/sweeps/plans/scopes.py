@@ -17,17 +17,17 @@ from roamcheck import __version__
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.hunts.scenarios.system import review_mutants
-from roamcheck.checker.pubsub.coverage.substitution import require_unassigned
-from roamcheck.checker.pubsub.radio import Radio
-from roamcheck.checker.scopes.check import check_scopes, validate
-from roamcheck.checker.scopes.scopes import Scope, ScopesSystem, load_scopes
+from roamcheck.checker.papers.coverage.substitution import require_unassigned
+from roamcheck.checker.papers.hunts.system import review_mutants
+from roamcheck.checker.papers.radio import Radio
+from roamcheck.checker.papers.scopes.check import check_scopes, validate
+from roamcheck.checker.papers.scopes.scopes import Scope, ScopesSystem, load_scopes
 from roamcheck.checker.scopes.verdict import ListsScopes
 from roamcheck.checker.sweeps.jobs import Job, JobList, ReportsDeaths, signature
 from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.checker.sweeps.stores.store import SCOPES, Store
-from roamcheck.model.scenario import ASSUMPTIONS
+from roamcheck.model.papers.scenario import ASSUMPTIONS
 from roamcheck.nodes.errors import UsageError
 
 from .hunts.plan import LABEL_COLUMNS, labels, variant_checksums

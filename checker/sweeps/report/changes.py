@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
-from roamcheck.checker.pubsub import trace_format
-from roamcheck.checker.pubsub.presenter.scenario import describe_scenario
+from roamcheck.checker.papers import trace_format
+from roamcheck.checker.papers.presenter.scenario import describe_scenario
 from roamcheck.nodes.errors import RoamcheckError
 
 from . import overview

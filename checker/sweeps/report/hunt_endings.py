@@ -11,7 +11,7 @@ from roamcheck.checker.core.verdicts.ending import Ending, Word
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.unreached import MAX_SHOWN, Unreached
 from roamcheck.checker.hunts.cause_wording import cause_sentence
-from roamcheck.checker.hunts.scenarios.hunt import NO_LONG_RUN, misses_long_runs
+from roamcheck.checker.papers.hunts.hunt import NO_LONG_RUN, misses_long_runs
 from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
 
 from . import hunt_overview

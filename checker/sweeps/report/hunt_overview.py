@@ -14,10 +14,10 @@ from roamcheck.checker.core.verdicts.unreached import MAX_SHOWN, Unreached
 from roamcheck.checker.core.wording.display import display_heading
 from roamcheck.checker.hunts.cause_wording import cause_sentence
 from roamcheck.checker.hunts.evidence import Peaks
-from roamcheck.checker.hunts.scenarios.cost_wording import cost_sentence
-from roamcheck.checker.hunts.scenarios.hunt import NO_LONG_RUN, misses_long_runs
 from roamcheck.checker.hunts.sizes import drawn_bounds, refused_note
-from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
+from roamcheck.checker.papers.coverage.line_tags import describe, parse_citations
+from roamcheck.checker.papers.hunts.cost_wording import cost_sentence
+from roamcheck.checker.papers.hunts.hunt import NO_LONG_RUN, misses_long_runs
 from roamcheck.checker.sweeps.schema import shown_warnings
 
 from .hunt_comparison import property_sentences, rate_phrase, seeds_by_property

@@ -16,18 +16,18 @@ import pyarrow as pa
 
 from roamcheck.checker.core.verdicts.gate import warnings_json
 from roamcheck.checker.hunts.networks.settings import link_list
-from roamcheck.checker.hunts.scenarios.blame import BLAMES
-from roamcheck.checker.hunts.scenarios.confirmation import BaseOutcome, base_outcome
-from roamcheck.checker.hunts.scenarios.costs import summarize_costs
-from roamcheck.checker.hunts.scenarios.pairs import Pair
-from roamcheck.checker.pubsub import trace_format
-from roamcheck.checker.pubsub.coverage.line_coverage import printed_lines
-from roamcheck.checker.pubsub.presenter.scenario import describe_scenario
+from roamcheck.checker.papers import trace_format
+from roamcheck.checker.papers.coverage.line_coverage import printed_lines
+from roamcheck.checker.papers.hunts.blame import BLAMES
+from roamcheck.checker.papers.hunts.confirmation import BaseOutcome, base_outcome
+from roamcheck.checker.papers.hunts.costs import summarize_costs
+from roamcheck.checker.papers.hunts.pairs import Pair
+from roamcheck.checker.papers.presenter.scenario import describe_scenario
 from roamcheck.checker.sweeps.plans.hunts.bases import base_number
 from roamcheck.checker.sweeps.plans.hunts.results import tally
 from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.checker.sweeps.stores.store import HUNT, Store
-from roamcheck.model.scenario.parser import parse_scenario
+from roamcheck.model.papers.scenario.parser import parse_scenario
 from roamcheck.nodes.errors import RoamcheckError
 
 from . import queries

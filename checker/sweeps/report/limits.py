@@ -10,7 +10,7 @@ from roamcheck.checker.core.support.facts import Fact
 from roamcheck.checker.core.support.text import ITEM
 from roamcheck.checker.core.wording.closing import LABEL_WIDTH
 from roamcheck.checker.core.wording.display import display_heading
-from roamcheck.checker.pubsub.presenter.labels import IN_FLIGHT, NOTICES
+from roamcheck.checker.papers.presenter.labels import IN_FLIGHT, NOTICES
 from roamcheck.model.worlds import WORLDS
 
 MAX_NAMED = 3

@@ -36,8 +36,8 @@ from roamcheck.checker.sweeps.stores.parquet import read_rows, to_table
 from roamcheck.checker.sweeps.stores.storage import LocalStore, RemoteStore, Store, open_store
 from roamcheck.checker.sweeps.stores.store import CURRENT_FORMATS, DEVIATIONS, LOG, MANIFEST, SCOPES
 from roamcheck.model import formats
-from roamcheck.model.scenario import WORLDS, Assumptions
-from roamcheck.model.scenario.data import BROKERS_APART
+from roamcheck.model.papers.scenario import WORLDS, Assumptions
+from roamcheck.model.papers.scenario.data import BROKERS_APART
 
 from .overview import SETTINGS
 

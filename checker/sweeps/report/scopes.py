@@ -16,8 +16,8 @@ from typing import Any
 from roamcheck.checker.core.results.result import display_status
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.gate import NOT_STRICT
-from roamcheck.checker.hunts.scenarios.blame import BLAMES
-from roamcheck.checker.pubsub.presenter.scenario import describe_scenario
+from roamcheck.checker.papers.hunts.blame import BLAMES
+from roamcheck.checker.papers.presenter.scenario import describe_scenario
 from roamcheck.checker.sweeps.plans.scopes import file_stem, finding_files, record_of
 from roamcheck.checker.sweeps.schema import (
     JobRow,
@@ -27,7 +27,7 @@ from roamcheck.checker.sweeps.schema import (
     shown_warnings,
 )
 from roamcheck.checker.sweeps.stores.store import SCOPES, Store
-from roamcheck.model.scenario.parser import parse_scenario
+from roamcheck.model.papers.scenario.parser import parse_scenario
 
 from .hunts import NAMES, example_network, recorded_variant_file
 from .kinds import (

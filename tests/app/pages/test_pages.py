@@ -29,8 +29,8 @@ from roamcheck.checker.core.results.replay import Execution, build_trace
 from roamcheck.checker.core.verdicts.verdict import Violated
 from roamcheck.checker.explorer.outlook import Lookahead, Prospect
 from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
-from roamcheck.checker.pubsub.presenter.explanations import EXPLAINERS, explain_violation
-from roamcheck.checker.pubsub.presenter.trace import config_of
+from roamcheck.checker.papers.presenter.explanations import EXPLAINERS, explain_violation
+from roamcheck.checker.papers.presenter.trace import config_of
 from roamcheck.model.interface import Disabled, Model, fire
 from roamcheck.spec.properties import PROPERTIES
 from support.networks import Lamp

@@ -9,7 +9,7 @@ from importlib.util import find_spec
 import pytest
 
 from roamcheck import check, replay
-from roamcheck.model.scenario.parser import parse_scenario
+from roamcheck.model.papers.scenario.parser import parse_scenario
 
 HEAD = """
 import pytest

@@ -13,7 +13,7 @@ from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.core.support.options import SamplingOptions
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.verdict import HoldsWithin, Unknown
-from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
+from roamcheck.checker.papers.scenario_files import bundled_scenarios
 
 pytest_plugins = ["pytester"]
 

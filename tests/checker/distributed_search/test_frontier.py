@@ -32,7 +32,7 @@ from roamcheck.checker.distributed_search.codec import ValueCodec
 from roamcheck.checker.distributed_search.cycles import reversible_changes
 from roamcheck.checker.distributed_search.expander import Expander, change_id
 from roamcheck.checker.distributed_search.replica import Replica
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.model.interface import Layout, Model, Predicate, Property, PropertyKind, SlotSpec
 from roamcheck.nodes.values.identity import clear_cache
 from roamcheck.nodes.violation import Violation

@@ -13,16 +13,16 @@ import pytest
 from roamcheck import check, load
 from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.verdicts.verdict import Violated
-from roamcheck.checker.explorer.enumeration.constraints import PhraseError, parse_constraint
-from roamcheck.checker.explorer.enumeration.drawing import draw_candidate
-from roamcheck.checker.explorer.enumeration.generator import (
+from roamcheck.checker.papers.enumeration.constraints import PhraseError, parse_constraint
+from roamcheck.checker.papers.enumeration.drawing import draw_candidate
+from roamcheck.checker.papers.enumeration.generator import (
     ScenarioEncoding,
     enumerate_scenarios,
     estimate,
     is_satisfiable,
     overlays,
 )
-from roamcheck.checker.explorer.enumeration.space import (
+from roamcheck.checker.papers.enumeration.space import (
     CLIENT_MOVE,
     DURABLE,
     JOIN,
@@ -42,7 +42,7 @@ from roamcheck.checker.explorer.enumeration.space import (
     to_scenario,
 )
 from roamcheck.model.interface import Predicate, Property, PropertyKind
-from roamcheck.model.scenario import parse_scenario, to_toml
+from roamcheck.model.papers.scenario import parse_scenario, to_toml
 from roamcheck.nodes.violation import Violation
 from support import brute_force
 from support.ideal_world import ideal_config

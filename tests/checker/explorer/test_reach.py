@@ -7,18 +7,18 @@ from collections import deque
 import pytest
 import z3
 
-from roamcheck.checker.explorer.reach.conditions import (
+from roamcheck.checker.papers.config import ScenarioConfig
+from roamcheck.checker.papers.reach.conditions import (
     REACHED,
     ReachConditionError,
     advance_monitor,
     parse_condition,
     steps_until_reached,
 )
-from roamcheck.checker.explorer.reach.interleavings import InterleavingSearch, RecordedRun, RunEvent
-from roamcheck.checker.explorer.reach.query import NOT_FOUND, REACHABLE, UNREACHABLE, reach
-from roamcheck.checker.pubsub.config import ScenarioConfig
-from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.pubsub.trace_format import loads
+from roamcheck.checker.papers.reach.interleavings import InterleavingSearch, RecordedRun, RunEvent
+from roamcheck.checker.papers.reach.query import NOT_FOUND, REACHABLE, UNREACHABLE, reach
+from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.papers.trace_format import loads
 from roamcheck.model.interface import Disabled, fire
 from support.ideal_world import ideal_config
 from support.recordings import replay_parsed

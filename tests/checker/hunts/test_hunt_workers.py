@@ -21,9 +21,9 @@ from roamcheck.checker.hunts.networks.counterexamples import shrinking
 from roamcheck.checker.hunts.networks.graph_hunter import GraphHunter
 from roamcheck.checker.hunts.networks.search import GraphSearch
 from roamcheck.checker.hunts.networks.system import load_network_hunt
-from roamcheck.checker.hunts.scenarios.findings import ScenarioHunter
-from roamcheck.checker.hunts.scenarios.search import HuntSearch
-from roamcheck.checker.hunts.scenarios.system import load_hunt
+from roamcheck.checker.papers.hunts.findings import ScenarioHunter
+from roamcheck.checker.papers.hunts.search import HuntSearch
+from roamcheck.checker.papers.hunts.system import load_hunt
 from support.contract import MUTANT
 
 VARIANT = """

@@ -9,8 +9,9 @@ from itertools import product
 
 import pytest
 
-from roamcheck.checker.proofs import arrow_links
-from roamcheck.checker.proofs.arrow_links import (
+from roamcheck.checker.papers.mutants import apply
+from roamcheck.checker.papers.proofs import arrow_links
+from roamcheck.checker.papers.proofs.arrow_links import (
     ARROW,
     LinkEnd,
     link_end,
@@ -20,10 +21,9 @@ from roamcheck.checker.proofs.arrow_links import (
     violated_broker_conjunct,
     violated_link_conjunct,
 )
-from roamcheck.checker.proofs.induction import InductionResult
-from roamcheck.checker.proofs.symbolic import Oracle
-from roamcheck.checker.pubsub.mutants import apply
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.proofs.induction import InductionResult
+from roamcheck.checker.papers.proofs.symbolic import Oracle
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.spec.messages import LOST, BrokerId, SubscriberId, Timestamp
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS

@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from roamcheck.checker.proofs import arrow_links, next_hops, prover, transfer, witness
-from roamcheck.checker.proofs.unbounded.refinement_check import Refinement
-from roamcheck.checker.proofs.unbounded.step_check import StepCheck
+from roamcheck.checker.papers.proofs import arrow_links, next_hops, prover, transfer, witness
+from roamcheck.checker.papers.proofs.unbounded.refinement_check import Refinement
+from roamcheck.checker.papers.proofs.unbounded.step_check import StepCheck
 from roamcheck.spec.repaired import mftr_alg2_events
 from support.commands import roamcheck
 

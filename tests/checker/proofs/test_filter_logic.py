@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcheck.checker.proofs.filter_logic import (
+from roamcheck.checker.papers.proofs.filter_logic import (
     covers,
     find_event,
     number_between,

@@ -9,9 +9,9 @@ import pytest
 from hypothesis import HealthCheck, given
 from hypothesis import strategies as st
 
-from roamcheck.checker.proofs import induction, prover
-from roamcheck.checker.proofs.formatting import as_record
-from roamcheck.checker.proofs.induction import (
+from roamcheck.checker.papers.proofs import induction, prover
+from roamcheck.checker.papers.proofs.formatting import as_record
+from roamcheck.checker.papers.proofs.induction import (
     MONOTONE,
     ONE_NEXT_HOP,
     TIMESTAMP_BOUND,
@@ -19,7 +19,7 @@ from roamcheck.checker.proofs.induction import (
     induct,
     step_violations,
 )
-from roamcheck.checker.proofs.prover import (
+from roamcheck.checker.papers.proofs.prover import (
     NOT_INDUCTIVE,
     PROVABLE,
     PROVED,
@@ -28,12 +28,12 @@ from roamcheck.checker.proofs.prover import (
     Prover,
     select_readings,
 )
-from roamcheck.checker.proofs.symbolic import Oracle, SymbolicInt, concrete, paths
-from roamcheck.checker.proofs.universe import B1, B2, B3, LocalStep, Universe
-from roamcheck.checker.proofs.witness import Witness, find_witnesses
-from roamcheck.checker.pubsub.solver import Undecided
+from roamcheck.checker.papers.proofs.symbolic import Oracle, SymbolicInt, concrete, paths
+from roamcheck.checker.papers.proofs.universe import B1, B2, B3, LocalStep, Universe
+from roamcheck.checker.papers.proofs.witness import Witness, find_witnesses
+from roamcheck.checker.papers.solver import Undecided
 from roamcheck.model.interface import Disabled, StepContext, fire
-from roamcheck.model.pubsub.properties import predicates
+from roamcheck.model.papers.properties import predicates
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS, PRINTED
 from support.commands import roamcheck
@@ -273,7 +273,7 @@ def test_client_messages_preserve_well_formed_and_timestamp_invariants(bounded):
 def test_a_mutant_that_breaks_a_local_property_has_a_counterexample(
     mutant, steps, name, violates_property
 ):
-    from roamcheck.checker.pubsub.mutants import apply
+    from roamcheck.checker.papers.mutants import apply
 
     u = Universe(PROTOCOLS["mft-pubsub"], PRINTED, {}, apply(mutant), name == TIMESTAMP_BOUND)
     result = induct(restricted_to(u, *steps), (name,))

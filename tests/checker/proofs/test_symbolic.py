@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcheck.checker.proofs.symbolic import (
+from roamcheck.checker.papers.proofs.symbolic import (
     Infeasible,
     Lazy,
     Oracle,

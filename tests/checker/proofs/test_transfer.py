@@ -4,10 +4,10 @@ import json
 
 import pytest
 
-from roamcheck.checker.proofs import arrow_links, prover, transfer, witness
-from roamcheck.checker.proofs.unbounded import refinement_check, step_check
-from roamcheck.checker.proofs.unbounded.theorems import ASSUMPTIONS, THEOREMS
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.proofs import arrow_links, prover, transfer, witness
+from roamcheck.checker.papers.proofs.unbounded import refinement_check, step_check
+from roamcheck.checker.papers.proofs.unbounded.theorems import ASSUMPTIONS, THEOREMS
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.spec.repaired.state import ArrowBroker
 from support.commands import roamcheck
 

@@ -8,9 +8,9 @@ import pytest
 
 from roamcheck import check, load, replay
 from roamcheck.app.pages.export import view_of
-from roamcheck.checker.pubsub.presenter.brief import TOPICS
-from roamcheck.checker.pubsub.presenter.folding import rows
-from roamcheck.checker.pubsub.presenter.trace import executed_lines
+from roamcheck.checker.papers.presenter.brief import TOPICS
+from roamcheck.checker.papers.presenter.folding import rows
+from roamcheck.checker.papers.presenter.trace import executed_lines
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec.properties import PROPERTIES
 from support.commands import roamcheck

@@ -7,10 +7,10 @@ import pytest
 
 import roamcheck
 from roamcheck import Link, ModelError, variant
-from roamcheck.checker.hunts.scenarios.monitor import Monitor
-from roamcheck.checker.pubsub.variants.set_orders import in_order
-from roamcheck.checker.pubsub.variants.supervision import storable
-from roamcheck.model.pubsub.own_properties import arguments_of, touching
+from roamcheck.checker.papers.hunts.monitor import Monitor
+from roamcheck.checker.papers.variants.set_orders import in_order
+from roamcheck.checker.papers.variants.supervision import storable
+from roamcheck.model.papers.own_properties import arguments_of, touching
 from roamcheck.spec.messages import PubFor
 from roamcheck.spec.state import Broker, Subscriber
 

@@ -10,12 +10,12 @@ from typing import Any
 
 import pytest
 
-from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.costs import Chain, Cost, worst_case_cost
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.config import make_config
+from roamcheck.checker.papers.costs import Chain, Cost, worst_case_cost
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.model.interface import Disabled, Model, Step, StepKind, fire
-from roamcheck.model.pubsub.build import build
-from roamcheck.model.scenario import Scenario, from_data
+from roamcheck.model.papers.build import build
+from roamcheck.model.papers.scenario import Scenario, from_data
 from roamcheck.nodes.errors import UsageError
 from support.endings import flat
 
@@ -204,7 +204,7 @@ def test_worst_case_message_cost_is_unknown_if_a_step_raises(
         model = build(world, properties)
         return replace(model, steps=(Step("break", (), StepKind.PROTOCOL, lambda at: 1 / 0),))
 
-    monkeypatch.setattr("roamcheck.checker.pubsub.costs.build", broken)
+    monkeypatch.setattr("roamcheck.checker.papers.costs.build", broken)
     result = worst_case_cost(make_config(load_scenario("client-migration")))
     assert str(result).startswith("a step fails: break()")
 

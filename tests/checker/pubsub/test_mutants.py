@@ -10,9 +10,9 @@ from hunt_mutants import bundled_config, find_kill, is_killed
 
 from roamcheck.checker.core.engines.compiled import engine as compiled
 from roamcheck.checker.core.search import reference
-from roamcheck.checker.pubsub.coverage.guards import guards
-from roamcheck.checker.pubsub.coverage.instrumentation import LineRange, source, tags
-from roamcheck.checker.pubsub.mutants import (
+from roamcheck.checker.papers.coverage.guards import guards
+from roamcheck.checker.papers.coverage.instrumentation import LineRange, source, tags
+from roamcheck.checker.papers.mutants import (
     FAULTS,
     KILLS,
     MUTANTS,
@@ -24,7 +24,7 @@ from roamcheck.checker.pubsub.mutants import (
     mutated_source,
     protocols_of,
 )
-from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
+from roamcheck.checker.papers.scenario_files import bundled_scenarios
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import ALGORITHMS, OVERLAY
 from support.stored_counts import TABLES, distinct
@@ -181,7 +181,7 @@ def test_harmless_mutant_is_not_killed() -> None:
     )
     known = {**MUTANTS, harmless.name: harmless}
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("roamcheck.checker.pubsub.mutants.MUTANTS", known)
+        patch.setattr("roamcheck.checker.papers.mutants.MUTANTS", known)
         for property_ in ("routing-converged", "no-routing-loop", "well-formed", "step-failed"):
             assert not is_killed(
                 harmless, Kill("client-migration", "phoenix", "printed", property_)

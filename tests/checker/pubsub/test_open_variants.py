@@ -378,7 +378,7 @@ def test_declarations_reach_a_process_without_the_file(tmp_path):
     source.unlink()
     script = """
 import pickle, sys, roamcheck
-from roamcheck.checker.pubsub.normal.numbers import field_walks
+from roamcheck.checker.papers.normal.numbers import field_walks
 protocol = pickle.load(sys.stdin.buffer)
 print([field_walks(cls)[-1][0] for cls in protocol.extension.classes])
 result = roamcheck.check(roamcheck.load("small.toml", protocol=protocol))

@@ -12,10 +12,10 @@ import pytest
 from roamcheck import check, load, replay
 from roamcheck.app.commands.interactive_replay import Session
 from roamcheck.checker.core.presenter import export
-from roamcheck.checker.pubsub.config import KNOWN_READINGS
-from roamcheck.checker.pubsub.presenter.trace import executed_lines
-from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
-from roamcheck.model.scenario import parse_scenario
+from roamcheck.checker.papers.config import KNOWN_READINGS
+from roamcheck.checker.papers.presenter.trace import executed_lines
+from roamcheck.checker.papers.scenario_files import bundled_scenarios
+from roamcheck.model.papers.scenario import parse_scenario
 from roamcheck.spec.messages import UNKNOWN
 from roamcheck.spec.protocols import PROTOCOLS
 

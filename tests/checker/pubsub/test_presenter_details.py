@@ -8,8 +8,8 @@ from types import SimpleNamespace
 
 from roamcheck import replay
 from roamcheck.checker.core.traces.fates import DELIVERED, DROPPED
-from roamcheck.checker.pubsub.presenter.explanations import explain_violation
-from roamcheck.checker.pubsub.presenter.trace import config_of, track_heartbeats
+from roamcheck.checker.papers.presenter.explanations import explain_violation
+from roamcheck.checker.papers.presenter.trace import config_of, track_heartbeats
 from roamcheck.spec.heartbeats import Heartbeat
 from roamcheck.spec.properties import timestamp_bound
 

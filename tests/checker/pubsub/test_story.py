@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from roamcheck import check, hunt, load, replay, variant
-from roamcheck.checker.pubsub.presenter import story as stories
-from roamcheck.checker.pubsub.presenter.trace import config_of
-from roamcheck.model.scenario.parser import parse_scenario
+from roamcheck.checker.papers.presenter import story as stories
+from roamcheck.checker.papers.presenter.trace import config_of
+from roamcheck.model.papers.scenario.parser import parse_scenario
 from roamcheck.spec.repaired import mftr_alg2_events
 
 TRACES = Path(__file__).parents[3] / "traces"

@@ -16,8 +16,8 @@ from hypothesis import strategies as st
 from roamcheck import check
 from roamcheck.checker.core.results.replay import Execution, build_trace
 from roamcheck.checker.loader import scenario_system
-from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
-from roamcheck.checker.pubsub.trace_format import (
+from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.checker.papers.trace_format import (
     ARGUMENTS,
     FORMAT,
     MAX_BYTES,

@@ -8,8 +8,8 @@ import pytest
 from roamcheck import Network, Node, UsageError, hunt, load
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.graphs.readers.reading import read_topology
-from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.model.scenario import ScenarioError, parse_scenario
+from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.model.papers.scenario import ScenarioError, parse_scenario
 
 CHOICES = """
 format = "roamcheck-scenario/1"

@@ -9,7 +9,7 @@ import pytest
 
 import roamcheck
 from roamcheck import ModelError, Note, variant
-from roamcheck.checker.pubsub.variants.linking import LinkedVariant
+from roamcheck.checker.papers.variants.linking import LinkedVariant
 from roamcheck.spec.algorithms import alg1_mobile_clients, alg2_replay, clients
 from roamcheck.spec.algorithms.clients import ClientReaction
 from roamcheck.spec.messages import EventId, Pub, Rep

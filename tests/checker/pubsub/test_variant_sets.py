@@ -12,8 +12,8 @@ from string import ascii_lowercase
 import pytest
 
 import roamcheck
-from roamcheck.checker.pubsub.variants.starter import starter
-from roamcheck.checker.pubsub.variants.variant import load_variant
+from roamcheck.checker.papers.variants.starter import starter
+from roamcheck.checker.papers.variants.variant import load_variant
 from roamcheck.spec.algorithms import alg6_bmig
 from roamcheck.spec.protocols import ALGORITHMS
 from support.commands import roamcheck as command

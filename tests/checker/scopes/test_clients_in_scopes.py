@@ -7,9 +7,9 @@ import pytest
 
 import roamcheck
 from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.pubsub.normal.form import SOME_BROKER, Reduction
-from roamcheck.checker.scopes.scopes import load_scopes
-from roamcheck.checker.scopes.search import ScopeSearch
+from roamcheck.checker.papers.normal.form import SOME_BROKER, Reduction
+from roamcheck.checker.papers.scopes.scopes import load_scopes
+from roamcheck.checker.papers.scopes.search import ScopeSearch
 from roamcheck.spec.algorithms.clients import ClientReaction
 from roamcheck.spec.messages import Mig, Pub
 from roamcheck.spec.repaired import mftr_alg1_turns as turns

@@ -3,7 +3,7 @@
 import pytest
 
 import roamcheck
-from roamcheck.checker.pubsub.mutants import MUTANTS
+from roamcheck.checker.papers.mutants import MUTANTS
 
 SCOPES = {  # a scope of two brokers that shows each mutant
     "mftr-1-l20-forgets-unnumbered": {"pending": 2},

@@ -8,9 +8,9 @@ from dataclasses import replace
 import pytest
 
 from roamcheck.checker.core.search.normal_form import NormalForm
-from roamcheck.checker.hunts.scenarios.hunt import make_hunt
-from roamcheck.checker.hunts.scenarios.hunter import Hunter
-from roamcheck.checker.pubsub.normal.form import READS_RECORDS, EventRules, Marks
+from roamcheck.checker.papers.hunts.hunt import make_hunt
+from roamcheck.checker.papers.hunts.hunter import Hunter
+from roamcheck.checker.papers.normal.form import READS_RECORDS, EventRules, Marks
 from roamcheck.spec.state import Publisher, Subscriber
 
 pytestmark = pytest.mark.in_ci

@@ -10,12 +10,12 @@ import pytest
 import roamcheck
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.hunts.scenarios.hunter import Hunter
-from roamcheck.checker.scopes.scopes import load_scopes
-from roamcheck.checker.scopes.search import ScopeSearch
+from roamcheck.checker.papers.hunts.hunter import Hunter
+from roamcheck.checker.papers.scopes.scopes import load_scopes
+from roamcheck.checker.papers.scopes.search import ScopeSearch
 from roamcheck.model.compiler.layout import BUDGET, GROUND
 from roamcheck.model.interface import Disabled, Footprint, fire
-from roamcheck.model.pubsub.build import build
+from roamcheck.model.papers.build import build
 from roamcheck.spec.messages import Ack, Frame
 from roamcheck.spec.repaired.frames import Line
 from roamcheck.spec.repaired.mftr_alg2_events import on_pub_of_publisher

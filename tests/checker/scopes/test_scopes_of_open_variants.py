@@ -8,7 +8,7 @@ import pytest
 
 import roamcheck
 from roamcheck import Link, SequenceNumber, SortedSet, variant
-from roamcheck.checker.pubsub.normal.form import Reduction
+from roamcheck.checker.papers.normal.form import Reduction
 from roamcheck.spec.messages import BrokerId, EventId, Mig, Pub, SubscriberId
 from roamcheck.spec.repaired import mftr_alg3_filters
 from roamcheck.spec.repaired.state import ArrowBroker

@@ -3,7 +3,7 @@
 import pytest
 
 import roamcheck
-from roamcheck.checker.pubsub.normal.form import Reduction
+from roamcheck.checker.papers.normal.form import Reduction
 
 HEADER = """
 import functools, logging

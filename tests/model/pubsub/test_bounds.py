@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from roamcheck.model.pubsub.bounds import possible_parents
+from roamcheck.model.papers.bounds import possible_parents
 from roamcheck.spec.messages import BrokerId
 from support.runs import CHAIN, TWO, Run
 

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
 from roamcheck.spec.protocols import PROTOCOLS
 from support.footprints import check_walk, walk

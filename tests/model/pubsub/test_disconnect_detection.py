@@ -11,9 +11,9 @@ from roamcheck import check, load, replay
 from roamcheck.checker.core.engines.compiled import engine as compiled
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.verdicts.verdict import Violated
-from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.pubsub.trace_format import loads
-from roamcheck.model.scenario import as_data, from_data
+from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.papers.trace_format import loads
+from roamcheck.model.papers.scenario import as_data, from_data
 from roamcheck.spec.messages import Pub
 from roamcheck.spec.protocols import PROTOCOLS
 from support.ideal_world import ideal_config

@@ -11,10 +11,10 @@ import pytest
 
 from roamcheck import check, load
 from roamcheck.checker.core.verdicts.verdict import Violated
-from roamcheck.checker.pubsub.config import unsupported_moves
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.config import unsupported_moves
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.model.interface import Model, State, StepKind, fire
-from roamcheck.model.pubsub.build import is_budget_spent
+from roamcheck.model.papers.build import is_budget_spent
 from roamcheck.spec.messages import Filters, Mig, Rep, Sub, Uns
 from roamcheck.spec.protocols import PROTOCOLS
 from support.footprints import enabled, walk

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.model.interface import (
     NO_HINTS,
     Disabled,
@@ -24,7 +24,7 @@ from roamcheck.model.interface import (
     StepKind,
     step_input,
 )
-from roamcheck.model.scenario import ScenarioMove
+from roamcheck.model.papers.scenario import ScenarioMove
 from support.footprints import ContractViolation, action_name, check_step, check_walk, enabled, walk
 from support.ideal_world import ideal_config
 

@@ -6,9 +6,9 @@ import pytest
 
 from roamcheck import check, load
 from roamcheck.checker.core.engines.compiled import engine as compiled
-from roamcheck.checker.pubsub.config import make_config
+from roamcheck.checker.papers.config import make_config
 from roamcheck.model.interface import Disabled, fire
-from roamcheck.model.scenario import from_data, parse_scenario, to_toml, warnings
+from roamcheck.model.papers.scenario import from_data, parse_scenario, to_toml, warnings
 from support.commands import roamcheck
 from support.footprints import check_walk, walk
 from support.independence import check_commute, check_permanent_guards, independent

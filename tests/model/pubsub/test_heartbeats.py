@@ -13,26 +13,26 @@ import pytest
 
 from roamcheck import Result, check, load
 from roamcheck.checker.core.verdicts.verdict import Violated
-from roamcheck.checker.explorer.enumeration.generator import enumerate_scenarios
-from roamcheck.checker.explorer.enumeration.space import (
+from roamcheck.checker.papers.config import make_config
+from roamcheck.checker.papers.enumeration.generator import enumerate_scenarios
+from roamcheck.checker.papers.enumeration.space import (
     HEARTBEAT_KINDS,
     EnumerationBounds,
     ScenarioSize,
     to_scenario,
 )
-from roamcheck.checker.proofs.induction import InductionResult
-from roamcheck.checker.proofs.next_hops import (
+from roamcheck.checker.papers.proofs.induction import InductionResult
+from roamcheck.checker.papers.proofs.next_hops import (
     CASES,
     NO_HOP_CYCLE,
     RANK_ORDER,
     RECEIVE_HEARTBEAT,
     induct,
 )
-from roamcheck.checker.proofs.symbolic import Oracle
-from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.checker.papers.proofs.symbolic import Oracle
+from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.model.interface import Disabled, State, StepKind, fire
-from roamcheck.model.scenario import (
+from roamcheck.model.papers.scenario import (
     Free,
     Heartbeats,
     Scenario,

@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from roamcheck.checker.pubsub.config import ScenarioConfig
-from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.checker.papers.config import ScenarioConfig
+from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.model.interface import Model, StepKind, fire
-from roamcheck.model.pubsub.build import build
-from roamcheck.model.pubsub.world import World
+from roamcheck.model.papers.build import build
+from roamcheck.model.papers.world import World
 from roamcheck.nodes.interface import NodeState
 from roamcheck.spec.messages import Pub, PubFor, Sub
 from roamcheck.spec.protocols import PROTOCOLS

@@ -12,8 +12,8 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from roamcheck.model.interface import Disabled, Model, fire
-from roamcheck.model.pubsub.overlay import Overlay, link
-from roamcheck.model.scenario import from_data
+from roamcheck.model.papers.overlay import Overlay, link
+from roamcheck.model.papers.scenario import from_data
 from support.ideal_world import ideal_config
 from support.profiles import examples
 

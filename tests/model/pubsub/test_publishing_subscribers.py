@@ -6,7 +6,7 @@ import pytest
 
 from roamcheck import check, load
 from roamcheck.checker.core.verdicts.verdict import Violated
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.nodes.interface import Note
 from roamcheck.spec.messages import Entry, Pub
 from roamcheck.spec.protocols import PROTOCOLS

@@ -12,10 +12,10 @@ from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.verdicts.vacuity import explore_with_vacuity
 from roamcheck.checker.core.verdicts.verdict import Exploration, Holds, Unknown, Violated
 from roamcheck.checker.loader import scenario_system
-from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.config import make_config
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.model.interface import Predicate, Property, PropertyKind
-from roamcheck.model.scenario import from_data
+from roamcheck.model.papers.scenario import from_data
 from support.runs import Run
 from support.toys import ping_pong
 

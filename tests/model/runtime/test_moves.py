@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.config import make_config
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.model.network import Change
-from roamcheck.model.pubsub.initial import initial_state
+from roamcheck.model.papers.initial import initial_state
 from roamcheck.model.runtime.environment import Environment, local_change
 from roamcheck.model.runtime.moves import RuntimeMove, runtime_moves
 

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from roamcheck.model.scenario import (
+from roamcheck.model.papers.scenario import (
     Expectation,
     Expected,
     Scenario,

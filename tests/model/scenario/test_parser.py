@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcheck.model.scenario import (
+from roamcheck.model.papers.scenario import (
     FORMAT,
     MESSAGE_KINDS,
     MOVES,

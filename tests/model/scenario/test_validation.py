@@ -4,8 +4,8 @@ import math
 
 import pytest
 
-from roamcheck.model.scenario import Free, Scenario, ScenarioMove, parse_scenario, warnings
-from roamcheck.model.scenario.validation import log10_interleavings
+from roamcheck.model.papers.scenario import Free, Scenario, ScenarioMove, parse_scenario, warnings
+from roamcheck.model.papers.scenario.validation import log10_interleavings
 
 EXAMPLE = """\
 format = "roamcheck-scenario/1"

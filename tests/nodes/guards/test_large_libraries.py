@@ -6,7 +6,7 @@ import networkx as nx
 import pytest
 
 from roamcheck import Inject, Network, Node, check
-from roamcheck.checker.pubsub.variants.set_orders import fix_set_order
+from roamcheck.checker.papers.variants.set_orders import fix_set_order
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.nodes.guards.sets import flow, taints
 

@@ -7,7 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.simulator.radio.history import Attachment, DeliveryFailure, failure_scenario
 
 BROKERS = ["b1", "b2", "b3"]

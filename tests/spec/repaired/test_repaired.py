@@ -10,8 +10,8 @@ import pytest
 
 from roamcheck import check, load
 from roamcheck.checker.core.verdicts.verdict import Holds
-from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.model.scenario import Scenario, ScenarioMove, ScenarioPublisher
+from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.model.papers.scenario import Scenario, ScenarioMove, ScenarioPublisher
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.readings import REPAIRED

@@ -22,10 +22,10 @@ from typing import Any, Final
 
 from roamcheck import __version__
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.hunts.scenarios.hunt import Hunt
-from roamcheck.checker.hunts.scenarios.pairs import MessageSize
-from roamcheck.checker.hunts.scenarios.system import load_hunt, require_base, review_mutants
-from roamcheck.checker.pubsub.coverage.substitution import require_unassigned
+from roamcheck.checker.papers.coverage.substitution import require_unassigned
+from roamcheck.checker.papers.hunts.hunt import Hunt
+from roamcheck.checker.papers.hunts.pairs import MessageSize
+from roamcheck.checker.papers.hunts.system import load_hunt, require_base, review_mutants
 from roamcheck.checker.sweeps.jobs import Batch, Job, JobList, signature
 from roamcheck.checker.sweeps.plans.rows import JobLimits
 from roamcheck.checker.sweeps.plans.scenarios.jobs import Axes, config_to_json, load_protocols

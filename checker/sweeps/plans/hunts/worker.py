@@ -15,12 +15,12 @@ from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.hunts.evidence import Evidence, RunFacts, identity
 from roamcheck.checker.hunts.interface import F, Failure, HuntRun, R, SeedHunter
-from roamcheck.checker.hunts.scenarios.blame import own_failures
-from roamcheck.checker.hunts.scenarios.findings import ScenarioHunter, SeedFinding
-from roamcheck.checker.hunts.scenarios.hunt import Hunt
-from roamcheck.checker.hunts.scenarios.hunter import Hunter
-from roamcheck.checker.hunts.scenarios.pairs import MessageSize, Pairing
-from roamcheck.checker.hunts.scenarios.runs import BrokerRun
+from roamcheck.checker.papers.hunts.blame import own_failures
+from roamcheck.checker.papers.hunts.findings import ScenarioHunter, SeedFinding
+from roamcheck.checker.papers.hunts.hunt import Hunt
+from roamcheck.checker.papers.hunts.hunter import Hunter
+from roamcheck.checker.papers.hunts.pairs import MessageSize, Pairing
+from roamcheck.checker.papers.hunts.runs import BrokerRun
 from roamcheck.checker.sweeps.jobs import Job, ReportsDeaths, SharesSetup, run_job
 from roamcheck.checker.sweeps.plans.rows import (
     DEFAULTS,
@@ -32,7 +32,7 @@ from roamcheck.checker.sweeps.plans.rows import (
 )
 from roamcheck.checker.sweeps.plans.scenarios.worker import worker_caches
 from roamcheck.checker.sweeps.schema import JobRow, Row, VerdictEntry
-from roamcheck.model.scenario import to_toml
+from roamcheck.model.papers.scenario import to_toml
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.notices import Notice
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS

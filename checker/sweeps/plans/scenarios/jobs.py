@@ -9,16 +9,16 @@ from itertools import product
 from typing import Any
 
 from roamcheck import __version__
-from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
-from roamcheck.checker.pubsub.coverage.substitution import require_unassigned
-from roamcheck.checker.pubsub.provenance import other_protocol
-from roamcheck.checker.pubsub.radio import Radio
-from roamcheck.checker.pubsub.trace_format import header_assumptions
-from roamcheck.checker.pubsub.variants.variant import ProtocolChoice, Variant, resolve
+from roamcheck.checker.papers.config import ScenarioConfig, make_config
+from roamcheck.checker.papers.coverage.substitution import require_unassigned
+from roamcheck.checker.papers.provenance import other_protocol
+from roamcheck.checker.papers.radio import Radio
+from roamcheck.checker.papers.trace_format import header_assumptions
+from roamcheck.checker.papers.variants.variant import ProtocolChoice, Variant, resolve
 from roamcheck.checker.sweeps.jobs import Job, JobList, signature
 from roamcheck.checker.sweeps.plans.rows import JobLimits
 from roamcheck.checker.sweeps.plans.sweep import SCENARIOS, Plan
-from roamcheck.model.scenario import Scenario, as_data
+from roamcheck.model.papers.scenario import Scenario, as_data
 from roamcheck.nodes.errors import UsageError
 
 from .worker import ScenarioChecker, ScenarioInput

@@ -8,9 +8,9 @@ from pathlib import Path
 
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.explorer.sampling.search import import_hypothesis_guide
-from roamcheck.checker.pubsub.random_scenarios import GenerationLimits, draw_scenario
-from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
-from roamcheck.model.scenario import Scenario, ScenarioError
+from roamcheck.checker.papers.random_scenarios import GenerationLimits, draw_scenario
+from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.model.papers.scenario import Scenario, ScenarioError
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 from .jobs import Source

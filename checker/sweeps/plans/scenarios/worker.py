@@ -9,11 +9,11 @@ from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.options import SamplingOptions
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.verdicts.verdict import Violated
-from roamcheck.checker.pubsub.causes import CauseFinder
-from roamcheck.checker.pubsub.config import ScenarioConfig
-from roamcheck.checker.pubsub.coverage.line_coverage import LineCoverage
-from roamcheck.checker.pubsub.coverage.tables import CoveringTables
-from roamcheck.checker.pubsub.system import ScenarioSystem
+from roamcheck.checker.papers.causes import CauseFinder
+from roamcheck.checker.papers.config import ScenarioConfig
+from roamcheck.checker.papers.coverage.line_coverage import LineCoverage
+from roamcheck.checker.papers.coverage.tables import CoveringTables
+from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.sweeps.jobs import Job, signature
 from roamcheck.checker.sweeps.plans.rows import JobChecker
 from roamcheck.checker.sweeps.plans.warm import WarmSearch

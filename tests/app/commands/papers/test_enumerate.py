@@ -17,19 +17,19 @@ import pytest
 
 from roamcheck.app.cli import main
 from roamcheck.checker.core.support.extras import install_hint
-from roamcheck.checker.explorer.enumeration import batch
-from roamcheck.checker.explorer.enumeration.generator import enumerate_scenarios
-from roamcheck.checker.explorer.enumeration.space import (
+from roamcheck.checker.papers.causes import Cause
+from roamcheck.checker.papers.config import make_config
+from roamcheck.checker.papers.coverage.line_tags import Lines
+from roamcheck.checker.papers.enumeration import batch
+from roamcheck.checker.papers.enumeration.generator import enumerate_scenarios
+from roamcheck.checker.papers.enumeration.space import (
     CLIENT_MOVE,
     MIGRATE,
     EnumerationBounds,
     ScenarioSize,
     to_scenario,
 )
-from roamcheck.checker.pubsub.causes import Cause
-from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.coverage.line_tags import Lines
-from roamcheck.checker.pubsub.mutants import MUTANTS
+from roamcheck.checker.papers.mutants import MUTANTS
 from support.commands import roamcheck
 from support.ideal_world import ideal_config
 

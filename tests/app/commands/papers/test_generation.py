@@ -6,9 +6,9 @@ from unittest.mock import patch
 
 import pytest
 
-from roamcheck.checker.explorer.enumeration.drawing import draw_candidate, enabled_moves
-from roamcheck.checker.explorer.enumeration.feasibility import after_moves, initial_state
-from roamcheck.checker.explorer.enumeration.space import (
+from roamcheck.checker.papers.enumeration.drawing import draw_candidate, enabled_moves
+from roamcheck.checker.papers.enumeration.feasibility import after_moves, initial_state
+from roamcheck.checker.papers.enumeration.space import (
     DEFAULT_KINDS,
     HEARTBEAT_KINDS,
     OPTIONAL_KINDS,
@@ -20,9 +20,9 @@ from roamcheck.checker.explorer.enumeration.space import (
     scenario_moves,
     to_scenario,
 )
-from roamcheck.checker.pubsub.random_scenarios import GenerationLimits
+from roamcheck.checker.papers.random_scenarios import GenerationLimits
 from roamcheck.checker.sweeps.plans.scenarios.sources import generate_sources
-from roamcheck.model.scenario import as_data, from_data
+from roamcheck.model.papers.scenario import as_data, from_data
 from support.brute_force import everything_takes_part
 from support.commands import roamcheck
 

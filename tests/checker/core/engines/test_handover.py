@@ -285,4 +285,9 @@ def test_checking_paxos_imports_neither_the_kernels_nor_the_published_protocols(
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
     imported = {line.rpartition("|")[2].strip() for line in done.stderr.splitlines()}
     assert "roamcheck.checker.core.networks.system" in imported
-    assert not imported & {"numpy", "rich", "roamcheck.spec.messages", "roamcheck.model.scenario"}
+    assert not imported & {
+        "numpy",
+        "rich",
+        "roamcheck.spec.messages",
+        "roamcheck.model.papers.scenario",
+    }

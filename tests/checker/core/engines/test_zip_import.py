@@ -13,9 +13,9 @@ import json, sys
 sys.path[:] = [sys.argv[1], *(entry for entry in sys.path if "editable" not in entry)]
 import roamcheck
 from roamcheck.checker.core.engines import auto
-from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.coverage.instrumentation import source
+from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.papers.config import make_config
+from roamcheck.checker.papers.coverage.instrumentation import source
 result = auto.explore(make_config(load_scenario("figure-1b"), world="ideal").model())
 states = result.counts.states
 print(json.dumps([roamcheck.__file__, states, len(source("alg6_bmig"))]))

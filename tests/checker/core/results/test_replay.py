@@ -21,9 +21,9 @@ from roamcheck.checker.core.results.replay import (
 )
 from roamcheck.checker.core.traces.spaces import ReferenceSpace
 from roamcheck.checker.loader import scenario_system
-from roamcheck.checker.pubsub.presenter.trace import executed_lines
-from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
-from roamcheck.checker.pubsub.trace_format import (
+from roamcheck.checker.papers.presenter.trace import executed_lines
+from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.checker.papers.trace_format import (
     ScenarioRecording,
     TraceError,
     dumps,
@@ -31,7 +31,7 @@ from roamcheck.checker.pubsub.trace_format import (
     record,
 )
 from roamcheck.model.interface import Model, StepContext, StepKind, fire
-from roamcheck.model.scenario import as_data, from_data
+from roamcheck.model.papers.scenario import as_data, from_data
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.violation import Violation
 from support.ideal_world import ideal_config
@@ -289,7 +289,7 @@ def test_replay_rejects_a_cycle_with_environment_budget_left_or_unfair_steps(
 
 def replay_error_in(monkeypatch: pytest.MonkeyPatch, model: Model) -> str:
     """Return the error from replaying the lasso in another model."""
-    monkeypatch.setattr("roamcheck.checker.pubsub.system.build", lambda *_: model)
+    monkeypatch.setattr("roamcheck.checker.papers.system.build", lambda *_: model)
     return replay_error(lasso())
 
 

@@ -42,8 +42,8 @@ from roamcheck.checker.explorer.sampling.sampler import (
 from roamcheck.checker.explorer.sampling.shrinking import shrink
 from roamcheck.checker.explorer.sampling.weights import constant
 from roamcheck.checker.loader import scenario_system
-from roamcheck.checker.pubsub.mutants import MUTANTS
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.mutants import MUTANTS
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.model.effects import too_many_outcomes
 from roamcheck.model.interface import (
     Footprint,
@@ -58,8 +58,8 @@ from roamcheck.model.interface import (
     StepContext,
     StepKind,
 )
-from roamcheck.model.pubsub.build import build
-from roamcheck.model.pubsub.measures import measures
+from roamcheck.model.papers.build import build
+from roamcheck.model.papers.measures import measures
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 from support.commands import roamcheck
 from support.ideal_world import ideal_config

@@ -11,12 +11,12 @@ import pytest
 import roamcheck
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.hunts.interface import Failure
-from roamcheck.checker.hunts.scenarios import shrinking
-from roamcheck.checker.hunts.scenarios.findings import ScenarioHunter
-from roamcheck.checker.hunts.scenarios.hunt import make_hunt
-from roamcheck.checker.hunts.scenarios.hunter import Hunter
-from roamcheck.checker.hunts.scenarios.runs import Placement, Setup
-from roamcheck.model.scenario import to_toml
+from roamcheck.checker.papers.hunts import shrinking
+from roamcheck.checker.papers.hunts.findings import ScenarioHunter
+from roamcheck.checker.papers.hunts.hunt import make_hunt
+from roamcheck.checker.papers.hunts.hunter import Hunter
+from roamcheck.checker.papers.hunts.runs import Placement, Setup
+from roamcheck.model.papers.scenario import to_toml
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec.readings import REPAIRED
 from support import commands
@@ -32,7 +32,7 @@ def on_bmig(i, z, m, rules):
 protocol = variant("mft-pubsub-r", replace={{links.on_bmig: on_bmig}})
 """
 PRINT_FINDINGS = """
-from roamcheck.checker.hunts.scenarios import findings, hunt, hunter
+from roamcheck.checker.papers.hunts import findings, hunt, hunter
 hunter = hunter.Hunter(hunt.make_hunt(brokers=range(6, 7), strategy="swarm"))
 for run in map(hunter.run, range(8)):
     if run.failure:

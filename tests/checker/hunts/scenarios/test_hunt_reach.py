@@ -11,13 +11,13 @@ from random import Random
 
 import pytest
 
-from roamcheck.checker.hunts.scenarios.drawing import Driver
-from roamcheck.checker.hunts.scenarios.hunter import Hunter
-from roamcheck.checker.hunts.scenarios.plans import ACTIONS, plan_of
-from roamcheck.checker.hunts.scenarios.runs import BrokerRun, Placement, Setup, is_move
-from roamcheck.checker.hunts.scenarios.scenarios import config_of, model_steps, run_step
-from roamcheck.checker.hunts.scenarios.system import load_hunt
-from roamcheck.checker.hunts.scenarios.universe import FILTER_NAMES, FILTERS
+from roamcheck.checker.papers.hunts.drawing import Driver
+from roamcheck.checker.papers.hunts.hunter import Hunter
+from roamcheck.checker.papers.hunts.plans import ACTIONS, plan_of
+from roamcheck.checker.papers.hunts.runs import BrokerRun, Placement, Setup, is_move
+from roamcheck.checker.papers.hunts.scenarios import config_of, model_steps, run_step
+from roamcheck.checker.papers.hunts.system import load_hunt
+from roamcheck.checker.papers.hunts.universe import FILTER_NAMES, FILTERS
 from roamcheck.model.interface import Disabled, StepKind, fire
 from roamcheck.spec.readings import REPAIRED
 from support.commands import roamcheck as command

@@ -3,8 +3,8 @@
 import pytest
 
 from roamcheck import variant
-from roamcheck.checker.hunts.scenarios.hunt import make_hunt
-from roamcheck.checker.hunts.scenarios.hunter import Hunter
+from roamcheck.checker.papers.hunts.hunt import make_hunt
+from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.spec.algorithms import alg4_timestamped_clients as stamped
 from roamcheck.spec.messages import Turn
 from roamcheck.spec.repaired import mftr_alg1_turns as turns

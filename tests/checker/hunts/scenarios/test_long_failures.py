@@ -7,11 +7,11 @@ import pytest
 
 from roamcheck import search
 from roamcheck.checker.core.support.halving import blocks
-from roamcheck.checker.hunts.scenarios import shrinking
-from roamcheck.checker.hunts.scenarios.findings import ScenarioHunter
-from roamcheck.checker.hunts.scenarios.hunter import Hunter
-from roamcheck.checker.hunts.scenarios.runs import Placement, Setup
-from roamcheck.checker.hunts.scenarios.system import load_hunt
+from roamcheck.checker.papers.hunts import shrinking
+from roamcheck.checker.papers.hunts.findings import ScenarioHunter
+from roamcheck.checker.papers.hunts.hunter import Hunter
+from roamcheck.checker.papers.hunts.runs import Placement, Setup
+from roamcheck.checker.papers.hunts.system import load_hunt
 from support.commands import roamcheck as command
 
 VARIANTS = """\

@@ -5,13 +5,13 @@ from dataclasses import replace
 import pytest
 import z3
 
-from roamcheck.checker.proofs.unbounded import protocol
-from roamcheck.checker.proofs.unbounded.invariant import broken_conjuncts
-from roamcheck.checker.proofs.unbounded.obligations import decide, preservation
-from roamcheck.checker.proofs.unbounded.refinement_check import check_refinement
-from roamcheck.checker.proofs.unbounded.state import SUBSCRIBER, State
-from roamcheck.checker.proofs.unbounded.terms import CONSTANTS, NODE
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.proofs.unbounded import protocol
+from roamcheck.checker.papers.proofs.unbounded.invariant import broken_conjuncts
+from roamcheck.checker.papers.proofs.unbounded.obligations import decide, preservation
+from roamcheck.checker.papers.proofs.unbounded.refinement_check import check_refinement
+from roamcheck.checker.papers.proofs.unbounded.state import SUBSCRIBER, State
+from roamcheck.checker.papers.proofs.unbounded.terms import CONSTANTS, NODE
+from roamcheck.checker.papers.scenario_files import load_scenario
 
 
 def take(state, step, *brokers):

@@ -7,10 +7,10 @@ from itertools import product
 import pytest
 import z3
 
-from roamcheck.checker.proofs.unbounded import protocol, theorems
-from roamcheck.checker.proofs.unbounded.example import BROKERS, example_run
-from roamcheck.checker.proofs.unbounded.invariant import INVARIANT, broken_conjuncts
-from roamcheck.checker.proofs.unbounded.obligations import (
+from roamcheck.checker.papers.proofs.unbounded import protocol, theorems
+from roamcheck.checker.papers.proofs.unbounded.example import BROKERS, example_run
+from roamcheck.checker.papers.proofs.unbounded.invariant import INVARIANT, broken_conjuncts
+from roamcheck.checker.papers.proofs.unbounded.obligations import (
     Obligation,
     decide,
     discharge,
@@ -19,10 +19,10 @@ from roamcheck.checker.proofs.unbounded.obligations import (
     parameters,
     preservation,
 )
-from roamcheck.checker.proofs.unbounded.protocol import pending
-from roamcheck.checker.proofs.unbounded.state import VARIABLES, State
-from roamcheck.checker.proofs.unbounded.terms import CONSTANTS, NODE, arbitrary_state, to_z3
-from roamcheck.checker.pubsub.solver import Undecided
+from roamcheck.checker.papers.proofs.unbounded.protocol import pending
+from roamcheck.checker.papers.proofs.unbounded.state import VARIABLES, State
+from roamcheck.checker.papers.proofs.unbounded.terms import CONSTANTS, NODE, arbitrary_state, to_z3
+from roamcheck.checker.papers.solver import Undecided
 
 NODES = {**CONSTANTS, **{name: z3.Const(name, NODE) for name in BROKERS}}
 ANY = z3.Const("any", NODE)

@@ -8,13 +8,13 @@ import pytest
 
 import roamcheck
 from roamcheck.checker.core.search.reference import explore
-from roamcheck.checker.proofs.unbounded import abstraction, refinement_check, scenarios
-from roamcheck.checker.proofs.unbounded.protocol import STEPS
-from roamcheck.checker.proofs.unbounded.refinement_check import check_refinement
-from roamcheck.checker.proofs.unbounded.state import VARIABLES
-from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.mutants import MUTANTS, protocols_of
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.config import make_config
+from roamcheck.checker.papers.mutants import MUTANTS, protocols_of
+from roamcheck.checker.papers.proofs.unbounded import abstraction, refinement_check, scenarios
+from roamcheck.checker.papers.proofs.unbounded.protocol import STEPS
+from roamcheck.checker.papers.proofs.unbounded.refinement_check import check_refinement
+from roamcheck.checker.papers.proofs.unbounded.state import VARIABLES
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.spec.algorithms import clients
 from roamcheck.spec.messages import PubFor, Turn
 from roamcheck.spec.readings import PRINTED

@@ -3,8 +3,8 @@
 import pytest
 
 import roamcheck
-from roamcheck.checker.proofs.unbounded import step_check
-from roamcheck.checker.proofs.unbounded.step_check import check_steps
+from roamcheck.checker.papers.proofs.unbounded import step_check
+from roamcheck.checker.papers.proofs.unbounded.step_check import check_steps
 from roamcheck.spec.repaired import mftr_alg1_turns as turns
 
 pytestmark = pytest.mark.in_ci

@@ -8,22 +8,22 @@ from itertools import combinations, product
 import pytest
 import z3
 
-from roamcheck.checker.proofs import transfer, witness
-from roamcheck.checker.proofs.unbounded import protocol, step_check
-from roamcheck.checker.proofs.unbounded.example import BROKERS, example_run
-from roamcheck.checker.proofs.unbounded.invariant import broken_conjuncts, has_number
-from roamcheck.checker.proofs.unbounded.obligations import decide
-from roamcheck.checker.proofs.unbounded.protocol import pending
-from roamcheck.checker.proofs.unbounded.refinement_check import check_refinement
-from roamcheck.checker.proofs.unbounded.state import SUBSCRIBER, State, Table, is_broker
-from roamcheck.checker.proofs.unbounded.termination import (
+from roamcheck.checker.papers.proofs import transfer, witness
+from roamcheck.checker.papers.proofs.unbounded import protocol, step_check
+from roamcheck.checker.papers.proofs.unbounded.example import BROKERS, example_run
+from roamcheck.checker.papers.proofs.unbounded.invariant import broken_conjuncts, has_number
+from roamcheck.checker.papers.proofs.unbounded.obligations import decide
+from roamcheck.checker.papers.proofs.unbounded.protocol import pending
+from roamcheck.checker.papers.proofs.unbounded.refinement_check import check_refinement
+from roamcheck.checker.papers.proofs.unbounded.state import SUBSCRIBER, State, Table, is_broker
+from roamcheck.checker.papers.proofs.unbounded.termination import (
     WORK,
     Frame,
     is_forest,
     numbers_fit,
     termination,
 )
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.scenario_files import load_scenario
 from support.commands import roamcheck
 
 # No abstract step stands for a BQUERY, so only the search for cycles can find this fault.

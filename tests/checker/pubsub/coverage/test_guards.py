@@ -5,9 +5,9 @@ from importlib import resources
 import pytest
 
 from roamcheck.checker.core.engines.auto import explore
-from roamcheck.checker.pubsub.config import ScenarioConfig
-from roamcheck.checker.pubsub.coverage.guards import GuardCoverage, guards, uncovered_guards
-from roamcheck.model.scenario import parse_scenario
+from roamcheck.checker.papers.config import ScenarioConfig
+from roamcheck.checker.papers.coverage.guards import GuardCoverage, guards, uncovered_guards
+from roamcheck.model.papers.scenario import parse_scenario
 from roamcheck.spec.protocols import PROTOCOLS
 from support.ideal_world import ideal_config
 

@@ -2,7 +2,7 @@
 
 import sys
 
-from roamcheck.checker.pubsub.coverage.instrumentation import (
+from roamcheck.checker.papers.coverage.instrumentation import (
     reachable_functions,
     recompile,
     source,

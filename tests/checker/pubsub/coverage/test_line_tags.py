@@ -9,7 +9,7 @@ import pytest
 
 from roamcheck.checker.core.search.reference import explore
 from roamcheck.checker.core.verdicts.verdict import Violated
-from roamcheck.checker.pubsub.coverage.line_tags import (
+from roamcheck.checker.papers.coverage.line_tags import (
     Lines,
     describe,
     executable_tags,
@@ -18,7 +18,7 @@ from roamcheck.checker.pubsub.coverage.line_tags import (
     printed_lines,
     select_numbering,
 )
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.model.interface import (
     Disabled,
     Footprint,

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck.checker.pubsub.coverage.line_coverage import printed_lines
-from roamcheck.checker.pubsub.trace_format import loads
+from roamcheck.checker.papers.coverage.line_coverage import printed_lines
+from roamcheck.checker.papers.trace_format import loads
 from roamcheck.checker.sweeps.report.overview import format_verdict, with_rate
 from roamcheck.checker.sweeps.report.queries import SCENARIO_GROUPS
 from roamcheck.checker.sweeps.report.summary import trace_name

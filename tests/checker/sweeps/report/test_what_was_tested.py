@@ -8,8 +8,8 @@ import pytest
 import roamcheck as api
 from roamcheck.checker.core.verdicts.unreached import MissedRange
 from roamcheck.checker.hunts.evidence import Evidence, RunFacts
-from roamcheck.checker.hunts.scenarios.hunt import LONG_PERIOD, NO_LONG_RUN
-from roamcheck.checker.pubsub.variants.starter import starter
+from roamcheck.checker.papers.hunts.hunt import LONG_PERIOD, NO_LONG_RUN
+from roamcheck.checker.papers.variants.starter import starter
 from support.commands import roamcheck
 
 pytestmark = pytest.mark.in_ci

@@ -19,7 +19,7 @@ from roamcheck.checker.core.engines.compiled.termination import dense_ranks
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.search.reference import StopSearch
 from roamcheck.checker.core.verdicts.verdict import Exploration
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.model.interface import (
     Footprint,
     Layout,

@@ -19,7 +19,7 @@ from roamcheck.checker.core.engines.compiled.reduced_search import run_to_comple
 from roamcheck.checker.core.engines.compiled.search import CompiledSearch
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.verdicts.verdict import Exploration, Violated
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.model.interface import (
     Disabled,
     Footprint,

@@ -21,10 +21,10 @@ from roamcheck import check
 from roamcheck.app.cli import main
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.loader import scenario_system
-from roamcheck.checker.pubsub.radio import Radio, parse_radio
-from roamcheck.checker.pubsub.random_scenarios import GenerationLimits
-from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.pubsub.trace_format import loads
+from roamcheck.checker.papers.radio import Radio, parse_radio
+from roamcheck.checker.papers.random_scenarios import GenerationLimits
+from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.papers.trace_format import loads
 from roamcheck.checker.sweeps.plans.results import count_outcomes
 from roamcheck.checker.sweeps.plans.rows import JobLimits
 from roamcheck.checker.sweeps.plans.scenarios.jobs import Axes, Source, plan_scenarios
@@ -428,7 +428,7 @@ def enumerated_with(bounds: tuple[str, ...]) -> list[str]:
 
 
 def bundled_text(name: str) -> str:
-    from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
+    from roamcheck.checker.papers.scenario_files import bundled_scenarios
 
     return bundled_scenarios()[name]
 

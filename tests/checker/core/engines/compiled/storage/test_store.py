@@ -29,7 +29,7 @@ from roamcheck.checker.core.engines.compiled.storage.manifest import CheckpointE
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.support.system_memory import MemoryLimitTooLow
 from roamcheck.checker.core.verdicts.verdict import Exploration, Unknown, Violated
-from roamcheck.checker.pubsub.scenario_files import load_scenario
+from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.model.interface import (
     Disabled,
     Footprint,

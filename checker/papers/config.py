@@ -1,0 +1,361 @@
+"""`ScenarioConfig`: a scenario with its protocol, readings, assumptions and properties.
+
+Options override the scenario file, which overrides the defaults.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from types import ModuleType
+from typing import TYPE_CHECKING, Any
+from warnings import warn
+
+from roamcheck.model.interface import Model
+from roamcheck.model.papers.bounds import has_ring
+from roamcheck.model.papers.build import build
+from roamcheck.model.papers.scenario import ASSUMPTIONS, WORLDS, Assumptions, Scenario, ScenarioMove
+from roamcheck.model.papers.world import World, effective_assumptions
+from roamcheck.nodes.errors import UsageError
+from roamcheck.spec.properties import PROPERTIES, not_applicable
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY, Protocol
+from roamcheck.spec.readings import (
+    ABLATIONS,
+    ALL_READINGS,
+    NAMED_SETS,
+    PRINTED,
+    Readings,
+    check_reading,
+    named_set,
+    require_applicable,
+)
+
+if TYPE_CHECKING:
+    from .variants.variant import ProtocolChoice, Variant
+
+# Heartbeat periods to explore if the overlay never converges and the state space may be infinite.
+DEFAULT_PERIODS = 4
+KNOWN_READINGS: dict[str, tuple[str, ...]] = {
+    reading.name: reading.values for reading in ALL_READINGS
+}
+
+
+@dataclass(frozen=True, slots=True)
+class ScenarioConfig:
+    """A scenario with every setting that its verdicts depend on."""
+
+    scenario: Scenario
+    protocol: str  # a bundled one; for a variant, its base
+    readings: Readings
+    assume: Assumptions  # with the defaults resolved
+    properties: tuple[str, ...]  # the selected ones, in the registry's order
+    variant: Variant | None = None
+
+    @property
+    def protocol_name(self) -> str:
+        """The name of the protocol in results, which tells a variant from its base."""
+        return self.protocol if self.variant is None else self.variant.name
+
+    @property
+    def definition(self) -> Protocol:
+        """The protocol's handlers, classes and traits, with all that its variant adds."""
+        return KNOWN_PROTOCOLS[self.protocol] if self.variant is None else self.variant.definition
+
+    def why_not_applicable(self) -> str | None:
+        """Return why the protocol cannot run this scenario, or None if it can."""
+        unknown = unsupported_moves(self.scenario, self.definition)
+        return f"{self.protocol} does not support {', '.join(unknown)}" if unknown else None
+
+    def not_applicable(self, name: str) -> str | None:
+        """Return why property `name` is not defined for the protocol, or None if it is."""
+        return not_applicable(PROPERTIES[name], self.definition) if name in PROPERTIES else None
+
+    def world(self, algorithms: Mapping[str, ModuleType] | None = None) -> World:
+        """Return the nodes and state layout. `algorithms` substitutes mutated or traced modules."""
+        # Deprecated readings remove mechanisms of the repaired protocol by editing its source.
+        if self.readings.removed:
+            from .coverage.ablations import ablated
+
+            algorithms = ablated(self.readings.removed, algorithms)
+        if self.variant is not None:
+            algorithms = self.variant.link(algorithms)
+        return World(
+            self.scenario,
+            self.definition,
+            self.readings,
+            self.assume,
+            algorithms,
+            is_variant=self.variant is not None,
+        )
+
+    def effective_scenario(self) -> Scenario:
+        """Return the scenario with this configuration's network assumptions and readings
+        (interpretations of ambiguous pseudocode) written into it.
+        """
+        # Leave out the deprecated readings that remove a mechanism, unless they are in use.
+        unused = ABLATIONS.keys() - self.readings.removed
+        readings = tuple(
+            item
+            for item in self.reading_values(include_unused=True).items()
+            if item[0] not in unused
+        )
+        return replace(self.scenario, assume=self.assume, readings=readings)
+
+    def reading_values(self, include_unused: bool = False) -> dict[str, str]:
+        """Return the readings (interpretations of ambiguous pseudocode) by name: those that the
+        protocol uses or, with `include_unused`, all.
+        """
+        has_heartbeats = self.scenario.overlay is not None
+        return self.readings.as_dict(None if include_unused else self.protocol, has_heartbeats)
+
+    def model(self, algorithms: Mapping[str, ModuleType] | None = None) -> Model:
+        """Build the transition system."""
+        return build(self.world(algorithms), self.properties)
+
+
+def make_config(
+    scenario: Scenario,
+    *,
+    protocol: ProtocolChoice | None = None,
+    readings: str | None = None,
+    reading: Mapping[str, str] | None = None,
+    assumptions: Mapping[str, str] | None = None,
+    world: str | None = None,
+    losses: int | None = None,
+    repeats: int | None = None,
+    periods: int | None = None,
+    properties: tuple[str, ...] = (),
+) -> ScenarioConfig:
+    """Return the scenario's configuration with the options applied. Raises UsageError.
+
+    A reading is an interpretation of ambiguous pseudocode: `readings` names a set that replaces the
+    file's, and `reading` overrides single values. `world` names a preset of network assumptions; an
+    explicit assumption, given here or in the file, takes precedence over it.
+
+    `losses` and `repeats` replace the budgets of lost messages and early retransmissions. `periods`
+    limits the heartbeat periods explored. Empty `properties` selects all that apply.
+    """
+    name, variant = split_protocol(scenario.protocol if protocol is None else protocol)
+    # This pseudo-protocol checks only how brokers build their tree, so clients are dropped.
+    if name == OVERLAY:
+        scenario = overlay_only(scenario)
+    if readings is not None:
+        _require_known("set of readings", readings, NAMED_SETS)
+    if world is not None:
+        _require_known("world", world, WORLDS)
+    for key, value in (assumptions or {}).items():
+        _require_known("assumption", key, ASSUMPTIONS)
+        _require_known(f"value of {key}", value, ASSUMPTIONS[key])
+    for key, value in (reading or {}).items():
+        try:
+            check_reading(key, value)
+        except ValueError as error:
+            raise UsageError(str(error)) from None
+    if losses is not None:
+        scenario = replace(scenario, free=replace(scenario.free, losses=losses))
+    if repeats is not None:
+        scenario = replace(scenario, free=replace(scenario.free, repeats=repeats))
+    if periods is not None and scenario.overlay is None:
+        raise UsageError(
+            "--periods needs a heartbeat overlay; remove the option, or set [overlay] kind ="
+            ' "heartbeat"'
+        )
+    definition = KNOWN_PROTOCOLS[name] if variant is None else variant.definition
+    # Later entries win: the protocol's published choices, the file, then single options.
+    overrides = {
+        **definition.printed(),
+        **(dict(scenario.readings) if readings is None else {}),
+        **(reading or {}),
+    }
+    changes: dict[str, Any] = {
+        key.replace("-", "_"): value for key, value in (assumptions or {}).items()
+    }
+    assume = replace(scenario.assume, **changes, world=world or scenario.assume.world)
+    assume = effective_assumptions(assume, definition)
+    has_heartbeats = scenario.overlay is not None
+    base = PRINTED if readings is None else named_set(readings, has_heartbeats)
+    values = base.with_values(overrides)
+    try:
+        require_applicable(name, values, has_heartbeats)
+    except ValueError as error:
+        raise UsageError(str(error)) from None
+    # `removed` names the deprecated readings in use, each of which disables a mechanism.
+    if values.removed:
+        warn(
+            f"reading {min(values.removed)} is deprecated; use --mutant (`roamcheck list mutants`)",
+            DeprecationWarning,
+            stacklevel=2,
+        )
+    if values.priority == "oldest":
+        raise UsageError(
+            "priority = oldest needs an unbounded round counter and cannot be model checked; use"
+            " priority = name, or `simulate C2` to `C32`, which support both"
+        )
+    if scenario.overlay is not None:
+        scenario = _with_period_limit(scenario, periods, definition, values)
+    if repeats and values.acknowledged_links == "off":
+        hint = "add --reading acknowledged-links=on, which mft-pubsub-r has, or remove --repeats"
+        raise UsageError(f"--repeats needs acknowledged links: {hint}")
+    return ScenarioConfig(
+        scenario=scenario,
+        protocol=name,
+        readings=values,
+        assume=assume,
+        properties=select_properties(scenario, name, values, properties, variant),
+        variant=variant,
+    )
+
+
+def split_protocol(protocol: ProtocolChoice) -> tuple[str, Variant | None]:
+    """Return the bundled protocol, and the variant of it if there is one. Raises RoamcheckError."""
+    if isinstance(protocol, str) and protocol in KNOWN_PROTOCOLS:
+        return protocol, None
+    from .variants.variant import split  # slow to import
+
+    return split(protocol)
+
+
+def _with_period_limit(
+    scenario: Scenario, periods: int | None, protocol: Protocol, readings: Readings
+) -> Scenario:
+    """Fix how many heartbeat periods are explored: `periods`, else the scenario's own limit, else
+    0 (no limit) unless the state space may be infinite.
+    """
+    overlay = scenario.overlay
+    assert overlay is not None
+    limit = overlay.periods if periods is None else periods
+    if limit is None:  # hop counts may grow as long as next hops change
+        is_unbounded = protocol.timestamps and protocol.hops and readings.next_hop == "first"
+        limit = DEFAULT_PERIODS if is_unbounded and has_ring(scenario) else 0
+    return replace(scenario, overlay=replace(overlay, periods=limit))
+
+
+def select_properties(
+    scenario: Scenario,
+    protocol: str,
+    readings: Readings,
+    properties: tuple[str, ...],
+    variant: Variant | None = None,
+) -> tuple[str, ...]:
+    """Return `properties`, or else all those of `protocol`, in the registry's order.
+
+    Raises UsageError for a property that does not exist under this protocol and these readings.
+
+    A reading is an interpretation of ambiguous pseudocode. A property's `only` restricts it to one
+    protocol. Its `reading` makes it available only if that reading has its first alternative value,
+    at index 1 of `KNOWN_READINGS`.
+    """
+    own = () if variant is None else tuple(each.name for each in variant.definition.properties)
+    for requested in properties:
+        _require_known("property", requested, (*PROPERTIES, *own))
+        if requested in own:
+            continue
+        if PROPERTIES[requested].only == OVERLAY and protocol != OVERLAY:
+            raise UsageError(
+                f"property {requested} applies only to the bare overlay; add --protocol {OVERLAY}"
+            )
+        if PROPERTIES[requested].only not in (None, protocol):
+            raise UsageError(
+                f"property {requested} applies only to {PROPERTIES[requested].only}, not to"
+                f" {protocol}; choose another property or protocol"
+            )
+    available = [
+        p
+        for p, info in PROPERTIES.items()
+        if info.only in (None, protocol) and deviates_from_paper(info.reading, scenario, readings)
+    ]
+    available += own
+    for requested in properties:
+        if requested not in available:
+            reading = PROPERTIES[requested].reading or ""
+            setting = f"{reading}={KNOWN_READINGS[reading][1]}"
+            raise UsageError(f"property {requested} needs another reading; add --reading {setting}")
+    # OVERLAY checks only how brokers build their tree. By default, leave out the properties that do
+    # not apply to it, instead of reporting each as not applicable.
+    if protocol == OVERLAY and not properties:
+        available = [
+            p for p in available if not_applicable(PROPERTIES[p], KNOWN_PROTOCOLS[protocol]) is None
+        ]
+    return tuple(p for p in available if not properties or p in properties)
+
+
+def overlay_only(scenario: Scenario) -> Scenario:
+    """Return the scenario without clients, events and client actions, to check only how the brokers
+    build their tree from heartbeats. Raises UsageError.
+    """
+    if scenario.overlay is None:
+        raise UsageError(
+            f"protocol {OVERLAY} checks only the heartbeat overlay, and this scenario has none;"
+            ' add [overlay] kind = "heartbeat", or choose another protocol'
+        )
+    # Keep the scripted moves that act on a link or a broker. `after` lists the ids of the moves
+    # that must fire first.
+    kept = {move.id: move for move in scenario.moves if move.link or move.broker}
+    predecessors = {move.id: move.after for move in scenario.moves}
+
+    def after(move: ScenarioMove) -> tuple[str, ...]:
+        """Return the kept moves that precede `move`, directly or through removed moves."""
+        ancestors = list(move.after)
+        for other in ancestors:  # the list grows during the loop
+            ancestors += [
+                earlier
+                for earlier in predecessors[other]
+                if other not in kept and earlier not in ancestors
+            ]
+        return tuple(other for other in ancestors if other in kept)
+
+    free = replace(scenario.free, publish=0, client_moves=0, losses=0, repeats=0)
+    free = replace(free, subscribe=0, unsubscribe=0, join=0)
+    return replace(
+        scenario,
+        filters=(),
+        subscribers=(),
+        publishers=(),
+        events=(),
+        moves=tuple(replace(move, after=after(move)) for move in kept.values()),
+        free=free,
+    )
+
+
+def deviates_from_paper(reading: str | None, scenario: Scenario, values: Readings) -> bool:
+    """Return whether the pseudocode option `reading` has its first alternative value, in
+    `values` or in a single move of the scenario. True if `reading` is None.
+    """
+    # KNOWN_READINGS lists the values of each option, with the first alternative at index 1.
+    if reading is None or values.value(reading) == KNOWN_READINGS[reading][1]:
+        return True
+    # `replay` is the only option that a move can override: False declines missed events.
+    return reading == "replay" and any(move.replay is False for move in scenario.moves)
+
+
+def unsupported_moves(scenario: Scenario, protocol: Protocol) -> tuple[str, ...]:
+    """Return the scenario's kinds of environment action, such as "migrate", that the protocol does
+    not support.
+    """
+    free = scenario.free
+    needed = [_move_kind(move) for move in scenario.moves]
+    # A kind is needed if a scripted move uses it, or if it has a budget of unscripted moves.
+    budgets = {
+        "detach": free.client_moves,
+        "link-down": free.link_failures + free.link_changes,
+        "migrate": free.broker_moves,
+        "merge": free.merges,
+        "crash": free.crashes + free.volatile_crashes,
+        "subscribe": free.subscribe,
+        "unsubscribe": free.unsubscribe,
+        "attach": free.join,
+    }
+    needed += [name for name, budget in budgets.items() if budget > 0]
+    return tuple(dict.fromkeys(name for name in needed if name not in protocol.moves))
+
+
+def _move_kind(move: ScenarioMove) -> str:
+    """Return the name under which `Protocol.moves` lists this kind of move."""
+    if move.replay is False:
+        return "attach-without-replay"
+    return f"{move.do}-publisher" if move.publisher else move.do
+
+
+def _require_known(kind: str, name: str, choices: Mapping[str, object] | tuple[str, ...]) -> None:
+    if name not in choices:
+        raise UsageError(f"unknown {kind} {name!r}; choose from {', '.join(choices)}")

@@ -1,0 +1,172 @@
+"""Tell a variant's own failures from those that it inherits from its base. A mutant is alike.
+
+Comparing seeds would not tell: one changed message gives a seed another schedule. So the base
+follows the failing run's script, and a failure that it survives is shrunk only to scripts that it
+survives too. Otherwise a rare bug of the variant would shrink to a simpler one of the base.
+
+Only a failure of the same kind is an excuse: a base that repeats an event does not excuse losing
+one. Nor may the repeat end the base's run, since the base might go on to lose the event too. So the
+base is checked only for what would excuse the failure.
+
+Every schedule of the shrunk scenario is then searched with the base. If one fails, that does not
+clear the variant, since the small scenario may have room for two bugs.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Collection, Iterator
+from typing import Literal, NamedTuple
+from weakref import WeakKeyDictionary
+
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.hunts.interface import Failure
+from roamcheck.model.papers.scenario import Scenario
+
+from .confirmation import BaseOutcome, base_outcome
+from .hunter import Hunter
+from .monitor import Checks
+from .network import RunningBrokers
+from .runs import BrokerRun
+from .shrinking import Script, ScriptStep, follow_step, message_label, script_of
+
+Blame = Literal["own", "inherited", "undecided"]
+BLAMES: dict[BaseOutcome, Blame] = {
+    "holds": "own",
+    "lacks": "own",
+    "survives": "own",
+    "undecided": "undecided",
+    "fails": "inherited",
+}
+# By property, those whose violation is the same kind of failure. Any other has only itself.
+EXCUSES = {
+    "eventual-delivery": ("delivered",),  # unless the network never comes to rest
+    "no-stranded-event": ("no-stranded-event", "delivered"),
+    "no-routing-loop": ("no-routing-loop", "routing-converged"),
+}
+
+
+class BlamedRun(NamedTuple):
+    source: object
+    script: Script
+    outcomes: dict[object, BaseOutcome]  # failures with the same excuses share one
+
+
+LAST_BLAMED: WeakKeyDictionary[Hunter, BlamedRun] = WeakKeyDictionary()
+
+
+def own_failures(hunter: Hunter, run: BrokerRun) -> tuple[Failure, ...]:
+    """Return the failures of a run that the base does not share, as far as its script tells."""
+    if not run.failures or not hunter.hunt.has_base:
+        return ()
+    return tuple(f for f in run.failures if run_outcome(hunter, run, f) != "fails")
+
+
+def run_outcome(hunter: Hunter, run: BrokerRun, failure: Failure) -> BaseOutcome:
+    """As `script_outcome`. Sifting, shrinking and confirming all ask about the latest run."""
+    assert run.failure is not None
+    source = run.setup, run.steps, run.failure.is_suspected  # all that the script depends on
+    blamed = LAST_BLAMED.get(hunter)
+    if blamed is None or blamed.source != source:
+        blamed = LAST_BLAMED[hunter] = BlamedRun(source, script_of(hunter, run), {})
+    _, script, outcomes = blamed
+    is_checked = failure.property in hunter.base.checks.names
+    question = is_checked, excuses_of(failure)
+    if question not in outcomes:
+        outcomes[question] = script_outcome(hunter.base, failure, script)
+    return outcomes[question]
+
+
+def excuses_of(failure: Failure) -> tuple[str, ...]:
+    name = failure.property
+    return ("eventual-quiescence",) if failure.is_suspected else EXCUSES.get(name, (name,))
+
+
+def blame_keeper(hunter: Hunter, run: BrokerRun) -> Callable[[Script], bool]:
+    """Return a test of whether a smaller script blames the variant at least as clearly."""
+    failure = run.failure
+    assert failure is not None
+    allowed = {"survives", run_outcome(hunter, run, failure)}
+    return lambda script: script_outcome(hunter.base, failure, script) in allowed
+
+
+def script_outcome(base: Hunter, failure: Failure, script: Script) -> BaseOutcome:
+    """Return whether the base fails in a script as the variant has.
+
+    That is undecided if the base cannot finish the script, since it raises or never comes to rest.
+    """
+    name = failure.property
+    if name == NO_EXCEPTION:  # its violation names the class of the exception
+        raised = (network.failures.get(name) for network in base_runs(base, (), script))
+        return "fails" if any(f and f.kind() == failure.kind() for f in raised) else "survives"
+    if name not in base.checks.names:
+        return "survives"
+    excuses = excuses_of(failure)
+    outcome: BaseOutcome = "survives"
+    for network in base_runs(base, excuses, script):
+        if network.failures.keys() & excuses:
+            return "fails"
+        if network.is_over:
+            outcome = "undecided"
+    return outcome
+
+
+def base_runs(base: Hunter, names: Collection[str], script: Script) -> Iterator[RunningBrokers]:
+    """Yield the base after each way of following a script, with only these properties checked.
+
+    A message that the base has not sent may *stand in* for one of the base's, or be an addition,
+    which the base skips. Nothing declares which. Unless each of them has a message to stand for,
+    the base must also survive with other types of message as the additions.
+    """
+    checks = Checks(base.world, names)
+    network = RunningBrokers(base.rules, checks, script.setup)
+    stand_ins, is_matched = follow(network, script, additions=())
+    yield network
+    for additions in () if is_matched else choices_of(stand_ins):
+        network = RunningBrokers(base.rules, checks, script.setup)
+        follow(network, script, additions)
+        yield network
+
+
+def choices_of(types: frozenset[str]) -> list[frozenset[str]]:
+    """Return all types, each alone, and all but each. Up to three, that is every choice."""
+    singles = [frozenset({name}) for name in sorted(types)]
+    return [*filter(None, dict.fromkeys([types, *singles, *(types - each for each in singles)]))]
+
+
+def follow(
+    network: RunningBrokers, script: Script, additions: Collection[str]
+) -> tuple[frozenset[str], bool]:
+    """Follow a script to rest. A stand-in takes a message that the script would leave behind.
+
+    Return the types that have stood in, and whether no message was skipped.
+    """
+    stand_ins = set()
+    is_matched = True
+    wanted = Counter((each.step[1:], each.message) for each in script.steps)  # by later steps
+    for step, message, at_rest in script.steps:
+        if network.is_over:
+            break
+        link = step[1:]
+        wanted[link, message] -= 1
+        if message and message not in (waiting := [*map(message_label, network.value(link))]):
+            is_spare = waiting and waiting.count(waiting[0]) > wanted[link, waiting[0]]
+            if message[0] in additions or not is_spare:
+                is_matched = False
+                continue
+            stand_ins.add(message[0])
+            follow_step(network, ScriptStep(step, waiting[0]))
+        else:
+            follow_step(network, ScriptStep(step, message, at_rest))
+    network.settle()
+    return frozenset(stand_ins), is_matched
+
+
+def judge_base(hunter: Hunter, run: BrokerRun, scenario: Scenario) -> BaseOutcome:
+    """Return how the base does in a shrunk run, and in the other schedules of its scenario."""
+    assert run.failure is not None
+    outcome = base_outcome(scenario, run.failure.property)
+    if outcome in ("holds", "lacks"):
+        return outcome
+    scripted = run_outcome(hunter, run, run.failure)
+    return "undecided" if outcome == "undecided" and scripted != "fails" else scripted

@@ -1,0 +1,120 @@
+"""Name the cause of a shrunk failure, so that thousands of failing seeds make a few groups.
+
+For a published protocol, the cause is a minimal set of amended readings that removes the failure.
+It is not enough that the run passes under them: a reading that sends one more message shifts the
+schedule, and hides a race without fixing it. So the small scenario is searched for any schedule
+that still fails.
+
+Other failures are grouped by the kinds of move that they need.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import TYPE_CHECKING, cast
+
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.hunts.cause_wording import REMOVED_BY, WITHOUT_MOVES
+from roamcheck.checker.hunts.interface import Cause
+from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.model.interface import SCENARIO_SEMANTICS, state_after
+from roamcheck.spec.readings import AMENDED, READINGS, REPAIRED
+
+from .confirmation import may_fail
+from .runs import BrokerRun
+from .scenarios import model_steps
+
+if TYPE_CHECKING:
+    from roamcheck.checker.papers.variants.linking import LinkedVariant
+
+# What a cause calls each action or kind of crash. Moves that reach the same handlers share a name,
+# or else one bug would have a group for each way to trigger it.
+TRIGGERS = {
+    "attach": "a client's move",
+    "detach": "a client's move",
+    "subscribe": "a change of filters",
+    "unsubscribe": "a change of filters",
+    "link-down": "a change of the tree",
+    "migrate": "a change of the tree",
+    "merge": "a change of the tree",
+    "durable": "a change of the tree",
+    "volatile": "a volatile crash",
+    "lose": "a loss",
+    "repeat": "a retransmission",
+}
+
+
+def cause_of(system: ScenarioSystem, run: BrokerRun) -> Cause:
+    """Return the cause of a shrunk run, whose scenario is that of `system`."""
+    if readings := removing_readings(system, run):
+        settings = " and ".join(f"{name}={value}" for name, value in readings.items())
+        return Cause("+".join(readings), REMOVED_BY + settings, tuple(readings.items()))
+    return replace(cause_by_moves(run), functions=functions_run(system, run))
+
+
+def functions_run(system: ScenarioSystem, run: BrokerRun) -> tuple[str, ...]:
+    """Return the replaced and new functions of a variant that a confirmed run calls.
+
+    A new model has called none, except to settle the subscriptions that the run starts with.
+    """
+    if system.config.variant is None:
+        return ()
+    model, world = system.builder().compiled
+    try:
+        state_after(model, 0, model_steps(model, run.steps))
+    except Exception as error:  # the last step may be one that raises
+        if not SCENARIO_SEMANTICS.is_failure(error):
+            raise
+    return cast("LinkedVariant", world.algorithms).called_functions()
+
+
+def cause_by_moves(run: BrokerRun) -> Cause:
+    assert run.failure is not None
+    name, conjunct = run.failure.kind()
+    if name == NO_EXCEPTION:
+        name = conjunct
+    actions = {state if action == "crash" else action for action, _, state in run.steps}
+    triggers = [*dict.fromkeys(text for action, text in TRIGGERS.items() if action in actions)]
+    key = "+".join([name.replace(" ", "-"), *(text.split()[-1] for text in triggers)])
+    if not triggers:
+        return Cause(key, name + WITHOUT_MOVES)
+    return Cause(key, f"{name} after {' and '.join(triggers)}")
+
+
+def amendments(system: ScenarioSystem) -> dict[str, str]:
+    """Return the amended values that a published protocol does not use yet."""
+    config = system.config
+    if config.protocol == REPAIRED or config.variant is not None or system.mutant is not None:
+        return {}
+    # The journal version prints a `flush` that never returns. The report's is its amendment.
+    names = {reading.name for reading in READINGS if reading.amended} | {"flush"}
+    return {
+        name: AMENDED.value(name)
+        for name, value in config.reading_values().items()
+        if name in names and value != AMENDED.value(name)
+    }
+
+
+def removing_readings(system: ScenarioSystem, run: BrokerRun) -> dict[str, str]:
+    """Return amended readings that remove the failure, none of them needless; or else none."""
+
+    def removes(values: Mapping[str, str]) -> bool:
+        config = replace(system.config, readings=system.config.readings.with_values(values))
+        return not may_fail(config.model(), run)
+
+    needed = amendments(system)
+    # Single readings come first, since the whole set has failures of its own.
+    for name, value in needed.items():
+        if removes({name: value}):
+            return {name: value}
+    if not needed or not removes(needed):
+        return {}
+    previous = None
+    while needed != previous:  # a reading may have been needed only to make up for another
+        previous = needed
+        for name in reversed(previous):
+            others = {other: value for other, value in needed.items() if other != name}
+            if len(others) > 1 and removes(others):
+                needed = others
+    return needed

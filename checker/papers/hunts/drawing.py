@@ -1,0 +1,393 @@
+"""Draw the network of a run, and then its moves and its schedule, each from the current state."""
+
+from __future__ import annotations
+
+from bisect import bisect
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from functools import cache
+from itertools import accumulate
+from random import Random
+from typing import Any, TypeVar
+
+from roamcheck.model.papers.scenario.data import Free
+
+from .hunt import LONG_MOVES, LONG_PERIOD, Hunt
+from .network import RunningBrokers
+from .plans import WEIGHTS, Plan
+from .runs import Placement, RunStep, Setup
+from .universe import FILTER_NAMES, PUBLISHERS, WIDE_NAMES, numbered
+
+T = TypeVar("T")
+SMALL = 6  # brokers. Such networks find most bugs soonest, so they get half of the time.
+FIXED_COST = 2  # a run's time is about proportional to its brokers plus this
+LARGEST_SHARE = 0.25  # of the runs on larger networks, for the bugs that need the full size
+INITIAL_FILTERS = (*[("f1",)] * 4, ("f2",), ("f2",), ("f1", "f2"), ("f1", "f2"), FILTER_NAMES, ())
+SLOW_SPEED = 0.03  # the probability that a slow step is taken when it is drawn
+HANDSHAKE_PROGRESS = (
+    0.8  # the probability that a flapping link lasts for another attempt to deliver
+)
+MOVE_ATTEMPTS = 12  # a drawn move may not be enabled
+# The probability that a due fault is tried before a step. It is never 0 or 1, which would exclude
+# schedules. The least reaches the end of a long flood, and the most hits a frame and its repeats.
+LEAST_FAULT_CHANCE = 0.03
+MOST_FAULT_CHANCE = 0.6
+FAULT_CHANCE_PER_WEIGHT = 0.2
+BURST_SHARE = 0.25  # of the runs, in which all faults are due after the same move
+UNAIMED_FAULT_SHARE = 0.1  # few pairs of nodes have a link, so most of these attempts fail
+# Without more merges than cuts, a network falls apart, and its messages travel nowhere.
+# Most drawn migrations are not enabled.
+BASE_WEIGHTS = {
+    "publish": 1.5,
+    "client-move": 1.5,
+    "migrate": 4,
+    "merge": 3,
+    "crash-durable": 0.4,
+    "publisher-move": 0.4,
+}
+WIDTHS = (4, 8, 12, 20, 20, 20)  # the filters of a wide run
+# What the long runs repeat, in turn. Queues and events grow by the first, and versions by the next.
+HABITS = (
+    ("publish",),
+    ("client-move",),
+    ("subscribe", "unsubscribe"),
+    ("publish",),
+    ("client-move", "subscribe", "unsubscribe"),
+    ("migrate", "link-down", "merge"),
+    ("publish",),
+)
+HABIT_SHARE = 0.85  # of the moves of a long run, until only LAST_MOVES are left
+LAST_MOVES = 40
+REST_SHARE = 0.05  # of its moves wait for rest, to judge a slip before later moves heal it
+
+
+def widened(plan: Plan, rng: Random) -> Plan:
+    """Return the plan of a wide run. It always publishes, since only events try its filters."""
+    filters = tuple(rng.sample(WIDE_NAMES, rng.choice(WIDTHS)))
+    weights = {**plan.weights, "publish": max(plan.weights.values())}
+    return replace(plan, weights=weights, wide_filters=filters)
+
+
+def lengthened(hunt: Hunt, plan: Plan, seed: int) -> tuple[Hunt, Plan]:
+    """Return the bounds and the plan of a long run, on one of the hunt's smallest networks."""
+    allowed = ("publish", *hunt.kinds)
+    habit = tuple(kind for kind in HABITS[seed // LONG_PERIOD % len(HABITS)] if kind in allowed)
+    # By default a run has up to one subscriber for each broker, which is many if all are large.
+    subscribers = hunt.subscribers or (range(1, 4) if hunt.brokers[0] >= 3 else None)
+    hunt = replace(
+        hunt,
+        brokers=hunt.brokers[:2],
+        subscribers=subscribers and subscribers[:3],
+        moves=range(LONG_MOVES, LONG_MOVES + 1),
+    )
+    # A plan that leaves out most kinds would seldom make the one move that reads what has grown.
+    weights = {kind: max(weight, 1) for kind, weight in plan.weights.items()}
+    # Nothing grows while the nodes cannot reach each other.
+    weights["merge"] = max(WEIGHTS)
+    plan = replace(plan, trees=1, late=0, returning=0.5)
+    return hunt, replace(plan, weights=weights, habit=habit or allowed)
+
+
+@cache
+def size_weights(sizes: range) -> list[float]:
+    """Return the cumulative weights of the numbers of brokers."""
+    small = {n: 1.0 for n in sizes if n <= SMALL}
+    large = {n: 1 - LARGEST_SHARE for n in sizes if n > SMALL}
+    if large:
+        large[sizes[-1]] += LARGEST_SHARE * len(large)
+    weights: list[float] = []
+    for group in (small, large):
+        time = sum(weight * (n + FIXED_COST) for n, weight in group.items())
+        weights += [weight / time for weight in group.values()]
+    return list(accumulate(weights))
+
+
+def draw_setup(hunt: Hunt, plan: Plan, rng: Random) -> Setup:
+    (size,) = rng.choices(hunt.brokers, cum_weights=size_weights(hunt.brokers))
+    # Tables are sorted by name, so the names must not follow the shape of the tree.
+    brokers = rng.sample(numbered("b", size), size)
+    trees = min(size, int(plan.trees)) if "merge" in hunt.kinds else 1
+    leaders = rng.sample(range(1, size), trees - 1)
+    parents: dict[str, str | None] = dict.fromkeys(numbered("b", size))
+    hub = rng.randrange(2)  # a hub that is not the leader can migrate
+    for k in range(1, size):
+        if k in leaders:
+            continue
+        if rng.random() >= abs(plan.shape):
+            parent = rng.randrange(k)
+        else:
+            parent = k - 1 if plan.shape > 0 else min(hub, k - 1)
+        parents[brokers[k]] = brokers[parent]
+
+    counts = hunt.subscribers or range(1, size + 1)
+    count = counts[-1] if rng.random() < 0.5 else rng.choice(counts)
+    late = plan.late if "join" in hunt.kinds else 0
+    popular = rng.choice(brokers)
+    # In a crowd, all want the same, so that one event has many targets.
+    popular_filters = rng.choice(INITIAL_FILTERS[:-1])
+    subscribers = {}
+    for s in numbered("s", count):
+        home = popular if rng.random() < plan.crowding else rng.choice(brokers)
+        filters = popular_filters if rng.random() < plan.crowding else rng.choice(INITIAL_FILTERS)
+        if wide := plan.wide_filters:
+            width = rng.choice((len(wide), rng.randrange(len(wide)), rng.randrange(len(wide))))
+            filters = tuple(sorted(rng.sample(wide, width)))
+        subscribers[s] = Placement(None if rng.random() < late else home, filters)
+    return Setup(parents, subscribers, {p: rng.choice(brokers) for p in PUBLISHERS})
+
+
+class Driver:
+    """Plays the environment and the scheduler of one run.
+
+    Whatever `check` can do from the run's setup, within the budgets, has a chance. A heuristic may
+    weigh the steps, but may not exclude one. So `advance` follows every move, also the last, and
+    can take any sequence of the protocol's steps and of faults. Neither a fault nor a client's
+    return uses up a move. The exceptions are:
+
+    * A run ends at its first violation, at `max_steps`, or when `settle` loses patience.
+    * Every client comes back in the end. The reading `replay` says whether it wants what it has
+      missed, whereas a scenario can say so for each return.
+    * Filters and events are those of `universe.py`, and events are published in their order.
+    * `draw_setup` does not draw every start: see INITIAL_FILTERS, and the plan's `trees`.
+
+    In a large network, moves at random places seldom meet. So a move is usually *aimed*: it takes a
+    broker that has pending work or has just been involved in a move, and one of a few subscribers.
+    """
+
+    def __init__(self, hunt: Hunt, plan: Plan, rng: Random, network: RunningBrokers) -> None:
+        self.plan = plan
+        self.random = rng.random
+        self.network = network
+        self.brokers = list(network.setup.parents)
+        self.subscribers = list(network.setup.subscribers)
+        self.favourites = rng.choices(self.subscribers, k=rng.choice((1, 1, 2, 3)))
+        self.recent = [rng.choice(self.brokers)]
+        self.late = [s for s, placed in network.setup.subscribers.items() if not placed.broker]
+        self.moves_left = rng.choice(hunt.moves)
+        self.faults = self.draw_faults(hunt.config.scenario.free)
+        self.filters = plan.wide_filters or FILTER_NAMES
+        # The number of the last event. It decides what an event matches, so wide runs vary it.
+        self.events = rng.randint(0, LONG_MOVES - self.moves_left) if plan.wide_filters else 0
+        self.speeds: dict[RunStep, float] = {}
+        self.kinds = ["publish", *hunt.kinds]
+        weights = (plan.weights[kind] * BASE_WEIGHTS.get(kind, 1) for kind in self.kinds)
+        self.weights = list(accumulate(weights))
+
+    def draw_faults(self, free: Free) -> dict[str, list[int]]:
+        """Return for each fault, by kind, how many moves are left when it becomes due. Sorted.
+
+        If all were due from the start, the first few messages would use up the budget.
+        """
+        budgets = {"lose": free.losses, "repeat": free.repeats}
+        if not any(budgets.values()):
+            return {}
+        times: Sequence[int] = range(self.moves_left)
+        if self.random() < BURST_SHARE:
+            times = [self.pick(times)]
+        return {kind: sorted(self.pick(times) for _ in range(n)) for kind, n in budgets.items()}
+
+    def run(self) -> None:
+        """Make the moves between the protocol's steps, and let the network come to rest."""
+        network = self.network
+        # Nothing is promised to a client that stays away, so all come back in the end.
+        while (self.moves_left or network.away) and not network.is_over:
+            if network.away and (not self.moves_left or self.random() < self.plan.returning):
+                self.take(("attach", self.pick(network.away), self.broker()))
+            else:
+                self.move()
+            if self.moves_left and network.steps and self.random() < self.plan.flapping:
+                self.flap(*network.steps[-1])
+            self.advance()
+        network.settle(lambda count: int(self.random() * count), self.inject_fault)
+
+    def advance(self) -> None:
+        """Take the protocol's steps, and inject faults, until the next move is due."""
+        network = self.network
+        enabled = network.enabled
+        random = self.random
+        pace = self.plan.pace
+        while not network.is_over:
+            if self.faults and self.inject_fault():
+                continue
+            index = int(random() * (len(enabled) + pace))
+            if index >= len(enabled):
+                return
+            step = enabled[index]
+            speed = self.speeds.get(step)
+            if speed is None:
+                speed = self.speeds[step] = SLOW_SPEED if random() < self.plan.slow else 1
+            if speed == 1 or random() < speed:
+                network.take(step)
+
+    def inject_fault(self) -> bool:
+        """Perhaps inject a fault that is due, and return whether one has happened."""
+        for kind, due in self.faults.items():
+            if not due or self.moves_left > due[-1]:
+                continue
+            chance = LEAST_FAULT_CHANCE + FAULT_CHANCE_PER_WEIGHT * self.plan.weights[kind]
+            if self.random() < min(chance, MOST_FAULT_CHANCE) and self.take(self.fault(kind)):
+                due.pop()
+                return True
+        return False
+
+    def fault(self, kind: str) -> RunStep:
+        """Return a loss or a repeat on any link, but usually on one with pending work."""
+        if not self.network.enabled or self.random() < UNAIMED_FAULT_SHARE:
+            nodes = [*self.brokers, *self.subscribers, *self.network.setup.publishers]
+            return kind, self.pick(nodes), self.pick(nodes)
+        _, sender, receiver = self.pick(self.network.enabled)
+        if kind == "repeat" and self.random() < 0.5:  # its acknowledgement is on the way
+            return kind, receiver, sender
+        return kind, sender, receiver
+
+    def flap(self, action: str, u: str, v: str) -> None:
+        """If this step has opened a link, take it down again after a few of its messages."""
+        network = self.network
+        if action in ("migrate", "merge") and "link-down" in self.kinds:
+            undo = "link-down", u, v
+        elif action == "attach" and u not in PUBLISHERS and "client-move" in self.kinds:
+            undo = "detach", u, ""
+        else:
+            return
+        while not network.is_over and self.random() < HANDSHAKE_PROGRESS:
+            network.take(("deliver", u, v) if self.random() < 0.6 else ("deliver", v, u))
+        if not network.is_over and self.take(undo):
+            self.moves_left -= 1
+
+    def move(self) -> None:
+        """Make a move. It is used up even if no attempt finds one, so that the run ends."""
+        for attempt in range(2 * MOVE_ATTEMPTS):
+            if attempt < MOVE_ATTEMPTS:
+                kind = self.kinds[bisect(self.weights, self.random() * self.weights[-1])]
+            else:  # the plan's favourite kinds are used up
+                kind = self.pick(self.kinds)
+            step = self.propose(kind)
+            if step is not None and self.take(step):
+                break
+        self.moves_left -= 1
+
+    def take(self, step: RunStep) -> bool:
+        if not self.network.take(step):
+            return False
+        action, subject, _ = step
+        self.recent += [name for name in step[1:] if name in self.network.setup.parents]
+        if action == "publish":
+            self.events += 1
+        elif action == "detach":  # its events will wait at the broker that it has left
+            self.recent.append(self.network.value(subject).broker)
+        elif action == "attach" and subject in self.late:
+            self.late.remove(subject)
+        return True
+
+    def propose(self, kind: str) -> RunStep | None:
+        """Return a step of this kind that is likely to be enabled, if there is one."""
+        network = self.network
+        match kind:
+            case "publish":
+                client = self.subscriber() if self.random() < 0.1 else self.pick(PUBLISHERS)
+                return kind, client, f"e{self.events + 1}"
+            case "client-move":
+                return "detach", self.subscriber(), ""
+            case "publisher-move":
+                return "detach", self.pick(PUBLISHERS), ""
+            case "join":
+                return ("attach", self.pick(self.late), self.broker()) if self.late else None
+            case "subscribe" | "unsubscribe":
+                # A change that a subscriber makes while it is away must be reconciled later.
+                away = [c for c in network.away if c not in PUBLISHERS]
+                s = self.pick(away) if away and self.random() < 0.5 else self.subscriber()
+                filters = network.value(s).wants
+                if kind == "subscribe":
+                    filters = [f for f in self.filters if f not in filters]
+                return (kind, s, self.pick(filters)) if filters else None
+        b = self.broker()
+        match kind:
+            case "migrate":
+                return kind, b, self.broker()
+            case "link-down":
+                peers: Sequence[str] = network.overlay.neighbours(b)
+            case "merge":
+                tree = network.overlay.component(b)
+                peers = [c for c in self.recent[-4:] if c not in tree and self.is_aimed()]
+                if not peers and len(tree) < len(self.brokers):
+                    peers = sorted(set(self.brokers).difference(tree))
+            case _:
+                return "crash", b, kind.removeprefix("crash-")
+        if not peers:
+            return None
+        peer = self.pick(peers)
+        return (kind, b, peer) if self.random() < 0.5 else (kind, peer, b)
+
+    def broker(self) -> Any:
+        if not self.is_aimed():
+            return self.pick(self.brokers)
+        if not self.network.enabled or self.random() < 0.4:
+            return self.pick(self.recent[-4:])
+        _, first, second = self.pick(self.network.enabled)
+        brokers = self.network.setup.parents
+        # Every pending step involves a broker.
+        return (
+            first if second not in brokers or (first in brokers and self.random() < 0.5) else second
+        )
+
+    def subscriber(self) -> str:
+        return self.pick(self.favourites if self.is_aimed() else self.subscribers)
+
+    def is_aimed(self) -> bool:
+        return self.random() < self.plan.aim
+
+    def pick(self, items: Sequence[T]) -> T:
+        return items[int(self.random() * len(items))]  # three times as fast as `Random.choice`
+
+
+class LongDriver(Driver):
+    """Repeats the plan's habit, and then lets the usual moves race with what has grown.
+
+    Length alone is not enough: random moves empty a queue long before it holds 256 events, and
+    spread the versions over all subscribers. So one subscriber makes the habit's moves. If the
+    habit is to publish, some subscribers ask for everything, leave, and stay away.
+    """
+
+    def __init__(self, hunt: Hunt, plan: Plan, rng: Random, network: RunningBrokers) -> None:
+        super().__init__(hunt, plan, rng, network)
+        self.absent: list[str] = []
+        if plan.habit == ("publish",) and "client-move" in self.kinds:
+            self.absent = self.subscribers[: rng.choice((1, 2, 3))]
+        filters = self.filters if "subscribe" in self.kinds else ()
+        self.opening = [("subscribe", s, f) for s in self.absent for f in filters]
+        self.opening += [("detach", s, "") for s in self.absent]
+
+    def move(self) -> None:
+        # Without a rest, leaving would lose the opening's subscriptions.
+        if self.opening or self.random() < REST_SHARE:
+            self.network.settle()
+        if self.moves_left > LAST_MOVES and any(map(self.take, self.habitual_moves())):
+            self.moves_left -= 1
+        else:
+            super().move()
+
+    def habitual_moves(self) -> Iterator[RunStep]:
+        """Yield moves to try, until one is enabled."""
+        while self.opening:
+            yield self.opening.pop(0)
+        if self.random() < HABIT_SHARE:
+            for client in [*self.network.away]:  # it can neither publish nor leave
+                if self.take(("attach", client, self.broker())):
+                    self.advance()
+            for _ in range(MOVE_ATTEMPTS):
+                if step := self.propose(self.pick(self.plan.habit)):
+                    yield step
+
+    def take(self, step: RunStep) -> bool:
+        action, subject, _ = step
+        # An unsubscription cancels what is owed, and so hides a loss. One subscriber makes none.
+        if action == "unsubscribe" and subject in self.absent[:1]:
+            return False
+        # A return would empty the queue, and a cut would split it among the brokers.
+        shortens_queue = action == "link-down" or (action == "attach" and subject in self.absent)
+        if self.absent and shortens_queue and self.moves_left > LAST_MOVES:
+            return False
+        return not self.network.is_over and super().take(step)
+
+    def subscriber(self) -> str:
+        return self.favourites[0] if self.random() < 0.9 else self.pick(self.subscribers)

@@ -1,0 +1,255 @@
+"""Turn a failing run of a hunt into a small scenario, a confirmed trace and a cause."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any
+
+from roamcheck.checker.core.results.assembly import make_result
+from roamcheck.checker.core.results.result import PropertyResult, Result
+from roamcheck.checker.core.support.facts import Fact
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.system.system import ModelBuilder
+from roamcheck.checker.core.verdicts.stats import Stats
+from roamcheck.checker.core.verdicts.verdict import Unknown, Violated
+from roamcheck.checker.hunts.evidence import AT_STEP_LIMIT, RunFacts, Unfinished
+from roamcheck.checker.hunts.interface import Finding, FindingFiles, SeedHunter, SiftedRun
+from roamcheck.checker.papers.provenance import found_with
+from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.model.interface import Model
+from roamcheck.model.papers.scenario import Scenario, to_toml
+from roamcheck.nodes.errors import ReplayMismatch
+from roamcheck.nodes.guards.purity import Guards
+from roamcheck.nodes.notices import Code, Notice
+
+from .blame import BLAMES, Blame, blame_keeper, judge_base, own_failures, run_outcome
+from .causes import cause_by_moves, cause_of
+from .confirmation import BaseOutcome, verdict_of
+from .hunter import Hunter
+from .monitor import AT_REST, NEVER_AT_REST
+from .reach import VariantReach
+from .runs import BrokerRun
+from .scenarios import config_of
+from .shrinking import shrink
+
+NEED_OWED_EVENT = ("delivered", "eventual-delivery")
+BASE_OUTCOMES = {
+    "holds": "satisfies this property",
+    "lacks": "has no such property",
+    "survives": "satisfies this property under this schedule, though not under all",
+    "fails": "fails too",
+    "undecided": "may fail too: its search hit a limit, or it could not finish this schedule",
+}
+# JSON has the texts above. These are for people.
+BLAME_TEXTS = {
+    "holds": "satisfies this property in this scenario, so this is a regression",
+    "lacks": "has no such property",
+    "survives": "survives this order of steps, so this is a regression; it fails in another order",
+    "fails": "fails too",
+    "undecided": BASE_OUTCOMES["undecided"],
+}
+
+
+@dataclass(frozen=True, eq=False, kw_only=True, repr=False)
+class SeedFinding(Finding):
+    """A finding in a protocol of the papers, or in a variant. `result` is that of `scenario`."""
+
+    run: BrokerRun
+    scenario: Scenario
+    base: BaseOutcome | None  # of a variant's or mutant's base protocol in that scenario
+    scope: str | None = None
+
+    @property
+    def blame(self) -> Blame | None:
+        return None if self.base is None else BLAMES[self.base]
+
+    def key(self) -> Hashable:
+        """An inherited finding must not hide a variant's own."""
+        return super().key(), self.blame
+
+    def source(self) -> str:
+        return self.scope or super().source()
+
+    def priority(self) -> tuple[bool, bool, bool, int]:
+        """Return a sort key: first violations, then a variant's own, then short traces."""
+        trace = self.trace
+        length = 0 if trace is None else trace.length
+        return not self.outcome.failed, trace is None, self.blame != "own", length
+
+    def origin(self) -> str:
+        """Return the seed, how far its run was shrunk, and whether a variant is to blame."""
+        if self.base is None:
+            return self.shrinkage()
+        return f"{self.shrinkage()}, where {self.scenario.protocol} {BASE_OUTCOMES[self.base]}"
+
+    def facts(self) -> list[str]:
+        facts: list[str] = []
+        if self.base is not None:
+            facts.append(Fact("base", f"{self.scenario.protocol} {BLAME_TEXTS[self.base]}"))
+        # Unless a reading removes the failure, its cause only names the moves that the trace shows.
+        cause = Fact("cause", self.cause_sentence(), is_detail=not self.cause.readings)
+        return [*facts, cause, Fact("found", self.shrinkage())]
+
+    def shrinkage(self) -> str:
+        assert self.discovery is not None
+        found = f"{plural(self.found_size, 'broker')}, {plural(self.discovery.length, 'step')}"
+        brokers = plural(len(self.scenario.brokers), "broker")
+        moves = plural(len(self.scenario.moves), "move")
+        source = f"seed {self.seed}" if self.scope is None else "a scope"
+        return f"{source} ({found}), shrunk to {brokers} and {moves}"
+
+    def to_json(self, files: FindingFiles) -> dict[str, Any]:
+        return super().to_json(files) | {
+            "scope": self.scope,
+            "removed_by": dict(self.cause.readings),
+            "functions": list(self.cause.functions),
+            "base": self.base,
+            "blame": self.blame,
+            "found_brokers": self.found_size,
+            "brokers": len(self.scenario.brokers),
+            "moves": len(self.scenario.moves),
+            "scenario": None if files.scenario is None else str(files.scenario),
+            "toml": to_toml(self.scenario),
+        }
+
+
+def never_judged_warning(name: str) -> Notice:
+    text = f"no run came to rest, so none has judged {name}; raise --steps or --examples"
+    if name in NEED_OWED_EVENT:  # one text for both reasons, since runs may differ in theirs
+        text = (
+            f"no run came to rest with an event owed to an attached subscriber, so none has judged"
+            f" {name}; raise --examples, --moves or --steps"
+        )
+    return Notice(Code.NEVER_JUDGED, text, name)
+
+
+class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
+    def __init__(self, hunter: Hunter) -> None:
+        self.hunter = hunter
+        # It reads source files, which it could not do within `guarded`.
+        self.reach = None if hunter.guards is None else VariantReach(hunter.world)
+
+    def guarded(self) -> AbstractContextManager[None]:
+        return self.hunter.guarded()
+
+    def run(self, seed: int) -> BrokerRun:
+        if self.reach is None:
+            return self.hunter.run(seed)
+        return self.reach.watch(partial(self.hunter.run, seed))
+
+    def sifted_run(self, seed: int) -> SiftedRun[BrokerRun]:
+        run, is_cut_short = super().sifted_run(seed)
+        if self.hunter.hunt.regressions:
+            run = replace(run, failures=own_failures(self.hunter, run))
+        return SiftedRun(run, is_cut_short)
+
+    def facts(self, run: BrokerRun) -> RunFacts:
+        names = self.unjudged(run)
+        return RunFacts(
+            unjudged={name: never_judged_warning(name) for name in names},
+            is_cut_off=run.is_cut_off,
+            unfinished=self.unfinished(run, names) if run.is_cut_off and names else None,
+            missed_lines=run.missed_lines,
+            unused=run.unused,
+        )
+
+    def unfinished(self, run: BrokerRun, unchecked: list[str]) -> Unfinished:
+        how = AT_STEP_LIMIT
+        if run.length != self.hunter.hunt.max_steps:  # see `RunningBrokers.patience`
+            how = "stayed busy long after the last move (--steps cannot extend that wait)"
+        return Unfinished(
+            rank=[self.size(run)],
+            size=plural(self.size(run), "broker"),
+            unchecked=unchecked,
+            what_happened=f"{how}, which left {', '.join(unchecked)} unchecked there",
+        )
+
+    def unjudged(self, run: BrokerRun) -> list[str]:
+        missed = set() if run.has_owed else {*NEED_OWED_EVENT}
+        # A rest before the move that starts a livelock says nothing about that move.
+        if run.is_cut_off or not run.has_rested:
+            own = (prop.name for prop in self.hunter.checks.own_at_rest)
+            missed = {*AT_REST, *NEVER_AT_REST, *own}
+        config = self.hunter.hunt.config
+        missed -= {each.property for each in run.failures}
+        return [n for n in config.properties if n in missed and not config.not_applicable(n)]
+
+    def guards(self) -> list[Guards]:
+        return [] if self.hunter.guards is None else [self.hunter.guards]
+
+    def size(self, run: BrokerRun) -> int:
+        return len(run.setup.parents)
+
+    def warnings(self) -> list[Notice]:
+        guards = self.hunter.guards
+        return [] if guards is None else [*guards.warnings()]
+
+    def shrink(self, run: BrokerRun) -> BrokerRun:
+        """A failure of a variant's own stays one that its base survives."""
+        assert run.failure is not None
+        hunter = self.hunter
+        if hunter.hunt.has_base and run_outcome(hunter, run, run.failure) != "fails":
+            shrunk, at_rest = shrink(hunter, run, blame_keeper(hunter, run))
+        else:
+            shrunk, at_rest = shrink(hunter, run)
+        return replace(shrunk, at_rest=tuple(at_rest))
+
+    def confirm(self, run: BrokerRun) -> SeedFinding:
+        assert run.failure is not None
+        hunter = self.hunter
+        hunt = hunter.hunt
+        name = run.failure.property
+        if hunt.regressions:  # a finding has one blame, so own and inherited failures stay apart
+            own = own_failures(hunter, run)
+            others = own[1:] if run.failure in own else ()
+            run = replace(run, failures=(run.failure, *others))
+        title = f"{hunt.config.scenario.name}-{name.replace('_', '-')}"
+        config = config_of(hunt.config, run, title, run.at_rest)
+        system = ScenarioSystem(config, mutant=hunt.mutant, selected=hunt.selected)
+        builder = system.builder()
+        result = builder.with_layout(partial(confirmed, builder, run, hunt.strategy))
+        return SeedFinding(
+            name=name,
+            failures=run.failures,
+            cause=cause_by_moves(run) if result.disagreements else cause_of(system, run),
+            result=result,
+            run=run,
+            scenario=found_with(config.scenario, config.variant, hunt.mutant),
+            base=judge_base(hunter, run, config.scenario) if hunt.has_base else None,
+        )
+
+
+def finding_of(hunter: Hunter, run: BrokerRun, scope: str) -> SeedFinding:
+    """Return the finding of a run that the search of a scope has found."""
+    examiner = ScenarioHunter(hunter)
+    with hunter.guarded():
+        return replace(examiner.examine(run), scope=scope)
+
+
+def confirmed(
+    builder: ModelBuilder, run: BrokerRun, strategy: str, model: Model, world: Any
+) -> Result:
+    """Return the result of replaying the run with `fire`."""
+    names = [failure.property for failure in run.failures]
+    stats = Stats(transitions=len(run.steps), depth=len(run.steps), complete=False, examples=1)
+    unchecked = {prop.name: Unknown("not checked") for prop in model.properties}
+    try:
+        verdicts = {each.property: verdict_of(model, world, run, each) for each in run.failures}
+        result = make_result(builder, strategy, model, unchecked | verdicts, stats)
+    except ReplayMismatch as mismatch:
+        why = f"the hunt's run does not replay: {mismatch}"
+        verdicts = dict.fromkeys(names, Unknown(why))
+        result = make_result(builder, strategy, model, unchecked | verdicts, stats)
+        result = replace(result, disagreements=(f"{names[0]}: {why}",))
+    return replace(result, properties={name: as_replayed(result[name]) for name in names})
+
+
+def as_replayed(found: PropertyResult) -> PropertyResult:
+    """A run records only the type of an exception, so take the violation from the trace."""
+    if isinstance(found.verdict, Violated) and found.trace and found.trace.violation:
+        path = replace(found.verdict.counterexample, violation=found.trace.violation)
+        return replace(found, verdict=Violated(path))
+    return found

@@ -1,0 +1,177 @@
+"""`Hunt`: a protocol with its settings, and the bounds within which seeds draw their runs."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from roamcheck.checker.core.support.facts import Fact, labelled
+from roamcheck.checker.core.support.options import STRATEGIES, require_choice, require_integer
+from roamcheck.checker.hunts.sizes import counted, ends, require_sizes
+from roamcheck.checker.papers.config import ScenarioConfig
+from roamcheck.checker.papers.enumeration.space import KINDS, protocol_move
+from roamcheck.checker.papers.loading import configure_scenario
+from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.nodes.errors import UsageError
+from roamcheck.spec.properties import is_required
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
+
+from .universe import PLACEHOLDER, WIDE_NAMES
+
+# The world of a hunt has a channel for each pair of nodes, and takes seconds to build beyond these.
+MAX_BROKERS = 128
+MAX_SUBSCRIBERS = 256
+MAX_MOVES = 1_000
+DEFAULT_MOVES = range(10, 31)
+LONG_MOVES = 400  # enough to take a queue or a version past 256, with other moves in between
+# One seed in so many is long, or wide. They are primes, since seeds also take their plans in turn.
+LONG_PERIOD = 83
+WIDE_PERIOD = 17
+NO_LONG_RUN = f"no run has made {LONG_MOVES} moves, so an overflow of a queue or a version can hide"
+DEFAULT_LOSSES = 3  # for each run, if the radio is unreliable
+# No protocol promises to survive the loss of a broker's state, and link-up needs heartbeats.
+UNPROMISED_KINDS = ("crash-volatile", "link-up")
+NO_HEARTBEATS = "a hunt has no heartbeat overlay; search a scenario that has one"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Hunt:
+    """Everything that a run depends on, except its seed."""
+
+    # Its scenario is a placeholder, whose budgets of losses and repeats apply to each run.
+    config: ScenarioConfig
+    selected: tuple[str, ...]  # the properties that were requested by name
+    mutant: str | None
+    brokers: range
+    subscribers: range | None  # None: up to as many as the run has brokers
+    moves: range  # publications count; a client's move counts once, with its return
+    kinds: tuple[str, ...]  # as in `--kinds`
+    strategy: str
+    max_steps: int | None
+    # Whether the user has chosen these numbers, which a scope would exceed.
+    limits_moves: bool = False
+    limits_losses: bool = False
+    regressions: bool = False  # whether the failures that the base shares are only counted
+
+    @property
+    def has_base(self) -> bool:
+        """Whether a variant or a mutant has changed the bundled protocol."""
+        return self.config.variant is not None or self.mutant is not None
+
+    def is_long(self, seed: int) -> bool:
+        return not self.limits_moves and (seed + 1) % LONG_PERIOD == 0
+
+    def is_wide(self, seed: int) -> bool:
+        return not self.limits_moves and (seed + 1) % WIDE_PERIOD == 0
+
+    def settings(self) -> dict[str, Any]:
+        """Return the bounds as JSON."""
+        return {
+            "brokers": ends(self.brokers),
+            "subscribers": None if self.subscribers is None else ends(self.subscribers),
+            "moves": ends(self.moves),
+            **({} if self.limits_moves else {"long_and_wide_runs": True}),
+            "kinds": list(self.kinds),
+            "strategy": self.strategy,
+            "max_steps": self.max_steps,
+            **({"regressions": True} if self.regressions else {}),
+        }
+
+    def describe(self) -> list[str]:
+        """Return the bounds as lines of text."""
+        subscribers = "up to as many subscribers"
+        if self.subscribers is not None:
+            subscribers = counted(self.subscribers, "subscriber")
+        sizes = [counted(self.brokers, "broker"), subscribers, counted(self.moves, "move")]
+        if self.max_steps is not None:
+            sizes.append(f"at most {self.max_steps:,} steps")
+        lines = [Fact("each run", ", ".join(sizes))]
+        if not self.limits_moves:
+            long = f"1 run in {LONG_PERIOD} has {LONG_MOVES} moves"
+            wide = f"1 in {WIDE_PERIOD} up to {len(WIDE_NAMES)} filters"
+            condition = "" if self.max_steps is None else ", if --steps allows"
+            lines.append(labelled("each run", f"but {long}, and {wide}{condition}"))
+        return [*lines, Fact("moves", ", ".join(("publish", *self.kinds)))]
+
+
+def misses_long_runs(settings: Mapping[str, Any], most_moves: int) -> bool:
+    """Return whether `Hunt.describe` promises long runs, and none has made all its moves.
+
+    There may be too few seeds, or `--steps` or an inherited failure may have ended each such run.
+    It takes `Hunt.settings`, since a report has only those.
+    """
+    return "long_and_wide_runs" in settings and most_moves < LONG_MOVES
+
+
+def make_hunt(
+    *,
+    brokers: range,
+    subscribers: range | None = None,
+    moves: range | None = None,
+    kinds: Sequence[str] | None = None,
+    strategy: str = STRATEGIES[0],
+    max_steps: int | None = None,
+    mutant: str | None = None,
+    regressions: bool = False,
+    properties: Sequence[str] = (),
+    **options: Any,
+) -> Hunt:
+    """Return a valid hunt, or raise UsageError. `options` are the keywords of `make_config`."""
+    limits_moves = moves is not None
+    moves = DEFAULT_MOVES if moves is None else moves
+    require_sizes("brokers", brokers, MAX_BROKERS)
+    require_sizes("moves", moves, MAX_MOVES)
+    if subscribers is not None:
+        require_sizes("subscribers", subscribers, MAX_SUBSCRIBERS)
+    require_choice("strategy", strategy, STRATEGIES)
+    require_integer("steps", max_steps, 1)
+    options = {name: value for name, value in options.items() if value is not None}
+    if options.get("protocol") == OVERLAY or "periods" in options:
+        raise UsageError(NO_HEARTBEATS)
+    system = configure_scenario(PLACEHOLDER, None, None, options)
+    assert isinstance(system, ScenarioSystem)
+    config = with_losses(system.select(properties).config, options.get("losses"))
+    if not properties:
+        # A violation ends a run, so one that breaks no promise would hide those that do.
+        promised = tuple(name for name in config.properties if is_required(name))
+        config = replace(config, properties=promised)
+    return Hunt(
+        config=config,
+        selected=tuple(properties),
+        mutant=mutant,
+        brokers=brokers,
+        subscribers=subscribers,
+        moves=moves,
+        kinds=resolve_kinds(config.protocol, kinds),
+        strategy=strategy,
+        max_steps=max_steps,
+        limits_moves=limits_moves,
+        limits_losses="losses" in options,
+        regressions=bool(regressions),
+    )
+
+
+def with_losses(config: ScenarioConfig, losses: int | None) -> ScenarioConfig:
+    """Give an unreliable radio its default budget. Raises UsageError if `losses` cannot happen."""
+    is_reliable = config.assume.radio == "reliable"
+    if losses and is_reliable:
+        raise UsageError("--losses needs an unreliable radio; add --radio silent")
+    if is_reliable or losses is not None:
+        return config
+    free = replace(config.scenario.free, losses=DEFAULT_LOSSES)
+    return replace(config, scenario=replace(config.scenario, free=free))
+
+
+def resolve_kinds(protocol: str, kinds: Sequence[str] | None) -> tuple[str, ...]:
+    """Return `kinds` in a fixed order, or else all that the protocol promises to survive."""
+    supported = [kind for kind in KINDS if protocol_move(kind) in KNOWN_PROTOCOLS[protocol].moves]
+    if kinds is None:
+        return tuple(kind for kind in supported if kind not in UNPROMISED_KINDS)
+    for kind in kinds:
+        require_choice("kinds", kind, KINDS)
+        if kind == "link-up":
+            raise UsageError("--kinds link-up: a hunt has no heartbeat overlay; use merge")
+        if kind not in supported:
+            raise UsageError(f"--kinds {kind}: {protocol} does not support this move")
+    return tuple(kind for kind in supported if kind in kinds)

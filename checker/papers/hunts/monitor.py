@@ -1,0 +1,307 @@
+"""Check the properties of a run incrementally.
+
+The predicates of `spec/properties.py` decide, but applying each to the whole network would cost a
+hundred times as much as a step. A run ends at its first violation, so all invariants held before
+the step, and a predicate needs only the part of the state that has changed. The properties that
+span several brokers are first narrowed down by `suspects.py`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from itertools import compress, islice
+from operator import is_not
+from typing import Any
+
+from roamcheck.checker.hunts.interface import Failure
+from roamcheck.model.compiler.layout import GROUND, Channel
+from roamcheck.model.network import Net
+from roamcheck.model.papers.overlay import OverlayView
+from roamcheck.model.papers.own_properties import (
+    Subject,
+    arguments_of,
+    choices,
+    make_net,
+    violation_of,
+)
+from roamcheck.model.papers.properties import subscriber_predicate, universe_of
+from roamcheck.model.papers.world import World
+from roamcheck.nodes.violation import Violation
+from roamcheck.spec import properties as p
+from roamcheck.spec.copying import replace
+from roamcheck.spec.own import OwnProperty
+from roamcheck.spec.repaired.arrow import arrow
+from roamcheck.spec.repaired.state import ArrowBroker
+from roamcheck.spec.state import Broker, Subscriber
+
+from .runs import Setup
+from .steps import Slots
+from .suspects import ArrowCount, RouteComparison
+
+Rows = tuple[Any, ...]  # of one of a broker's tables
+# Where several fail in one state, the first leads: a lost event matters more than its cause.
+AT_REST = (
+    "delivered",
+    "eventual-delivery",
+    "no-stranded-event",
+    "no-routing-loop",
+    "routing-converged",
+    "hop-count-exact",
+)
+MAX_KNOWN_ROWS = 1 << 15
+MAX_BATCH = 64  # of calls to a property; their arguments, even whole networks, exist at once
+NEVER_AT_REST = ("eventual-quiescence", "eventual-delivery")
+
+
+class Checks:
+    """The properties of a hunt, and what all its runs need to evaluate them."""
+
+    def __init__(self, world: World, names: Collection[str]) -> None:
+        self.names = frozenset(names)
+        self.at_rest = {
+            name: subscriber_predicate(world, name) for name in AT_REST if name in names
+        }
+        self.world = world
+        own = [each for each in world.protocol.properties if each.name in names]
+        self.own_invariants = [each for each in own if each.is_invariant]
+        self.own_at_rest = [each for each in own if not each.is_invariant]
+        self.rules = world.rules
+        self.is_framed = world.framed
+        self.declared = universe_of(world)
+        self.is_well_formed = p.message_validator(self.declared, world.rules.names_subscribers)
+        # The rows for one subscriber that have passed. They are the same in broker after broker.
+        self.valid_rows: set[object] = set()
+
+
+class Monitor:
+    """Follows the slots of one run."""
+
+    def __init__(self, checks: Checks, setup: Setup, slots: Slots) -> None:
+        self.checks = checks
+        self.names = checks.names
+        self.slots = slots
+        # The local states as of the latest step.
+        self.brokers: dict[Any, Any] = {b: slots[b].own for b in setup.parents}
+        self.subscribers: dict[str, Subscriber] = {s: slots[s].own for s in setup.subscribers}
+        self.sources: dict[str, Any] = {}  # of the clients that have published
+        self.publishers = setup.publishers
+        self.routes = RouteComparison()
+        self.arrows = ArrowCount() if "arrow" in self.names else None
+        self.links: list[Channel] = []  # those whose arrows the step may have changed
+        self.failures: dict[str, Failure] = {}  # by property, in the order of their discovery
+
+    def require(self, name: str, violation: Violation | None) -> None:
+        if violation is not None and name in self.names:
+            self.failures.setdefault(name, Failure(name, violation))
+
+    def at_start(self) -> None:
+        """Check the first state. Only the bundled properties of bundled nodes are known to hold."""
+        checks = self.checks
+        self.check_own(checks.own_invariants)
+        if not checks.world.protocol.has_own_broker:
+            self.check_own(checks.own_at_rest)
+            return
+        for i in self.brokers.values():
+            self.require("well-formed", p.well_formed_broker(i, checks.declared, checks.rules))
+            self.require("one-next-hop", p.one_next_hop(i))
+            for s in self.subscribers.values():
+                self.require("timestamp-bound", p.timestamp_bound(i, s))
+            self.links += [(i.me, z) for z in i.neighbours]
+        if self.arrows is not None:
+            self.check_arrows(self.arrows)
+        self.at_rest()
+
+    def after_step(
+        self, nodes: Collection[str], ends: Sequence[Channel], sent: Sequence[Any]
+    ) -> None:
+        """Check the invariants after a step that has changed at most these nodes and link ends."""
+        checks = self.checks
+        if sent and not all(map(checks.is_well_formed, sent)):
+            violation = p.well_formed_channel(tuple(sent), checks.declared, checks.rules)
+            self.require("well-formed", violation)
+        self.links = [*ends]
+        changed = self.changed_subjects(nodes, ends) if checks.own_invariants else ()
+        for name in nodes:
+            own = self.slots[name].own
+            if (old := self.brokers.get(name)) is not None:
+                if own is not old:
+                    self.brokers[name] = own
+                    self.check_broker(own, old)
+                continue
+            if own.published:
+                self.sources[name] = own
+            if name in self.subscribers:
+                self.check_subscriber(own)
+        if self.arrows is not None:
+            self.check_arrows(self.arrows)
+        if "same-matching" in self.names:
+            incoming = [(z, name) for name in nodes for z in sorted(self.slots[name].links)]
+            self.check_matching([*ends, *incoming])
+        if checks.own_invariants:
+            self.check_own(checks.own_invariants, changed)
+
+    def changed_subjects(self, nodes: Iterable[str], ends: Sequence[Channel]) -> set[Subject]:
+        """Return the nodes and links that a step has changed. Call it before updating `brokers`.
+
+        A broker that has only passed a message on is as it was, and so are its other links. The
+        `ends` count even then, since their channels have changed. So does the whole network, None.
+        """
+        slots = self.slots
+        names = [name for name in nodes if slots[name].own is not self.brokers.get(name)]
+        links = [(b, z) for b in names if b in self.brokers for z in slots[b].own.neighbours]
+        links += ends
+        return {None, *names, *links, *[(v, u) for u, v in links]}
+
+    def check_own(
+        self, properties: Iterable[OwnProperty], changed: Collection[Subject] | None = None
+    ) -> None:
+        """Check a variant's properties where they have a `changed` subject, or else everywhere."""
+        brokers = self.brokers
+        for own in properties:
+            links = ((b, z) for b, i in brokers.items() for z in i.neighbours)
+            pending = choices(own, brokers, self.subscribers, self.publishers, links, changed)
+            while batch := [*islice(pending, MAX_BATCH)]:
+                self.check_calls(own, batch)
+
+    def check_calls(self, own: OwnProperty, batch: Iterable[tuple[Subject, ...]]) -> None:
+        """Call a property for each choice of subjects. The first violation names the nodes."""
+        world = self.checks.world
+        calls = {}
+        for chosen in batch:
+            if (arguments := arguments_of(world, chosen, self.value, self.net)) is not None:
+                calls[chosen] = arguments
+        results = world.acts.properties[own.name](*calls.values())
+        for chosen, result in zip(calls, results, strict=True):
+            if result is not True:
+                self.require(own.name, violation_of(world, own, chosen, result))
+
+    def value(self, name: str | Channel) -> Any:
+        return self.slots[name].own if isinstance(name, str) else self.slots.get(name, ())
+
+    def net(self) -> Net:
+        channels = [item for item in self.slots.items() if item[0] in self.checks.world.channel]
+        nodes = (*self.brokers, *self.subscribers, *self.publishers)
+        return make_net({name: self.slots[name].own for name in nodes}, channels)
+
+    def check_broker(self, i: Broker, old: Any) -> None:
+        """Check the rows of the subscribers for which one of the broker's tables has a new row."""
+        stamps = () if i.timestamps is old.timestamps else new_rows(i.timestamps, old.timestamps)
+        queues = () if i.queues is old.queues else new_rows(i.queues, old.queues)
+        rerouted = set() if i.routing is old.routing else with_new_entries(i.routing, old.routing)
+        if isinstance(i, ArrowBroker):
+            if i.directions is not old.directions:
+                rerouted.update(dict(new_rows(i.directions, old.directions)))
+            if self.arrows is not None:
+                for z in self.arrows.update(i, old):
+                    self.links.append((i.me, z))
+        if rerouted or stamps or queues:
+            self.check_rows(i, rerouted, stamps, queues)
+        for s, _ in stamps:
+            if s in self.subscribers:
+                self.require("timestamp-bound", p.timestamp_bound(i, self.slots[s].own))
+
+    def check_rows(self, i: Broker, rerouted: set[str], stamps: Rows, queues: Rows) -> None:
+        """Check a broker that has only these rows, and the routes of the `rerouted` subscribers."""
+        checks = self.checks
+        tables: dict[str, Rows] = {"timestamps": stamps, "queues": queues}
+        tables["routing"] = tuple([entry for entry in i.routing if entry.subscriber in rerouted])
+        if isinstance(i, ArrowBroker):
+            tables["directions"] = tuple([row for row in i.directions if row[0] in rerouted])
+        key = tuple(tables.values()) if len(rerouted) <= 1 and not queues else None
+        if key in checks.valid_rows:
+            return
+        part = replace(i, **tables)  # type: ignore[arg-type]
+        self.require("well-formed", p.well_formed_broker(part, checks.declared, checks.rules))
+        self.require("one-next-hop", p.one_next_hop(part))
+        if key is not None and not self.failures and len(checks.valid_rows) < MAX_KNOWN_ROWS:
+            checks.valid_rows.add(key)
+
+    def check_subscriber(self, s: Subscriber) -> None:
+        old = self.subscribers[s.me]
+        self.subscribers[s.me] = s
+        if s.received is not old.received or s.asked is not old.asked:
+            sources = tuple(self.sources.values())
+            self.require("no-phantom", p.no_phantom(s, sources, self.checks.rules))
+            self.require("no-duplicate", p.no_duplicate(s))
+            if "publisher-order" in self.names:
+                self.require("publisher-order", p.publisher_order(s, sources))
+        if s.unwanted:
+            self.require("no-replay", p.no_replay(s))
+        if s.sent < old.sent:
+            for b in self.brokers:
+                self.require("timestamp-bound", p.timestamp_bound(self.slots[b].own, s))
+
+    def check_arrows(self, arrows: ArrowCount) -> None:
+        brokers = self.brokers
+        checked = []
+        for u, v in self.links:
+            if u > v:
+                u, v = v, u
+            if v not in brokers or u not in brokers or (u, v) in checked:
+                continue
+            checked.append((u, v))
+            i = brokers[u]
+            j = brokers[v]
+            if v not in i.neighbours or u not in j.neighbours:
+                continue
+            if self.checks.is_framed:  # a lost frame counts as in flight
+                in_flight = i.unreceived_by(j), j.unreceived_by(i)
+            else:
+                in_flight = self.slots.get((u, v), ()), self.slots.get((v, u), ())
+            if arrows.is_suspect(i, j, *in_flight):
+                self.require("arrow", arrow(i, j, *in_flight))
+
+    def check_matching(self, channels: Iterable[tuple[Any, str]]) -> None:
+        for z, b in channels:
+            if b in self.brokers and (queue := self.slots.get((z, b))):
+                violation = p.same_matching(self.brokers[b], z, queue[0], self.checks.rules)
+                self.require("same-matching", violation)
+
+    def at_rest(self) -> None:
+        """Check the properties of quiescent states. The environment could stop in any of them."""
+        if self.checks.own_at_rest:
+            self.check_own(self.checks.own_at_rest)
+        view = OverlayView(self.slots[GROUND], self.brokers)
+        attached = [s for s in self.subscribers.values() if s.attached]
+        misrouted = self.routes.misrouted(view, attached)
+        waiting = [s for s in attached if s.owed and not set(s.received).issuperset(s.owed)]
+        queued = {s for i in self.brokers.values() for s, _ in i.queues}
+        if self.checks.world.protocol.holds_events_elsewhere:
+            queued = {s.me for s in attached}
+        suspects = {
+            "delivered": waiting,
+            "eventual-delivery": waiting,
+            "no-stranded-event": [s for s in attached if s.me in queued] if queued else (),
+            "no-routing-loop": misrouted,
+            "routing-converged": misrouted,
+        }
+        for name, predicate in self.checks.at_rest.items():
+            if name == "routing-converged" and not self.checks.rules.names_subscribers:
+                self.require(name, p.routing_converged_static(view, tuple(attached)))
+                continue
+            for s in suspects.get(name, attached):
+                if violation := predicate(view, s):
+                    self.require(name, violation)
+                    break
+
+    def without_rest(self) -> None:
+        """Note the suspected failures of a run that goes on and on."""
+        violation = Violation("the network comes to rest")
+        for name in NEVER_AT_REST:
+            if name in self.names:
+                self.failures[name] = Failure(name, violation, is_suspected=True)
+
+
+def new_rows(table: Rows, old: Rows) -> Rows:
+    """Return at least the rows that a table has gained."""
+    if len(table) == len(old):  # most often, a row was replaced
+        return tuple(compress(table, map(is_not, table, old)))
+    return tuple(sorted(set(table).difference(old)))
+
+
+def with_new_entries(routing: Rows, old: Rows) -> set[str]:
+    """Return the subscribers that have a new routing entry, or all if an entry is there twice."""
+    entries = set(routing)
+    if len(entries) == len(routing):
+        entries.difference_update(old)
+    return {entry.subscriber for entry in entries}

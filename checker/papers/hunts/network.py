@@ -1,0 +1,237 @@
+"""One network that runs forward in place, and knows which of its steps are enabled.
+
+A step changes a few nodes and link ends. Only their steps can become enabled or disabled, and only
+their invariants can break, so a step costs about the same in a network of any size.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, original
+from roamcheck.checker.hunts.evidence import Peaks
+from roamcheck.checker.hunts.interface import Failure
+from roamcheck.model.compiler.layout import GROUND, HALF_OPEN, Channel
+from roamcheck.model.interface import SCENARIO_SEMANTICS
+from roamcheck.model.papers.initial import initial_brokers, initial_client
+from roamcheck.model.papers.overlay import Overlay, link
+from roamcheck.model.papers.scenario.data import MOVES
+from roamcheck.model.papers.world import World
+from roamcheck.nodes.violation import Violation
+
+from .hunt import DEFAULT_MOVES
+from .monitor import Checks, Monitor
+from .runs import BrokerRun, RunStep, Setup
+from .steps import InPlace, Slots, StepRules
+from .universe import FILTER_NAMES
+
+PROTOCOL_ACTIONS = {"deliver", "return", "notice", "turn", "timeout", "acknowledge", "doubt"}
+JOINING_ACTIONS = {"attach", "migrate", "merge"}
+
+
+class RunningBrokers:
+    """The current state of a run, and the steps that have led to it."""
+
+    def __init__(
+        self,
+        rules: StepRules,
+        checks: Checks,
+        setup: Setup,
+        max_steps: int | None = None,
+        execution: type[InPlace] = InPlace,
+    ) -> None:
+        self.setup = setup
+        self.world = rules.world
+        self.max_steps = max_steps
+        self.execution = execution(rules, initial_slots(self.world, setup))
+        self.slots = self.execution.values
+        self.value = self.execution.value
+        self.overlay: Overlay = self.slots[GROUND]
+        self.nodes = {*setup.parents, *setup.subscribers, *setup.publishers}
+        self.monitor = Monitor(checks, setup, self.slots)
+        self.steps: list[RunStep] = []
+        self.failures = self.monitor.failures  # by property
+        self.monitor.at_start()
+        self.is_over = bool(self.failures)  # by a failure, or by `max_steps`
+        self.enabled: list[RunStep] = []  # the protocol's steps; none if the network is at rest
+        self.positions: dict[RunStep, int] = {}  # in `enabled`
+        self.away: list[str] = []  # the clients that have left or lost their broker
+        self.has_rested = False
+        self.events = 0  # that have been published
+        self.has_owed = False
+        self.longest_queue = self.highest_version = self.most_filters = 0
+        self.measure(setup.subscribers)
+
+    def run(self) -> BrokerRun:
+        has_rested = self.has_rested or not (self.enabled or self.is_over)
+        moves = [action for action, _, _ in self.steps if action in MOVES]
+        return BrokerRun(
+            self.setup,
+            self.steps,
+            has_rested=has_rested,
+            has_owed=self.has_owed,
+            peaks=Peaks(
+                longest_queue=self.longest_queue,
+                highest_version=self.highest_version,
+                filters=self.most_filters,
+                events=moves.count("publish"),
+                moves=len(moves),
+            ),
+            is_cut_off=self.is_over and bool(self.enabled) and not self.failures,
+            failures=tuple(self.failures.values()),
+        )
+
+    def take(self, step: RunStep) -> bool:
+        """Take a step and check the properties. Return False if the step is not enabled."""
+        action, subject, target = step
+        if step not in self.positions:
+            if action in PROTOCOL_ACTIONS or subject not in self.nodes:
+                return False
+            if action in JOINING_ACTIONS and target not in self.setup.parents:
+                return False
+        execution = self.execution
+        try:
+            if not execution.execute(step):
+                return False
+            self.update_enabled()
+            if action != "deliver" and subject not in self.setup.parents:
+                self.update_away(subject)
+            elif action == "crash":
+                for client in filter(self.nodes.__contains__, execution.called):
+                    self.update_away(client)
+            self.monitor.after_step(execution.called, execution.ends, execution.sent)
+            self.measure(execution.called)
+            if not self.enabled:
+                self.monitor.at_rest()
+                subscribers = self.monitor.subscribers.values()
+                self.has_owed = self.has_owed or any(s.owed and s.attached for s in subscribers)
+                self.has_rested |= action in PROTOCOL_ACTIONS
+        except Exception as error:
+            if not SCENARIO_SEMANTICS.is_failure(error):
+                raise
+            if not self.failures:  # or else a predicate has raised, in a state that is malformed
+                # The message may name nodes, which would make each failure a kind of its own.
+                text = f"a handler raises {type(original(error)).__name__}"
+                violation = Violation(text, describes_failure=True)
+                self.failures[NO_EXCEPTION] = Failure(NO_EXCEPTION, violation)
+        self.steps.append(step)
+        self.events += action == "publish"
+        self.is_over = bool(self.failures) or len(self.steps) == self.max_steps
+        return True
+
+    def measure(self, nodes: Iterable[str]) -> None:
+        """Raise the peaks to the present sizes of these nodes."""
+        monitor = self.monitor
+        for name in nodes:
+            if (i := monitor.brokers.get(name)) is not None:
+                for _, queue in i.queues:
+                    if len(queue) > self.longest_queue:  # at every step, `max` would be felt
+                        self.longest_queue = len(queue)
+            elif (s := monitor.subscribers.get(name)) is not None:
+                if s.sent > self.highest_version:
+                    self.highest_version = s.sent
+                if len(s.wants) > self.most_filters:
+                    self.most_filters = len(s.wants)
+
+    def settle(
+        self,
+        choose: Callable[[int], int] | None = None,
+        inject_fault: Callable[[], bool] | None = None,
+    ) -> None:
+        """Take the protocol's steps until none is enabled. `choose(n)` picks one of n.
+
+        Fairness does not force a node to notice a failed link, so that comes last: a protocol must
+        come to rest without it. By default, the other steps take turns.
+
+        `inject_fault()` may take a step of its own, and returns whether it has.
+        """
+        enabled = self.enabled
+        limit = len(self.steps) + self.patience()
+        while enabled and not self.is_over:
+            if len(self.steps) >= limit:
+                self.monitor.without_rest()
+                self.is_over = True
+                return
+            if inject_fault is not None and inject_fault():
+                limit = len(self.steps) + self.patience()  # recovery is not a failure to rest
+                continue
+            if choose is not None and (step := enabled[choose(len(enabled))])[0] != "notice":
+                self.take(step)
+                continue
+            for step in [step for step in enabled if step[0] != "notice"] or enabled[:1]:
+                if not self.is_over:
+                    self.take(step)
+
+    def patience(self) -> int:
+        """Return after how many more steps the network is suspected of never coming to rest.
+
+        Each pending message may start a flood, and each broker may have to hear of each subscriber
+        several times. One message may also release every event from a queue, or send a message
+        for each filter. The constants cover only as many of these as a usual run has.
+        """
+        pending = sum(len(self.slots.get(step[1:], ())) + 1 for step in self.enabled)
+        nodes = len(self.nodes)
+        pairs = len(self.setup.parents) * len(self.setup.subscribers)
+        steps = 200 + 8 * pairs + pending * (20 + nodes)
+        steps += 4 * nodes * max(0, self.events - DEFAULT_MOVES[-1])
+        steps += 4 * (pairs + pending) * max(0, self.most_filters - len(FILTER_NAMES))
+        return 4 * steps if self.world.layered else steps  # for the acknowledgements
+
+    def update_away(self, name: str) -> None:
+        client = self.slots[name].own
+        if name in self.away:
+            if client.attached:
+                self.away.remove(name)
+        elif name not in self.setup.parents and client.broker and not client.attached:
+            self.away.append(name)
+
+    def update_enabled(self) -> None:
+        slots = self.slots
+        for end in self.execution.ends:
+            u, v = end
+            has_failed = slots.get((HALF_OPEN, u, v))
+            self.set_enabled(("deliver", u, v), slots.get(end) and not has_failed)
+            if has_failed is not None:
+                self.set_enabled(("notice", u, v), has_failed)
+            if (returned := slots.get(("back", u, v))) is not None:
+                self.set_enabled(("return", u, v), returned)
+            if self.world.framed:
+                self.update_timer(end)
+                self.update_timer((v, u))
+            elif self.world.doubtful_channels:
+                in_doubt = slots.get(("in doubt", u, v))
+                self.set_enabled(("acknowledge", u, v), in_doubt)
+                self.set_enabled(("doubt", u, v), in_doubt and not slots[u].linked(v))
+        if slots[GROUND] is not self.overlay:
+            before = self.overlay.next_turns()
+            self.overlay = slots[GROUND]
+            turns = self.overlay.next_turns()
+            for b in (*before, *turns):
+                self.set_enabled(("turn", b, ""), b in turns)
+
+    def update_timer(self, end: Channel) -> None:
+        u, v = end
+        step = "timeout", u, v
+        may_fire = not self.slots.get(end) and u in self.slots and self.slots[u].line(v).due
+        self.set_enabled(step, may_fire and self.execution.evaluate(step) is not None)
+
+    def set_enabled(self, step: RunStep, condition: object) -> None:
+        if condition:
+            if step not in self.positions:
+                self.positions[step] = len(self.enabled)
+                self.enabled.append(step)
+        elif (position := self.positions.pop(step, None)) is not None:
+            last = self.enabled.pop()
+            if position < len(self.enabled):  # the last step fills the gap
+                self.enabled[position] = last
+                self.positions[last] = position
+
+
+def initial_slots(world: World, setup: Setup) -> Slots:
+    parents: tuple[Any, ...] = tuple(setup.parents.items())
+    overlay = Overlay(tuple(sorted([link(b, parent) for b, parent in parents if parent])), parents)
+    clients = [initial_client(world, s, *placed) for s, placed in setup.subscribers.items()]
+    clients += [initial_client(world, p, home) for p, home in setup.publishers.items()]
+    nodes: list[Any] = [*initial_brokers(world, overlay, clients), *clients]
+    return {GROUND: overlay, **{own.me: world.wrap_node(own.me, own) for own in nodes}}

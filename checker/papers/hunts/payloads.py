@@ -1,0 +1,79 @@
+"""Tell the fields of a variant's messages that carry events from those that only name them.
+
+A batch of events and a batch of receipts have the same type and the same declaration, but only the
+first takes the bytes of its events. So a run is watched. If a node learns of an event from some
+field, and then accepts it, queues it or passes it on whole, that field must have carried it.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import fields
+from typing import Any
+
+from roamcheck.model.papers.world import World
+from roamcheck.nodes.interface import Note
+from roamcheck.spec.messages import EVENT_MESSAGES, unwrapped
+from roamcheck.spec.own import own_fields, strings_in
+from roamcheck.spec.state import Broker, Subscriber
+
+MessageField = tuple[type, str]
+
+
+class Payloads:
+    def __init__(self, world: World) -> None:
+        self.events = world.rules.matching
+        self.carriers = {(cls, "event") for cls in (*EVENT_MESSAGES, *world.protocol.returns)}
+        self.learned_from: dict[tuple[str, str], MessageField] = {}  # by node and event
+        # By field, those from which its senders had their events.
+        self.sources: defaultdict[MessageField, set[MessageField]] = defaultdict(set)
+
+    def count(self, message: Any) -> int:
+        """Return how many events a message has carried, as far as the run has shown."""
+        return sum(field in self.carriers for field, _ in self.events_in(message))
+
+    def events_in(self, message: Any) -> Iterator[tuple[MessageField, str]]:
+        message = unwrapped(message)
+        for field in fields(message):
+            for text in strings_in(getattr(message, field.name)):
+                if text in self.events:
+                    yield (type(message), field.name), text
+
+    def before_receipt(self, node: Any, message: Any) -> None:
+        """A request for an event that the node has stored teaches it nothing."""
+        for field, event in self.events_in(message):
+            if field in self.carriers or event not in stored_names(node):
+                self.learned_from[node.me, event] = field
+
+    def after_call(self, node: Any, sends: Sequence[Any]) -> None:
+        for event in whole_events(node):
+            if source := self.learned_from.get((node.me, event)):
+                self.add_carrier(source)
+        for message in (send[1] for send in sends if not isinstance(send, Note)):
+            for field, event in self.events_in(message):
+                if source := self.learned_from.get((node.me, event)):
+                    self.sources[field].add(source)
+                    if field in self.carriers:
+                        self.add_carrier(source)
+
+    def add_carrier(self, field: MessageField) -> None:
+        if field not in self.carriers:
+            self.carriers.add(field)
+            for source in self.sources[field]:
+                self.add_carrier(source)
+
+
+def whole_events(node: object) -> Sequence[str]:
+    """Return the events that a node certainly has, and does not only know by name."""
+    if isinstance(node, Broker):
+        return [event for _, queue in node.queues for event in queue]
+    return node.received if isinstance(node, Subscriber) else ()
+
+
+def stored_names(node: Any) -> set[str]:
+    """A client's other fields belong to the properties, such as the events that it is owed."""
+    if isinstance(node, Broker):
+        return {*strings_in(node)}
+    added = tuple(getattr(node, name) for name, _ in own_fields(node))
+    return {*whole_events(node), *node.published, *strings_in(added)}

@@ -1,0 +1,63 @@
+"""The plan of a run: the shape of its network, the mix of its moves, and their pace.
+
+Runs that are all drawn alike rarely reach an extreme, such as a long chain, or ten publications
+while one subscriber is away. A plan leaves out some kinds of move and exaggerates the rest (swarm
+testing). As in `sampling/plans.py`, it is a sequence of digits that select entries of tables.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from random import Random
+
+from roamcheck.checker.hunts.plans import plan_digits
+from roamcheck.checker.papers.enumeration.space import KINDS
+
+ACTIONS = ("publish", "lose", "repeat", *KINDS)
+WEIGHTS = (1e-3, 1e-3, 0.25, 0.5, 1, 1, 2, 6)
+TABLES = {
+    "shape": (0, 0, 0, 0.5, 0.9, 1, -0.5, -0.9),
+    "trees": (1, 1, 1, 1, 2, 2, 2, 4),
+    "crowding": (0, 0, 0, 0, 0, 0.3, 0.7, 0.95),
+    "late": (0, 0, 0, 0, 0.1, 0.1, 0.3, 0.5),
+    "pace": (0.01, 0.06, 0.12, 0.25, 0.5, 1, 2, 4),
+    "slow": (0, 0, 0, 0.1, 0.1, 0.3, 0.3, 0.5),
+    "flapping": (0, 0, 0, 0.2, 0.2, 0.5, 0.5, 0.9),
+    "returning": (0, 0, 0.05, 0.1, 0.2, 0.2, 0.5, 0.8),
+    "aim": (0, 0.5, 0.5, 0.8, 0.8, 0.8, 0.95, 0.95),
+}
+PLAN_LENGTH = len(TABLES) + len(ACTIONS)
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    """How one run is drawn."""
+
+    weights: Mapping[str, float]  # of each of ACTIONS
+    trees: float = 1  # how many there are at the start; the other fields are probabilities
+    shape: float = 0  # that a broker extends a chain or, if negative, joins a hub
+    crowding: float = 0  # that a subscriber starts at one popular broker
+    late: float = 0.1  # that a subscriber starts without a broker
+    pace: float = 0.5  # the weight of making a move, against 1 for each enabled step
+    slow: float = 0  # that a step, such as the delivery on one link, is held back throughout
+    flapping: float = 0  # that a new link goes down again during its handshake
+    returning: float = 0.2  # that a client that is away comes back before the next move
+    aim: float = 0  # that a move takes a node with pending work, and not any node
+    wide_filters: tuple[str, ...] = ()  # those of a wide run, which replace the usual three
+    habit: tuple[str, ...] = ()  # the kinds of move that a long run repeats
+
+
+UNIFORM = Plan(dict.fromkeys(ACTIONS, 1))
+
+
+def plan_of(strategy: str, seed: int, rng: Random) -> Plan:
+    digits = plan_digits(strategy, seed, PLAN_LENGTH, rng)
+    return UNIFORM if digits is None else decode(digits)
+
+
+def decode(digits: Sequence[int]) -> Plan:
+    remaining = iter(digits)
+    settings = {name: table[next(remaining)] for name, table in TABLES.items()}
+    weights = {action: WEIGHTS[next(remaining)] for action in ACTIONS}
+    return Plan(weights, wide_filters=(), habit=(), **settings)

@@ -1,0 +1,125 @@
+"""Find the lines and functions of a variant that the runs of a hunt never execute.
+
+To watch every line in every run would be slow, so a line is watched only until this process has
+run it. A run thus reports what neither it nor an earlier one has reached. What all runs report is
+still the same however the seeds are shared, and the reports soon repeat, as a sweep needs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
+from functools import partial
+from types import CodeType, FunctionType
+from typing import Any, cast
+
+from roamcheck.checker.core.networks.unreached import missed_ranges
+from roamcheck.checker.papers.variants.extension import describe_function
+from roamcheck.checker.papers.variants.linking import LinkedVariant
+from roamcheck.checker.papers.variants.unreached import VariantLines, called_methods, step_functions
+from roamcheck.model.papers.world import World
+from roamcheck.nodes.analysis.bytecode import nested_code
+from roamcheck.nodes.analysis.origins import short_path
+from roamcheck.nodes.handler_code import handler_functions
+from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.recording import recorded, traced, tracer_restored
+from roamcheck.spec.own import OWN
+from roamcheck.spec.protocols import MODULES
+
+from .runs import BrokerRun
+
+
+class VariantReach:
+    """Watches only the runs of seeds, since what shrinking reaches has not been hunted."""
+
+    def __init__(self, world: World) -> None:
+        self.world = world
+        self.variant = cast(LinkedVariant, world.algorithms)
+        self.recorder = VariantLines(world)
+        self.functions = step_functions(world)
+        self.uncalled = {*self.functions}
+        classes = world.protocol.broker, world.protocol.subscriber
+        self.callees = {name: callee_keys([f, *classes]) for name, f in self.functions.items()}
+        self.method_callees = callee_keys(called_methods(world))
+        self.update()
+
+    def update(self) -> None:
+        recorder = self.recorder
+        missed = missed_ranges(recorder.functions, recorder)
+        # Each executor of a cluster has the file in a folder of its own.
+        self.missed = [each._replace(file=short_path(each.file)) for each in missed]
+        self.pending = {
+            watch.key
+            for watch in recorder.watches.values()
+            if any((watch.key, line) not in recorder.lines for line in watch.groups)
+        }
+
+    def watch(self, draw: Callable[[], BrokerRun]) -> BrokerRun:
+        """Return the run that `draw` makes, with what is still unreached after it."""
+        recorder = self.recorder
+        variant = self.variant
+        before = len(recorder.lines), recorder.has_gaps
+        variant.called.clear()
+        # Python 3.11 slows down all code while it traces. One dead line must not do that to a
+        # whole hunt, so only the calls that can lead to such a line are traced.
+        for name, function in self.functions.items():
+            if self.pending & self.callees[name]:
+                variant.copies[name] = partial(self.call, function)
+        if self.pending & self.method_callees:  # any bundled handler may call those
+            vars(self.world)["react"] = partial(recorded, recorder, self.world.react)
+            vars(variant)["call"] = self.guarded_call
+        try:
+            with tracer_restored():
+                run = draw()
+        finally:
+            variant.copies.update(self.functions)
+            vars(self.world).pop("react", None)
+            vars(variant).pop("call", None)
+            recorder.stop_monitoring()
+        self.uncalled -= variant.called  # unlike lines, this is known under a debugger too
+        if (len(recorder.lines), recorder.has_gaps) != before:
+            self.update()
+        return replace(run, missed_lines=self.missed, unused=[*self.warnings()])
+
+    def call(self, function: Callable[..., Any], /, *arguments: Any, **keywords: Any) -> Any:
+        return recorded(self.recorder, traced, partial(function, *arguments, **keywords))
+
+    def guarded_call(self, where: str, function: Callable[..., Any], arguments: Any) -> Any:
+        """Trace within the guards, which take longer than most handlers."""
+        return LinkedVariant.call(self.variant, where, partial(traced, function), arguments)
+
+    def warnings(self) -> Iterator[Notice]:
+        """Yield one for each function that has yet to run. It may serve under several names."""
+        replacements = self.variant.replacements
+        for module, name in sorted(self.uncalled):
+            function = replacements[module, name]
+            if any(replacements[key] is function for key in self.functions.keys() - self.uncalled):
+                continue
+            what = f"the replacement of {module}.{name}"
+            subject = name
+            if module == OWN:
+                if name.startswith("returned_"):  # it is required, even where nothing returns
+                    continue
+                what = describe_function(name)
+                subject = getattr(function, "__name__", name)
+            elif instructions(function) == instructions(vars(MODULES[module])[name]):
+                continue  # a starter copies a whole algorithm, of which the user changes a part
+            text = (
+                f"{what} never ran, so it is untested; choose --kinds, --brokers and readings that"
+                " call it, raise --examples, or remove it"
+            )
+            yield Notice(Code.UNUSED_FUNCTION, text, subject)
+
+
+def instructions(function: object) -> object:
+    """Return what a function shares with a copy of its text in another file."""
+    if not isinstance(function, FunctionType):
+        return function
+    return [
+        (code.co_code, code.co_names, [c for c in code.co_consts if type(c) is not CodeType])
+        for code in nested_code(function.__code__)
+    ]
+
+
+def callee_keys(roots: Iterable[object]) -> set[str]:
+    return {function.key for function in handler_functions(roots)}

@@ -1,0 +1,110 @@
+"""`HuntResult`: a `Result` whose counterexamples each come with a small scenario and a cause."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+from roamcheck.checker.core.results.result import PropertyResult
+from roamcheck.checker.core.support.facts import Fact, labelled
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.hunts.evidence import Peaks
+from roamcheck.checker.hunts.interface import best_finding
+from roamcheck.checker.hunts.result import SeedResult
+from roamcheck.model.papers.scenario import to_toml
+from roamcheck.spec.readings import AMENDED
+
+from .findings import SeedFinding
+from .hunt import NO_LONG_RUN, Hunt, misses_long_runs
+from .system import HuntSystem
+
+
+def decisive(hunt: Hunt, findings: Iterable[SeedFinding]) -> list[SeedFinding]:
+    """Return the findings that give their properties a verdict."""
+    return [each for each in findings if not hunt.regressions or each.blame == "own"]
+
+
+@dataclass(frozen=True, repr=False, kw_only=True)
+class HuntResult(SeedResult[SeedFinding]):
+    """The result for a protocol of the papers, or a variant."""
+
+    exercised: Peaks | None = None  # None without a run
+
+    @property
+    def hunt(self) -> Hunt:
+        assert isinstance(self.system, HuntSystem)
+        return self.system.hunt
+
+    def finding(self, name: str) -> SeedFinding | None:
+        return best_finding(decisive(self.hunt, self.findings), name)
+
+    def outcome_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:
+        inherited = {"inherited_runs": self.inherited_runs} if self.hunt.regressions else {}
+        exercised = self.exercised and self.exercised._asdict()
+        return super().outcome_json(paths) | inherited | {"exercised": exercised}
+
+    def exercised_lines(self) -> list[str]:
+        if self.exercised is None or self.findings:
+            return []
+        lines: list[str] = [Fact("exercised", self.exercised.describe())]
+        if misses_long_runs(self.hunt.settings(), self.exercised.moves):
+            lines.append(labelled("untested", NO_LONG_RUN))
+        return lines
+
+    def footer(self) -> list[str]:
+        return [*super().footer(), *self.exercised_lines()]
+
+    def omissions(self) -> Iterator[str]:
+        for line in (*self.exercised_lines(), *self.judged_lines(), *self.unreached):
+            yield f"{self.hunt.config.protocol_name}: {line}"
+
+    def explained_by(self, name: str) -> PropertyResult:
+        """A finding whose blame is undecided gives no verdict, but its trace shows the doubt."""
+        finding = best_finding(self.findings, name)
+        if finding is not None and self.finding(name) is None:
+            return finding.outcome_for(name)
+        return super().explained_by(name)
+
+    def assertion_text(self, problems: Mapping[str, str], is_verbose: bool = False) -> str:
+        """Add the scenario, which only the command saves, if it is asked for or needed."""
+        text = super().assertion_text(problems, is_verbose)
+        name = next(iter(problems))
+        finding = self.finding(name) or best_finding(self.findings, name)
+        if finding is None or not (is_verbose or finding.blame == "undecided"):
+            return text
+        text += f"\n\nits scenario:\n\n{to_toml(finding.scenario)}"
+        if finding.blame == "undecided":
+            options = f"--protocol {finding.scenario.protocol} --property {name}"
+            text += (
+                f"\nto check the base, save this scenario and run: roamcheck check FILE {options}"
+            )
+        return text
+
+    def why_regression(self, name: str) -> str | None:
+        """Return why a hunt of regressions does not clear a property, or None if it does."""
+        base = self.hunt.config.protocol
+        if self.finding(name) is not None:
+            return self.explain(name, f"which is a regression: {base} survives these steps")
+        if best_finding(self.findings, name) is None:
+            return None
+        return f"{name} is violated, and may be a regression: {base} is undecided there"
+
+    def blame_lines(self) -> list[str]:
+        blames = {finding.blame for finding in self.findings}
+        if self.inherited_runs:
+            inherited = plural(self.inherited_runs, "run")
+            base = self.hunt.config.protocol
+            return [f"{inherited} ended at a failure that the base, {base}, has too"]
+        if self.cut_short_runs and "inherited" in blames and "own" not in blames:
+            return [self.masking_note(), "--regressions sets the inherited failures aside"]
+        return []
+
+    def masking_note(self) -> str:
+        config = self.hunt.config
+        owner = "mutant" if config.variant is None else "variant"
+        note = f"no failure is shown to be the {owner}'s own, but inherited ones can hide it"
+        if replace(config, readings=AMENDED).reading_values() != config.reading_values():
+            note += "; --readings amended may remove some of them"
+        return note

@@ -1,0 +1,70 @@
+"""The record of one run of a hunt: where it starts, its steps, and how it fails."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from roamcheck.checker.core.verdicts.unreached import MissedRange
+from roamcheck.checker.hunts.evidence import Peaks
+from roamcheck.checker.hunts.interface import HuntRun
+from roamcheck.model.papers.scenario.data import MOVES
+from roamcheck.nodes.notices import Notice
+
+# (action, subject, object), where the action is that of the model's step:
+#
+#   deliver, lose, return, acknowledge, doubt, timeout, repeat   the message's sender, its receiver
+#   notice                    the node that notices a failed link, its peer
+#   publish                   the client, the event
+#   subscribe, unsubscribe    the subscriber, the filter
+#   attach, migrate, merge    the node that moves, the broker that it joins
+#   link-down                 the two brokers
+#   crash                     the broker, "durable" or "volatile"
+#   detach, turn              the node, ""
+RunStep = tuple[str, str, str]
+
+
+def is_move(step: RunStep) -> bool:
+    """Return whether a scenario lists the step. Losses and repeats come from its budgets."""
+    return step[0] in MOVES
+
+
+class Placement(NamedTuple):
+    """How a subscriber starts. Without a broker, it can join late."""
+
+    broker: str | None
+    filters: tuple[str, ...]  # sorted
+
+
+@dataclass(frozen=True, slots=True)
+class Setup:
+    """A network at rest, in which every subscription has reached all brokers of its tree."""
+
+    parents: Mapping[str, str | None]  # by broker; None for a leader
+    subscribers: Mapping[str, Placement]
+    publishers: Mapping[str, str | None]  # the broker of each
+
+
+@dataclass(frozen=True)
+class BrokerRun(HuntRun):
+    """An execution. If a handler has raised an exception, its step is the last."""
+
+    setup: Setup
+    steps: Sequence[RunStep]
+    at_rest: tuple[int, ...] = ()  # of a shrunk run: the positions of the moves that wait for rest
+    has_rested: bool = True  # after some of the protocol's steps, or at its end
+    is_cut_off: bool = False  # while still busy, and without a failure
+    has_owed: bool = True  # whether an attached subscriber was owed an event at some rest
+    peaks: Peaks | None = None
+    # These also depend on the earlier runs of the process; see `reach.py`.
+    missed_lines: Sequence[MissedRange] = field(default=(), compare=False)
+    unused: Sequence[Notice] = field(default=(), compare=False)
+
+    @property
+    def length(self) -> int:
+        return len(self.steps)
+
+    @property
+    def moves(self) -> list[RunStep]:
+        return [step for step in self.steps if is_move(step)]

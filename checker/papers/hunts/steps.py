@@ -1,0 +1,230 @@
+"""Execute the model's steps in place, on the slots of one run.
+
+The rules are those of `model/papers/`. A move is its `ScenarioAction`, and `StepExecution` applies
+it. The rarer steps, such as losses, are the model's own `Step`s, each compiled when a run first
+needs it. Only a delivery, a return and a detection are started here, because they are most of a
+run and take one call each.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from functools import lru_cache, partial
+from typing import Any
+
+from roamcheck.model.compiler.execution import StepExecution
+from roamcheck.model.compiler.layout import GROUND, HALF_OPEN, Channel
+from roamcheck.model.interface import Disabled, Step, StepContext, evaluate_step
+from roamcheck.model.papers import build, moves
+from roamcheck.model.papers.action import ScenarioAction
+from roamcheck.model.papers.initial import initial_client
+from roamcheck.model.papers.world import World
+from roamcheck.nodes.interface import Note
+from roamcheck.spec.state import Send
+
+from .runs import RunStep
+
+Slots = dict[Any, Any]  # by name. Nodes are wrapped; an empty queue or a clear flag may be missing.
+CACHED_STEPS = 1 << 13  # about all that 32 brokers have
+COMPILED: dict[str, Callable[[World, Channel], Iterator[Step]]] = {
+    "lose": build.lose,
+    "acknowledge": build.acknowledge,
+    "doubt": build.doubt,
+    "timeout": build.retransmit,
+    "repeat": partial(build.retransmit, early=True),
+}
+
+
+class StepRules:
+    """The definitions of a world's steps, which all runs share."""
+
+    def __init__(self, world: World) -> None:
+        self.world = world
+        self.move = lru_cache(CACHED_STEPS)(partial(define_move, world))
+        self.compiled = lru_cache(CACHED_STEPS)(partial(compile_step, world))
+        # A step may read a subscriber that the run does not have.
+        self.absent = {
+            s: world.wrap_node(s, initial_client(world, s, None)) for s in world.subscriber
+        }
+
+
+def define_move(world: World, step: tuple[str, Any, Any]) -> ScenarioAction:
+    action, subject, target = step
+    match action:
+        case "publish":
+            return moves.publish(world, target, by=subject)
+        case "subscribe" | "unsubscribe":
+            return moves.change_filter(action, subject, target)
+        case "attach":
+            return moves.attach(world, subject, target)
+        case "detach":
+            return moves.detach(world, subject)
+        case "link-down":
+            return moves.link_down(world, subject, target)
+        case "migrate":
+            return moves.migrate(world, subject, target)
+        case "merge":
+            return moves.merge(world, subject, target)
+        case "crash":
+            return moves.crash(world, subject, volatile=target == "volatile")
+    return moves.turn(world, subject)
+
+
+def compile_step(world: World, step: RunStep) -> Step | None:
+    """Return the model's step, or None if the world has no such step."""
+    action = step[0]
+    channel = step[1:]
+    is_possible = {"lose": world.assume.radio != "reliable", "repeat": world.framed}
+    if channel not in world.slot or not is_possible.get(action, True):
+        return None
+    return next(COMPILED[action](world, channel))
+
+
+class InPlace(StepExecution):
+    """Executes one step after another on the same slots. The papers' nodes never branch.
+
+    After a step, `called` has the nodes that it may have changed, `ends` the link ends whose queues
+    or flags it may have changed, and `sent` the messages that it has added to queues.
+    """
+
+    values: Slots
+
+    def __init__(self, rules: StepRules, slots: Slots) -> None:
+        super().__init__(rules.world, rules.absent | slots)
+        self.rules = rules
+        self.world = rules.world
+        self.called: dict[str, None] = {}  # ordered, since a set would depend on the hash seed
+        self.ends: list[Channel] = []
+        self.sent: list[Any] = []
+
+    def execute(self, step: RunStep) -> bool:
+        """Take a step, unless it is disabled. A delivery, return or detection must be enabled."""
+        action, u, v = step
+        self.called = {}
+        self.ends = []
+        self.sent = []
+        if action == "deliver":
+            message = self.dequeue((u, v))
+            if self.world.doubtful_channels and u in self.world.broker:
+                self.append(("in doubt", u, v), message)
+            self.call(v, "receive", u, message)
+        elif action == "notice":
+            self.values[HALF_OPEN, u, v] = False
+            self.ends.append((u, v))
+            self.disconnect([(u, v)])
+        elif action == "return":
+            self.call(u, "returned", v, self.dequeue(("back", u, v)))
+        elif not (self.fire(step) if action in COMPILED else self.move(step)):
+            return False
+        if self.sync_queue:
+            next(self.deliver_synchronous())
+        if self.appended:
+            self.apply_appends()
+        return True
+
+    def record(
+        self, node: str, event: str, arguments: tuple[Any, ...], connection: int | None
+    ) -> None:
+        self.called[node] = None
+
+    def call_unrouted(
+        self, node: str, event: str, *arguments: Any, connection: int | None = None
+    ) -> Sequence[Any]:
+        """As in the base class, for nodes that are always present, running and deterministic."""
+        self.called[node] = None
+        ((self.values[node], sends),) = self.world.react(node, self.values[node], event, arguments)
+        return sends  # type: ignore[no-any-return]
+
+    def send(self, node: str, sends: Sequence[Any]) -> None:
+        for send in sends:
+            if type(send) is Send or type(send) is tuple:
+                self.transmit(node, send[0], send[1])
+            elif type(send) is Note and send.to in self.world.subscriber:
+                self.append(send.to, ("noted", send.word))
+            else:
+                super().send(node, (send,))
+
+    def reset(self, name: str) -> None:
+        super().reset(name)
+        self.called[name] = None
+        self.ends += [(name, slot[2]) for slot in self.world.volatile_slots(name)]
+
+    def dequeue(self, name: Any) -> Any:
+        queue = self.values[name]
+        self.values[name] = queue[1:]
+        self.ends.append(name[-2:])
+        return queue[0]
+
+    def apply_appends(self) -> None:
+        values = self.values
+        name: Any
+        for name, items in self.appended.items():
+            if type(name) is str:
+                for event, *arguments in items:
+                    self.call_unrouted(name, event, *arguments)
+                continue
+            self.ends.append(name[-2:])
+            if name[0] == "in doubt":
+                values[name] = build.keep_latest_event(self.world, (), tuple(items))
+            else:
+                values[name] = (*values.get(name, ()), *items)
+                self.sent += items
+        self.appended = {}
+
+    def move(self, step: RunStep) -> bool:
+        """Apply a move or a step of re-rooting, and return whether it was enabled."""
+        move = self.rules.move(step)
+        source = self.values[move.input_slot]
+        change = move.effect(source if move.input_slot is GROUND else source.links)
+        if isinstance(change, str) or self.pending_detection(change, move.awaited_ends):
+            return False
+        # There is no branch if a client defers a request, and then nothing has changed.
+        if change.tells:  # a client's request, which touches no link
+            return bool([*self.inject(change.tells)])
+        for u, v in (*change.falls, *change.cuts):
+            if self.values[u].linked(v):
+                self.ends += [(u, v), (v, u)]
+        for u, v, _ in change.opens:
+            self.ends += [(u, v), (v, u)]
+        if change.environment is not None:
+            self.values[GROUND] = change.environment
+        return bool([*self.apply_change(change)])
+
+    def evaluate(self, step: RunStep) -> StepContext | None:
+        """Return the effect of a compiled step without applying it, or None if it is disabled."""
+        compiled = self.rules.compiled(step)
+        if compiled is None:
+            return None
+        names = self.world.names
+        footprint = compiled.footprint
+        queue = (None,) if footprint.takes is None else self.values.get(names[footprint.takes])
+        if not queue:
+            return None
+        read = [self.value(names[slot]) for slot in footprint.reads]
+        effect = evaluate_step(compiled, footprint, queue[0], read)
+        return None if isinstance(effect, Disabled) else effect
+
+    def fire(self, step: RunStep) -> bool:
+        """Apply a compiled step, and return whether it was enabled."""
+        compiled = self.rules.compiled(step)
+        effect = self.evaluate(step)
+        if compiled is None or effect is None:
+            return False
+        names = self.world.names
+        self.ends.append(step[1:])
+        if compiled.footprint.takes is not None:
+            self.dequeue(names[compiled.footprint.takes])
+        for slot, value in effect.items():
+            name = names[slot]
+            # These steps overwrite only nodes.
+            if isinstance(name, str) and value is not self.value(name):
+                self.values[name] = self.world.wrap_node(name, value)
+                self.called[name] = None
+        self.appended = {names[slot]: list(items) for slot, items in effect.sent.items()}
+        return True
+
+    def value(self, name: Any) -> Any:
+        """Return a slot's value as a state of the model holds it."""
+        if type(name) is str:
+            return self.values[name].own
+        return self.values.get(name, False if name[0] == HALF_OPEN else ())

@@ -1,0 +1,170 @@
+"""Rule out violations of the properties that span brokers, for all subscribers at once.
+
+`arrow` and `routing-converged` look at one subscriber at a time. Here, a set of subscribers is an
+integer with a bit for each, so one operation compares a link's whole share of a table. These tests
+only name suspects, on which the predicate then decides. They must never clear a real violation;
+the test against `fire` checks that on the mutants.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from roamcheck.model.papers.overlay import OverlayView
+from roamcheck.spec.messages import Entry, Message
+from roamcheck.spec.repaired.arrow import REVERSALS, reversed_subscribers
+from roamcheck.spec.repaired.state import JOINER, ArrowBroker
+from roamcheck.spec.state import Broker, Subscriber
+
+
+class Bits(dict[Hashable, int]):
+    """Gives each key a bit of its own."""
+
+    def __missing__(self, key: Hashable) -> int:
+        return self.setdefault(key, 1 << len(self))
+
+
+@dataclass(slots=True)
+class Arrows:
+    """A broker's tables as sets of subscribers."""
+
+    known: int  # those whose filters it knows
+    by_hop: dict[str, int]
+
+
+class ArrowCount:
+    """Counts the arrows that cross a link, as `spec/repaired/arrow.py` defines them."""
+
+    def __init__(self) -> None:
+        self.bits = Bits()
+        self.brokers: dict[str, Arrows] = {}
+
+    def known(self, i: ArrowBroker) -> int:
+        bits = self.bits
+        known = 0
+        for s, stamp in i.timestamps:
+            if stamp.t > 0:
+                known |= bits[s]
+        return known
+
+    def by_hop(self, i: ArrowBroker) -> dict[str, int]:
+        bits = self.bits
+        by_hop: dict[str, int] = {}
+        for s, z in i.directions:
+            by_hop[z] = by_hop.get(z, 0) | bits[s]
+        return by_hop
+
+    def add(self, i: ArrowBroker) -> Arrows:
+        return self.brokers.setdefault(i.me, Arrows(self.known(i), self.by_hop(i)))
+
+    def update(self, i: ArrowBroker, old: ArrowBroker) -> Iterable[str]:
+        """Note a broker's new state, and return the neighbours whose links it can affect."""
+        arrows = self.brokers.get(i.me) or self.add(old)
+        known = arrows.known
+        by_hop = arrows.by_hop
+        if i.timestamps is not old.timestamps:
+            arrows.known = self.known(i)
+        if i.directions is not old.directions:
+            arrows.by_hop = self.by_hop(i)
+        if known != arrows.known or i.neighbours != old.neighbours or i.greeted != old.greeted:
+            return i.neighbours
+        if by_hop is arrows.by_hop:
+            return ()
+        return [z for z in i.neighbours if by_hop.get(z) != arrows.by_hop.get(z)]
+
+    def is_suspect(
+        self,
+        i: ArrowBroker,
+        j: ArrowBroker,
+        forward: Sequence[Message],
+        backward: Sequence[Message],
+    ) -> bool:
+        """Return whether a subscriber that both brokers know may not have exactly one arrow."""
+        here = self.brokers.get(i.me) or self.add(i)
+        there = self.brokers.get(j.me) or self.add(j)
+        outward = here.by_hop.get(j.me, 0)
+        inward = there.by_hop.get(i.me, 0)
+        some = outward | inward
+        several = outward & inward
+        for sender, receiver, messages in ((i, j, forward), (j, i, backward)):
+            is_joiner = bool(messages) and (receiver.me, JOINER) in sender.greeted
+            for m in messages:
+                if type(m) in REVERSALS:
+                    for s in reversed_subscribers(m, is_joiner):
+                        bit = self.bits[s]
+                        several |= some & bit
+                        some |= bit
+        return bool(here.known & there.known & (several | ~some))
+
+
+class Subscriptions(dict[tuple[str, str], int]):
+    """Gives each pair (filter, subscriber) a bit. `of` has all the bits of each subscriber."""
+
+    def __init__(self) -> None:
+        self.of: dict[str, int] = {}
+
+    def __missing__(self, key: tuple[str, str]) -> int:
+        bit = self[key] = 1 << len(self)
+        self.of[key[1]] = self.of.get(key[1], 0) | bit
+        return bit
+
+
+class RouteComparison:
+    """Compares the routing tables with the overlay."""
+
+    def __init__(self) -> None:
+        self.bits = Subscriptions()
+        # By broker: the table that was last read, and its subscriptions by next hop.
+        self.tables: dict[str, tuple[tuple[Entry, ...], dict[str, int]]] = {}
+
+    def by_hop(self, i: Broker) -> dict[str, int]:
+        read = self.tables.get(i.me)
+        if read is not None and read[0] is i.routing:
+            return read[1]
+        bits = self.bits
+        by_hop: dict[str, int] = {}
+        for f, z, s in i.routing:
+            by_hop[z] = by_hop.get(z, 0) | bits[f, s]
+        self.tables[i.me] = i.routing, by_hop
+        return by_hop
+
+    def misrouted(self, view: OverlayView, attached: Sequence[Subscriber]) -> Sequence[Subscriber]:
+        """Return the subscribers for which a broker of their tree does not have the right entries.
+
+        The right entries for a link are the subscriptions of those who are attached behind it.
+        """
+        bits = self.bits
+        right: dict[Any, dict[str, int]] = {b: {} for b in view.brokers}  # by next hop
+        for s in attached:
+            wanted = 0
+            for f in s.wants:
+                wanted |= bits[f, s.me]
+            right[s.broker][s.me] = wanted
+        neighbours = view.overlay.adjacency()
+        misrouted: list[Subscriber] = []
+        for tree in view.overlay.trees():
+            # From the leaves up, so that a broker's branch is complete before its parent's.
+            branch = {}
+            for b, parent in reversed(tree.items()):
+                whole = branch[b] = sum(right[b].values())
+                if parent is not None:
+                    right[parent][b] = whole
+            wrong = 0
+            for b, parent in tree.items():
+                i = view.brokers[b]
+                if i.neighbours != neighbours.get(b, ()):
+                    return attached
+                expected = right[b]
+                if parent is not None:
+                    expected[parent] = whole - branch[b]
+                present = 0
+                for z, found in self.by_hop(i).items():
+                    wrong |= found ^ expected.get(z, 0)
+                    present |= found
+                wrong |= whole & ~present
+            if wrong:
+                members = [s for s in attached if s.broker in tree]
+                misrouted += [s for s in members if bits.of.get(s.me, 0) & wrong]
+        return misrouted

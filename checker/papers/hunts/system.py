@@ -1,0 +1,76 @@
+"""A hunt as a `System`, so that results and pytest can describe it as they do a scenario."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass
+from typing import Any, NoReturn
+
+from roamcheck.checker.core.support.options import as_sizes
+from roamcheck.checker.papers.mutants import mutant_named, protocols_of
+from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.nodes.errors import UsageError
+
+from .hunt import Hunt, make_hunt
+
+LOG = logging.getLogger("roamcheck")
+
+
+@dataclass(frozen=True, repr=False, kw_only=True)
+class HuntSystem(ScenarioSystem):
+    """Stands for all scenarios that a hunt can draw. Each trace has a system of its own."""
+
+    hunt: Hunt
+
+    def settings(self) -> dict[str, Any]:
+        return super().settings() | {"scenario": None, "hunt": self.hunt.settings()}
+
+    def stored_heading(self) -> list[str]:
+        return [*super().stored_heading(), *self.hunt.describe()]
+
+    def why_not_applicable(self) -> None:
+        return None  # `make_hunt` has refused what the protocol cannot run
+
+    def builder(self) -> NoReturn:
+        raise UsageError("a hunt has no single model; use the scenario of one of its findings")
+
+
+def load_hunt(**keywords: Any) -> HuntSystem:
+    """Return the system for the keywords of `make_hunt`, in the forms that users may write."""
+    if keywords.pop("params", None):
+        raise UsageError("params applies only to Python models, not to a hunt")
+    if keywords.get("brokers") is None:
+        raise UsageError('missing model: pass one, or brokers="2-32" for a hunt')
+    for name in ("brokers", "subscribers", "moves"):
+        keywords[name] = as_sizes(name, keywords.get(name))
+    keywords["kinds"] = as_kinds(keywords.get("kinds"))
+    hunt = make_hunt(**keywords)
+    config = hunt.config
+    if config.properties and all(map(config.not_applicable, config.properties)):
+        name = config.properties[0]
+        raise UsageError(f"nothing to hunt: {name} does not apply: {config.not_applicable(name)}")
+    return HuntSystem(config, hunt.mutant, selected=hunt.selected, hunt=hunt)
+
+
+def require_base(hunts: Collection[Hunt]) -> None:
+    """Raise UsageError if regressions are asked for, and nothing could have any."""
+    if any(hunt.regressions for hunt in hunts) and not any(hunt.has_base for hunt in hunts):
+        raise UsageError("--regressions needs a variant (--protocol FILE.py) or a --mutant")
+
+
+def review_mutants(hunts: Iterable[Hunt]) -> None:
+    """Raise MutantError before any work starts, and warn of a mutant that cannot run."""
+    for name, protocol in dict.fromkeys((hunt.mutant, hunt.config.protocol) for hunt in hunts):
+        if name is not None and protocol not in protocols_of(mutant_named(name)):
+            LOG.warning("warning: --mutant %s has no effect on %s", name, protocol)
+
+
+def as_kinds(value: object) -> list[str] | None:
+    if value is None:
+        return None
+    if isinstance(value, str):
+        return value.replace(" ", "").split(",")
+    if not isinstance(value, Iterable):
+        raise UsageError(f'kinds must be a list such as ["migrate", "merge"], got {value!r}')
+    return [*value]

@@ -1,0 +1,49 @@
+"""Turn a TOML scenario and the keywords of `load` into a `System`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from roamcheck.checker.core.support.options import require_integer
+from roamcheck.checker.core.system.system import System
+from roamcheck.model.papers.scenario import Scenario
+from roamcheck.nodes.errors import UsageError
+from roamcheck.spec.readings import NAMED_SETS
+
+from .config import make_config
+from .provenance import other_protocol
+from .system import ScenarioSystem
+
+
+def configure_scenario(
+    scenario: Scenario,
+    file: str | None,
+    params: Mapping[str, object] | None,
+    options: dict[str, Any],
+) -> System:
+    """Return the system for a TOML scenario. Raises UsageError for an invalid option.
+
+    `options` are the keywords of `load` that were set. A reading is an interpretation of an
+    ambiguous passage in the papers: "reading" holds single choices, and "readings" names a set of
+    them. "mutant" names a planted bug. `params` must be empty.
+    """
+    if params:
+        raise UsageError(
+            f"--set (params) applies only to Python models; {scenario.name} is a scenario"
+        )
+    for name in ("losses", "repeats", "periods"):
+        require_integer(name, options.get(name), 0)
+    for name in ("reading", "assumptions"):
+        if not isinstance(options.get(name, {}), Mapping):
+            hint = "; a named set goes into readings" * (name == "reading")
+            raise UsageError(f"{name} takes {{name: value}}, got {options[name]!r}{hint}")
+    if not isinstance(options.get("readings", ""), str):
+        sets = ", ".join(NAMED_SETS)
+        raise UsageError(
+            f"readings takes the name of a set ({sets}); single values go into reading"
+        )
+    mutant = options.pop("mutant", None)
+    config = make_config(scenario, **options)
+    warning = other_protocol(config, file, names_protocol="protocol" in options, mutant=mutant)
+    return ScenarioSystem(config, mutant, file=file, other_protocol=warning)

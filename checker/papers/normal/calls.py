@@ -1,0 +1,176 @@
+"""`RecordingWorld`: runs each distinct handler call once, and keeps it for the premises' tests."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple
+
+from roamcheck.model.compiler.layout import Inputs, SlotName
+from roamcheck.model.marking import Marking
+from roamcheck.model.papers.world import World
+from roamcheck.nodes.counters.ledger import Ledger, counting
+from roamcheck.nodes.interface import Note
+from roamcheck.nodes.recording import Recorder, recorded, traced
+from roamcheck.nodes.values.identity import identity
+from roamcheck.spec.own import OwnProperty
+from roamcheck.spec.pubsub import Party, party
+
+Reactions = tuple[tuple[Any, Sequence[Any]], ...]  # the node and its sends; none if it defers
+CallKey = tuple[int, str, int]  # a `Call`, with the addresses of its shared values
+
+
+class Call(NamedTuple):
+    own: Any  # the node's local state
+    event: str  # the name of its handler
+    arguments: Inputs
+
+
+class Reaction(NamedTuple):
+    """The result of a call, in a form that can be compared."""
+
+    own: Any  # None if the event is deferred; the exception if the handler raises
+    sends: tuple[tuple[str, Any], ...] = ()
+
+
+class DoubtedPremise(str):
+    """A problem with a premise that leaves a pass standing, with a warning.
+
+    Release 0.6.0 passed such handlers, and may have been right.
+    """
+
+    __slots__ = ()
+
+
+React = Callable[[Call], Reaction]
+
+
+def plain(reactions: Reactions) -> Reaction:
+    if not reactions:
+        return Reaction(None)
+    ((node, sends),) = reactions
+    pairs = [(each.to, each.word) if type(each) is Note else (each[0], each[1]) for each in sends]
+    return Reaction(node.own, tuple(pairs))
+
+
+class Observation(NamedTuple):
+    """A call of a variant's own property."""
+
+    own: OwnProperty
+    arguments: tuple[Any, ...]
+    holds: bool
+
+
+class SharedValues:
+    """Keeps one object for each distinct value, so that its address can stand for it.
+
+    A few thousand states recur in all calls, and to encode one takes about as long as its handler.
+    """
+
+    def __init__(self) -> None:
+        self.by_identity: dict[str, Any] = {}
+        self.identities: dict[int, str] = {}  # by address
+
+    def share(self, value: Any) -> Any:
+        if id(value) not in self.identities:
+            text = identity(value)
+            value = self.by_identity.setdefault(text, value)
+            self.identities.setdefault(id(value), text)
+        return value
+
+    def text_of(self, call: Call) -> str:
+        """Return the encoded input of a recorded call."""
+        return self.identities[id(call.own)] + self.identities[id(call.arguments)]
+
+
+class RecordingWorld(World):
+    lines: Recorder | None = None  # of a variant
+    ledger: Ledger | None = None  # if its counters are Numbers
+
+    def __init__(self, plain: World) -> None:
+        super().__init__(
+            plain.scenario,
+            plain.protocol,
+            plain.rules.readings,
+            assume=plain.assume,
+            algorithms=plain.algorithms,
+            is_variant=plain.is_variant,
+        )
+        self.shared = SharedValues()  # of the states, arguments and sends in `calls`
+        self.calls: list[tuple[Call, Reaction]] = []
+        self.reactions: dict[CallKey, tuple[Reactions, Reaction]] = {}
+        self.parties: dict[int, Party[Any]] = {}  # by the address of their shared state
+        self.markings: dict[str, Any] = {}  # by identity
+        self.raising_calls: list[Call] = []
+        self.observations: list[Observation] = []
+
+    def decide(self, own: OwnProperty, arguments: tuple[Any, ...]) -> bool | str:
+        result = super().decide(own, arguments)
+        self.observations.append(Observation(own, arguments, holds=result is True))
+        return result
+
+    def restarted_state(self, name: str, state: Any, origin: object = None) -> Any:
+        if not self.protocol.has_own_broker:
+            return super().restarted_state(name, state, origin)
+        ((restarted, _),) = self.react(name, state, "restart", ())  # it runs the user's `fresh`
+        return restarted
+
+    def react(
+        self, node_name: str, state: Any, event: str, arguments: Inputs, connection: int = 0
+    ) -> Reactions:
+        return self.record(state.own, event, arguments)[0]
+
+    def wrap_node(self, name: SlotName, value: Any) -> Any:
+        if name not in self.nodes:
+            return value
+        return self.parties.get(id(value)) or self.party_of(value)
+
+    def party_of(self, own: Any) -> Party[Any]:
+        own = self.shared.share(own)
+        if id(own) not in self.parties:
+            self.parties[id(own)] = party(own, self.family)
+        return self.parties[id(own)]
+
+    def marked(self, value: Any) -> Any:
+        """Turn the ints in the fields whose default is a `counter` into Numbers."""
+        if self.ledger is None:
+            return value
+        if (text := identity(value)) not in self.markings:
+            with counting(self.ledger):
+                self.markings[text] = Marking(lambda number: number).rewrite(value)
+        return self.markings[text]
+
+    def run_handler(self, node: Party[Any], event: str, arguments: Inputs) -> Reactions:
+        if self.lines is None:
+            return super().react(node.own.me, node, event, arguments)
+        return recorded(self.lines, traced, super().react, node.own.me, node, event, arguments)
+
+    def record(self, own: Any, event: str, arguments: Inputs) -> tuple[Reactions, Reaction]:
+        """Return the result of a call, as a step needs it and as a test does."""
+        share = self.shared.share
+        node = self.parties.get(id(own)) or self.party_of(own)
+        arguments = share(arguments)
+        key = id(node.own), event, id(arguments)
+        known = self.reactions.get(key)
+        if known is not None:
+            return known
+        call = Call(node.own, event, arguments)
+        try:
+            if self.ledger is None:
+                reactions = self.run_handler(node, event, arguments)
+            else:
+                reactions = self.ledger.run(self.run_handler, node, event, arguments)
+                reactions = tuple(
+                    (party(self.marked(after.own), self.family), self.marked(sends))
+                    for after, sends in reactions
+                )
+        except Exception:
+            self.raising_calls.append(call)
+            raise
+        reaction = plain(reactions)
+        if reactions:
+            after = self.party_of(reaction.own)
+            reactions = ((after, reactions[0][1]),)
+            reaction = Reaction(after.own, share(reaction.sends))
+        self.calls.append((call, reaction))
+        self.reactions[key] = reactions, reaction
+        return reactions, reaction

@@ -1,0 +1,69 @@
+"""Recognize a cycle that returns to its first state only up to the size of its numbers.
+
+Two nodes may answer each other for ever, each time with the next sequence number. No state repeats,
+so this is no lasso in the usual sense. But if the normal form repeats, and the cycle's own handler
+calls meet its premise, then the same steps can be taken again and again. If a variant's
+counters grow too, the proof is the one for a user's network.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+
+from roamcheck.checker.core.search.normal_form import NormalForm
+from roamcheck.model.growing_cycles import can_grow
+from roamcheck.model.interface import Model, State, Step, fire
+from roamcheck.model.papers.build import build
+from roamcheck.model.papers.world import World
+from roamcheck.nodes.counters.rewriting import Rewriter
+
+from .calls import RecordingWorld
+from .counters import may_count
+from .form import Marks, NumberRules, Reduction
+from .premises import Premises
+
+NUMBERS = (Reduction.RANKS, Reduction.FRAMES)
+
+
+def with_least_numbers(world: World, state: State) -> State:
+    numbers = NumberRules(world, NUMBERS, Marks())
+    return NormalForm(rules=[*numbers.rules()], marks=numbers.marks).of(state)
+
+
+def cycle_keys(world: World) -> Iterator[Callable[[State], State]]:
+    """Yield the functions that may give the two ends of such a cycle the same value."""
+    yield partial(with_least_numbers, world)
+    if may_count(world):
+        yield lambda state: Rewriter(lambda n: 0, leaf=int).rewrite(tuple(state))
+
+
+def same_steps(model: Model, steps: Sequence[Step]) -> list[Step]:
+    by_key = {(step.action, step.arguments): step for step in model.steps}
+    return [by_key[step.action, step.arguments] for step in steps]
+
+
+def can_repeat(
+    new_world: Callable[[], World], steps: Sequence[Step], first: State, last: State
+) -> bool:
+    """Return whether `steps`, which lead from `first` to `last`, can be taken for ever."""
+    world = RecordingWorld(new_world())
+    # What holds for the least gaps holds for all, but not the reverse.
+    least = with_least_numbers(world, first)
+    if least != with_least_numbers(world, last):
+        if not may_count(world):
+            return False
+        model = build(new_world(), properties=())
+        return can_grow(model, same_steps(model, steps), first, last)
+    model = build(world, properties=())
+    world.calls.clear()  # those of the initial state
+    world.reactions.clear()
+    state = least
+    for step in same_steps(model, steps):
+        after = fire(model, step, state)
+        if not isinstance(after, tuple):
+            return False
+        state = after
+    if with_least_numbers(world, state) != least:
+        return False
+    return not any(Premises(world, new_world()).failures(NUMBERS if world.framed else NUMBERS[:1]))

@@ -1,0 +1,230 @@
+"""The rules of the normal form: close the gaps between numbers, and forget finished events."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Hashable, Iterator, Sequence
+from enum import Enum
+from functools import partial
+from typing import Any
+
+from roamcheck.checker.core.search.normal_form import NOT_LOADED, Rule
+from roamcheck.model.interface import Slot
+from roamcheck.model.papers.world import World
+from roamcheck.nodes.class_caches import class_cache
+from roamcheck.nodes.values.identity import identity
+from roamcheck.spec.copying import replace
+from roamcheck.spec.declared import Use
+from roamcheck.spec.messages import BrokerId, Interface
+from roamcheck.spec.properties import no_duplicate, no_phantom, no_replay
+from roamcheck.spec.repaired.frames import FRESH
+from roamcheck.spec.repaired.state import ArrowBroker
+from roamcheck.spec.state import Broker, Publisher, Subscriber
+
+from .numbers import NOWHERE, Change, Owner, declarations, renumbered, use_of
+
+# Higher numbers share its mark, so the gaps between them stay. A state has about six numbers.
+HIGHEST_MARKED = 16
+READS_RECORDS = frozenset(
+    ("delivered", "eventual-delivery", "no-duplicate", "no-replay", "no-phantom", "publisher-order")
+)
+SOME_BROKER = BrokerId("(some broker)")
+
+
+class Reduction(Enum):
+    """A way in which different states count as one. Its value is its name in results."""
+
+    RANKS = "ranks of sequence numbers"
+    FRAMES = "shifted frame numbers"
+    COUNTERS = "renumbered counters"
+    EVENTS = "reuse of finished events"
+    NAMES = "symmetry of brokers"
+    LEADERS = "trees without leaders"
+    FORMER = "forgetting a subscriber's former broker"
+    VISITS = "a publisher that only visits"
+
+
+class Marks(dict[Hashable, int]):
+    """Gives each fact about a value a bit of its own."""
+
+    def __missing__(self, fact: Hashable) -> int:
+        return self.setdefault(fact, NOT_LOADED << 1 + len(self))
+
+
+class NumberRules:
+    """Replaces sequence numbers by their ranks, and lowers frame numbers until the least is 1.
+
+    0 and 1 stay, because they are also constants: "unknown", and the number of a first message.
+    """
+
+    def __init__(self, world: World, reductions: Collection[Reduction], mark: Marks) -> None:
+        self.world = world
+        self.mark = mark
+        self.subscribers = [*world.subscriber] if Reduction.RANKS in reductions else []
+        self.ends = [*world.channels] if Reduction.FRAMES in reductions and world.framed else []
+
+    def rules(self) -> Iterator[Rule]:
+        mark = self.mark
+        for s in self.subscribers:
+            above = 0
+            for gap in range(HIGHEST_MARKED - 1, 1, -1):
+                above |= mark[s, gap + 1]
+                yield Rule(above, unless=mark[s, gap], rewrite=partial(self.lowered, s, gap))
+        for end in self.ends:
+            yield Rule(mark[end, "above 1"], mark[end, "1"], partial(self.lowered, end, 1))
+        if self.ends:
+            yield Rule(mark["stores a fresh line"], unless=0, rewrite=without_fresh_lines)
+
+    def marks(self, slot: Slot, value: Any) -> int:
+        mark = self.mark
+        found = 0
+
+        def note(owner: Owner, n: int) -> int:
+            nonlocal found
+            if owner in self.subscribers:
+                found |= mark[owner, min(n, HIGHEST_MARKED)] if n > 1 else 0
+            elif owner in self.ends:
+                found |= mark[owner, "above 1" if n > 1 else "1"]
+            return n
+
+        if self.ends and isinstance(value, ArrowBroker):
+            if FRESH in dict(value.lines).values():
+                found |= mark["stores a fresh line"]
+            value = with_all_lines(value)
+        self.renumbered(slot, value, note)
+        return found
+
+    def lowered(self, whose: Owner, gap: int, slot: Slot, value: Any) -> Any:
+        return self.renumbered(slot, value, lambda owner, n: n - (owner == whose and n > gap))
+
+    def renumbered(self, slot: Slot, value: Any, change: Change) -> Any:
+        name: Any = self.world.names[slot]
+        end = name[-2:] if type(value) is tuple else NOWHERE
+        return renumbered(value, change, subscriber_at(self.world, end), end)
+
+
+def subscriber_at(world: World, end: Sequence[str]) -> str:
+    """Return the subscriber whose numbers a message on this link has, unless it names another."""
+    return next((node for node in end if node in world.subscriber), "")
+
+
+def with_all_lines(i: ArrowBroker) -> ArrowBroker:
+    """Store the lines that are fresh by default, so that their numbers can be seen."""
+    peers: tuple[Interface, ...] = (*i.neighbours, *i.subscribers, *i.publishers)
+    lines = dict.fromkeys(peers, FRESH) | dict(i.lines)
+    return i if len(lines) == len(i.lines) else replace(i, lines=tuple(sorted(lines.items())))
+
+
+def without_fresh_lines(slot: Slot, i: ArrowBroker) -> ArrowBroker:
+    return replace(i, lines=tuple(row for row in i.lines if row[1] != FRESH))
+
+
+class FormerBrokerRules:
+    """Replaces the broker that a subscriber has left by SOME_BROKER, which its MIG then names."""
+
+    def __init__(self, reductions: Collection[Reduction], mark: Marks) -> None:
+        self.remembers = mark["remembers its broker"] if Reduction.FORMER in reductions else 0
+
+    def rules(self) -> Iterator[Rule]:
+        yield Rule(self.remembers, unless=0, rewrite=lambda _, s: replace(s, broker=SOME_BROKER))
+
+    def marks(self, value: Any) -> int:
+        has_left = isinstance(value, Subscriber) and not value.attached
+        return self.remembers if has_left and value.broker not in (None, SOME_BROKER) else 0
+
+
+class EventRules:
+    """Erases a finished event from the nodes' records, so that it can be published again.
+
+    An event is finished once nothing but such a record has it. But a state whose normal form is
+    known is not checked again, so erasing must not remove a violation, as it would when the last
+    copy of an event arrives for the second time. So an event stays in play for as long as one of
+    the `properties` objects to its record, or still might.
+    """
+
+    def __init__(
+        self, world: World, events: Sequence[str], mark: Marks, properties: Collection[str]
+    ) -> None:
+        self.world = world
+        self.events = events
+        self.mark = mark
+        self.properties = properties
+
+    def rules(self) -> Iterator[Rule]:
+        mark = self.mark
+        for e in self.events:
+            yield Rule(mark[e, "recorded"], unless=mark[e, "in play"], rewrite=partial(forget, e))
+        yield Rule(mark["has left"], unless=0, rewrite=lambda _, p: replace(p, broker=None))
+
+    def marks(self, slot: Slot, value: Any) -> int:
+        mark = self.mark
+        found = 0
+        in_play: list[str] = []
+        records = event_records(value)
+        for events in records.values():
+            for e in filter(events.__contains__, self.events):
+                found |= mark[e, "recorded"]
+        if isinstance(value, Subscriber | Publisher):
+            for name, needed in self.needed_events(value).items():
+                in_play += needed if name in self.properties else ()
+            if isinstance(value, Publisher) and value.broker is not None and not value.attached:
+                found |= mark["has left"]
+        elif records:
+            in_play += [e for s in self.world.subscriber for e in self.world.acts.held(value, s)]
+        for e in (*in_play, *events_in(without_events(value, self.events), self.events)):
+            found |= mark[e, "in play"]
+        return found
+
+    def needed_events(self, client: Subscriber | Publisher) -> dict[str, Sequence[str]]:
+        """Return, for each of READS_RECORDS, the events that must stay for the sake of a client."""
+        if isinstance(client, Publisher):
+            return {
+                "no-phantom": [e for e in self.events if e not in client.published],
+                "publisher-order": client.published[1:],
+            }
+        received = client.received
+        due = [e for e in client.owed if e not in received]
+        source = replace(client, published=received)
+        return {
+            "delivered": due,
+            "eventual-delivery": due,
+            "no-duplicate": received if no_duplicate(client) else (),
+            "no-replay": received if no_replay(client) else (),
+            "no-phantom": received if no_phantom(client, (source,), self.world.rules) else (),
+            "publisher-order": received[1:],  # so an event goes only if it is first in both lists
+        }
+
+
+def events_in(value: object, events: Sequence[str]) -> list[str]:
+    """Return the events that occur anywhere in a value, also as a part of a longer string."""
+    text = identity(value)
+    return [e for e in events if e in text and has_name(text, e)]
+
+
+def has_name(text: str, name: str) -> bool:
+    # "e1" is not in "e15", nor in a hexadecimal number or a class name.
+    return re.search(rf"(?<![0-9A-Za-z]){name}(?![0-9])", text) is not None
+
+
+@class_cache
+def record_fields(kind: type) -> list[str]:
+    if not issubclass(kind, Broker | Subscriber | Publisher):
+        return []
+    return [name for name, hint in declarations(kind).items() if use_of(hint) is Use.EVENT_RECORD]
+
+
+def event_records(node: Any) -> dict[str, Any]:
+    """Return the fields that are declared as an `EventRecord`, and hold a tuple or a frozenset."""
+    records = ((name, getattr(node, name)) for name in record_fields(type(node)))
+    return {name: events for name, events in records if type(events) in (tuple, frozenset)}
+
+
+def without_events(node: Any, events: Collection[str]) -> Any:
+    """Erase events from a node's records. One within a row, such as (event, sender), stays."""
+    records = event_records(node).items()
+    kept = {name: type(old)(e for e in old if e not in events) for name, old in records if old}
+    return replace(node, **kept) if kept else node
+
+
+def forget(e: str, slot: Slot, node: Any) -> Any:
+    return without_events(node, (e,))

@@ -1,0 +1,207 @@
+"""Test the premise of each reduction on every call of a variant's own properties.
+
+A state whose normal form is known is not checked again. So a property must give one answer for all
+the states of a normal form, and not only for the one that the search has kept. As for a handler,
+each test repeats a call with arguments that the reduction treats as the same.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Any, NoReturn
+
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.model.network import Net
+from roamcheck.model.papers.own_properties import make_net
+from roamcheck.model.papers.world import World
+from roamcheck.nodes.errors import ModelError
+from roamcheck.spec.messages import Pub
+from roamcheck.spec.own import Link
+from roamcheck.spec.state import Broker, Publisher
+
+from .calls import DoubtedPremise, Observation, RecordingWorld
+from .event_premise import EventTest
+from .form import Reduction, event_records
+from .names import Renaming
+from .number_premise import NumberTest, RankTest
+from .numbers import NOWHERE, End, Owner, with_fields
+from .opaque import Misuse
+
+Change = Callable[[Any, End], Any]  # of a node, or of a message on that link
+USES = ("iter", "len", "bool", "contains", "getitem", "reversed", "hash", "repr", "format", "add")
+COMPARISONS = ("eq", "ne", "lt", "le", "gt", "ge", "radd")
+
+
+class Erased:
+    """Stands for a field that the normal form rewrites, and notes any use of it in `reads`."""
+
+    def __init__(self, name: str, reads: list[str]) -> None:
+        self.name = name
+        self.reads = reads
+
+    def refuse(self, *_: object) -> NoReturn:
+        self.reads.append(self.name)
+        raise Misuse(self.name)
+
+    __getattr__ = refuse
+
+
+Sequence.register(Erased)  # so that `case [first, *_]` asks for its length
+for _name in (*USES, *COMPARISONS):
+    setattr(Erased, f"__{_name}__", Erased.refuse)
+
+
+class ObserverTests:
+    """The tests of the properties' calls. Each says how a call breaks the premise, if it does."""
+
+    def __init__(
+        self,
+        recorded: RecordingWorld,
+        world: World,
+        renamings: Sequence[Renaming],
+        events: EventTest,
+        ranks: NumberTest,
+        frames: NumberTest,
+    ) -> None:
+        self.recorded = recorded
+        self.world = world
+        self.renamings = renamings
+        self.events = events
+        self.tests: dict[Reduction, Callable[[Observation], str | None]] = {
+            Reduction.RANKS: lambda call: self.test_numbers(ranks, call),
+            Reduction.FRAMES: lambda call: self.test_numbers(frames, call),
+            Reduction.EVENTS: self.test_events,
+            Reduction.NAMES: self.test_names,
+        }  # no property sees the leaders
+        self.passed = dict.fromkeys(self.tests, 0)  # how many of the calls
+        self.doubts: dict[Reduction, DoubtedPremise] = {}
+
+    def failure(self, reduction: Reduction, properties: Collection[str]) -> str | None:
+        """Return why one of these properties does not allow the reduction. They may only shrink."""
+        if reduction not in self.tests:
+            return None
+        for call in self.recorded.observations[self.passed[reduction] :]:
+            check_interrupt()
+            if call.own.name in properties and (problem := self.tests[reduction](call)):
+                text = f"the property {call.own.name} {problem}"
+                if not isinstance(problem, DoubtedPremise):
+                    return text
+                self.doubts.setdefault(reduction, DoubtedPremise(text))
+            self.passed[reduction] += 1
+        return self.doubts.get(reduction)
+
+    def agrees(self, call: Observation, arguments: Sequence[Any]) -> bool:
+        try:
+            return (self.world.decide(call.own, tuple(arguments)) is True) == call.holds
+        except ModelError:
+            return False
+
+    def test_numbers(self, test: NumberTest, call: Observation) -> str | None:
+        test.context = ()
+        is_ranked = isinstance(test, RankTest)
+        arguments = with_closed_gaps(test, call.arguments) if is_ranked else call.arguments
+        run = partial(self.agrees, call, [changed(value, test.hidden) for value in arguments])
+        if test.ledger.attempt(run) and not test.ledger.refused:
+            return test.unasked_use(run)
+        return test.refusal(test.ledger) or f"depends on the value of a {test.noun}"
+
+    def test_names(self, call: Observation) -> str | None:
+        if any(role in self.world.broker for roles in call.own.parameters for role in roles):
+            return "names a broker"
+        for rename in self.renamings[1:]:
+            if not self.agrees(call, [renamed(value, rename) for value in call.arguments]):
+                return "depends on the names of brokers"
+        return None
+
+    def test_events(self, call: Observation) -> str | None:
+        def agrees() -> bool:
+            return self.agrees(call, [renamed(each, self.events.hidden) for each in call.arguments])
+
+        problem = self.events.problem(agrees, expected=lambda: True, inputs=call.arguments)
+        if problem and not self.agrees(
+            call, [renamed(each, self.events.alias) for each in call.arguments]
+        ):
+            return problem
+        reads: list[str] = []
+
+        def erase(node: Any, end: End) -> Any:
+            names = [*event_records(node)]
+            if isinstance(node, Publisher) and not node.attached:
+                names.append("broker")
+            return with_fields(node, {name: Erased(name, reads) for name in names})
+
+        if not self.agrees(call, [changed(value, erase) for value in call.arguments]) or reads:
+            return f"reads `{reads[0]}`" if reads else "depends on events that are finished"
+        if not all(self.agrees(call, arguments) for arguments in self.while_publishing(call)):
+            return "depends on the publisher, whose visit is a single step here"
+        return None if problem is None else DoubtedPremise(problem)
+
+    def while_publishing(self, call: Observation) -> Iterator[list[Any]]:
+        """Yield the arguments as they are within a publication, which a scope takes at once."""
+        events = self.events.events
+        for p in self.world.publisher:
+            for b in self.world.broker:
+                for count in range(1 + len(events) * call.own.is_invariant):
+                    waiting = tuple((p, b, Pub(e)) for e in events[:count])  # type: ignore[arg-type]
+                    arguments = [visited(value, p, b, waiting) for value in call.arguments]
+                    if arguments != [*call.arguments]:
+                        yield arguments
+
+
+def with_closed_gaps(test: NumberTest, arguments: Sequence[Any]) -> list[Any]:
+    """Replace sequence numbers by their ranks.
+
+    A state is checked before it is normalised. `sent >= 3` holds for "3 or more", but that state
+    also stands for one with a 2.
+    """
+    numbers: set[tuple[Owner, int]] = set()
+
+    def rank(owner: Owner, n: int) -> int:
+        if n <= 1 or owner not in test.world.subscriber:
+            return n
+        numbers.add((owner, n))
+        return 1 + sum(whose == owner and other <= n for whose, other in numbers)
+
+    for value in arguments:  # only to collect them
+        changed(value, partial(test.changed, rank))
+    return [changed(value, partial(test.changed, rank)) for value in arguments]
+
+
+def changed(value: Any, change: Change) -> Any:
+    """Apply `change` to each node and message in an argument of a property."""
+    if isinstance(value, Link):
+        i, j, forward, backward = value
+        there, back = change(forward, (i.me, j.me)), change(backward, (j.me, i.me))
+        return Link(change(i, NOWHERE), change(j, NOWHERE), there, back)
+    if isinstance(value, Net):
+        nodes = {name: change(node, NOWHERE) for name, node in value.nodes.items()}
+        in_flight = tuple((u, v, change(m, (u, v))) for u, v, m in value.in_flight)
+        return replace(value, nodes=nodes, in_flight=in_flight)
+    return change(value, NOWHERE)
+
+
+def renamed(value: Any, rename: Callable[[Any], Any]) -> Any:
+    if isinstance(value, Net):
+        return network(map(rename, value.nodes.values()), rename(value.in_flight))
+    return changed(value, lambda part, end: rename(part))
+
+
+def visited(value: Any, p: Any, b: Any, waiting: tuple[Any, ...]) -> Any:
+    """Return an argument after publisher p has come to broker b, and sent what is `waiting`."""
+
+    def visit(node: Any, end: End) -> Any:
+        if isinstance(node, Broker):
+            return replace(node, publishers=(p,) if node.me == b else ())
+        return replace(node, broker=b, attached=True) if isinstance(node, Publisher) else node
+
+    value = changed(value, visit)
+    if isinstance(value, Net):
+        return network(value.nodes.values(), (*value.in_flight, *waiting))
+    return value
+
+
+def network(nodes: Any, in_flight: Sequence[Any]) -> Net:
+    channels = [((u, v), (m,)) for u, v, m in in_flight]  # which are sorted stably
+    return make_net({node.me: node for node in nodes}, channels)

@@ -1,0 +1,213 @@
+"""Test the premise of each reduction on every handler call that a search has made.
+
+Each test repeats a call with an input that the reduction treats as the same, and expects the same
+reaction.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, ExitStack, suppress
+from itertools import chain
+from typing import Any
+
+from roamcheck.checker.core.support.forks import ForkedFunction
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.model.interface import SCENARIO_SEMANTICS
+from roamcheck.model.papers.world import World
+from roamcheck.spec.messages import kind
+from roamcheck.spec.pubsub import party
+from roamcheck.spec.state import Broker
+
+from .calls import Call, CallKey, DoubtedPremise, Reaction, RecordingWorld, plain
+from .client_premises import READS_FORMER, FormerBrokerTest, VisitTest
+from .event_premise import EventTest
+from .form import SOME_BROKER, Reduction
+from .names import Orbits, Renaming
+from .number_premise import FrameTest, RankTest
+from .observers import ObserverTests
+
+Test = Callable[[Call, Reaction], str | None]  # says how the call breaks the premise, if it does
+CALLS_BETWEEN_CHECKS = 32  # for Ctrl-C; most tests take less time than that check
+RECORDING = (Reduction.FORMER, Reduction.VISITS)  # their tests record calls, so they come first
+COSTLY = (Reduction.NAMES, Reduction.RANKS, Reduction.FRAMES, Reduction.EVENTS)  # the most first
+
+
+class Premises:
+    """The tests of the calls of `recorded`. They run in `world`, a second copy of the protocol,
+    so that a variant's own caches never hold the tests' values.
+
+    `renamings` are those of the brokers. `aliases` gives each event another name with the same
+    attributes, in the same order, and `finished` lists further events of `world`.
+    """
+
+    def __init__(
+        self,
+        recorded: RecordingWorld,
+        world: World,
+        renamings: Sequence[Renaming] = (),
+        aliases: Mapping[str, str] | None = None,
+        finished: Sequence[str] = (),
+    ) -> None:
+        self.recorded = recorded
+        self.world = world
+        self.orbits = Orbits(renamings, recorded.shared.share)
+        events = EventTest(world, self.react, aliases or {}, finished, recorded.shared.text_of)
+        ranks = RankTest(world, self.react)
+        frames = FrameTest(world, self.react)
+        self.observers = ObserverTests(recorded, world, renamings, events, ranks, frames)
+        self.tests: dict[Reduction, Test] = {
+            Reduction.FORMER: FormerBrokerTest(recorded),
+            Reduction.VISITS: VisitTest(recorded),
+            Reduction.RANKS: ranks,
+            Reduction.FRAMES: frames,
+            Reduction.EVENTS: events,
+            Reduction.NAMES: self.test_names,
+            Reduction.LEADERS: self.test_leaders,
+        }
+        self.passed = dict.fromkeys(Reduction, 0)  # how many of the calls
+        self.doubts: dict[Reduction, DoubtedPremise] = {}  # their calls count as passed
+        self.renamed_calls: set[CallKey] = set()  # those whose orbit has passed
+
+    def failures(
+        self, reductions: Collection[Reduction], properties: Collection[str] = ()
+    ) -> Iterator[tuple[Reduction, str]]:
+        """Yield the reductions whose premise fails, each with the first call that shows it.
+
+        `properties` are those that are still being checked.
+        """
+        for reduction in filter(reductions.__contains__, self.tests):
+            problem = self.failure(reduction) or self.observers.failure(reduction, properties)
+            if problem := problem or self.doubts.get(reduction):
+                yield reduction, problem
+
+    def failure(self, reduction: Reduction) -> str | None:
+        """Test the new calls. Those of one handler go together, which keeps its code in the cache.
+
+        The earliest failure counts, since the search has reached it in the fewest steps.
+        """
+        test = self.tests[reduction]
+        calls = self.recorded.calls
+        end = len(calls)
+        by_handler: defaultdict[object, list[int]] = defaultdict(list)
+        for index in range(self.passed[reduction], end):
+            _, event, arguments = calls[index][0]
+            by_handler[event, arguments and type(arguments[-1])].append(index)
+        failure = None
+        for done, index in enumerate(chain(*by_handler.values())):
+            if done % CALLS_BETWEEN_CHECKS == 0:
+                check_interrupt()
+            if index >= end or (problem := test(*calls[index])) is None:
+                continue
+            text = f"{describe(calls[index][0])}, it {problem}"
+            if isinstance(problem, DoubtedPremise):
+                self.doubts.setdefault(reduction, DoubtedPremise(text))
+            else:
+                end = index
+                failure = text
+        self.passed[reduction] = end
+        return failure
+
+    def test_in_parallel(
+        self,
+        reductions: Collection[Reduction],
+        workers: int,
+        guarded: Callable[[], AbstractContextManager[None]],
+    ) -> None:
+        """Let each of some forked processes test one premise, so that `failures` has less to do.
+
+        A process only reports how many calls have passed. The others are tested here again, so
+        whatever goes wrong is reported as it is with one worker.
+        """
+
+        def count_passed(reduction: Reduction) -> int:
+            with guarded():
+                self.failure(reduction)
+            return 0 if reduction in self.doubts else self.passed[reduction]
+
+        for reduction in filter(reductions.__contains__, RECORDING):
+            count_passed(reduction)
+        others = [each for each in COSTLY if each in reductions]
+        forked = {each: ForkedFunction(count_passed) for each in others[: workers - 1]}
+        with ExitStack() as stack:
+            for reduction, process in forked.items():
+                stack.callback(process.close)
+                process.send(reduction)
+            for reduction in others[workers - 1 :]:
+                count_passed(reduction)
+            for reduction, process in forked.items():
+                with suppress(Exception):
+                    self.passed[reduction] = process.receive()
+
+    def former_broker_failure(self) -> str | None:
+        """Test that premise alone. A handler that breaks it may also raise, given no real name."""
+        for call in self.recorded.raising_calls:
+            if SOME_BROKER in self.recorded.shared.text_of(call):
+                return f"{describe(call)}, it {READS_FORMER}, or raises"
+        return self.failure(Reduction.FORMER)
+
+    def react(self, call: Call) -> Reaction:
+        own, event, arguments = call
+        try:
+            return plain(self.world.react(own.me, party(own, self.world.family), event, arguments))
+        except Exception as error:
+            if not SCENARIO_SEMANTICS.is_failure(error):
+                raise
+            return Reaction(error)
+
+    def test_names(self, call: Call, expected: Reaction) -> str | None:
+        event = call.event
+        if (id(call.own), event, id(call.arguments)) in self.renamed_calls:
+            return None
+        states, inputs, results, outputs = map(
+            self.orbits.images, (call.own, call.arguments, *expected)
+        )
+        if (results[0], outputs[0]) != expected:
+            return "leaves a set unsorted"
+        orbit = []
+        for own, arguments, *renamed in zip(states, inputs, results, outputs, strict=True):
+            orbit.append(key := (id(own), event, id(arguments)))
+            known = self.recorded.reactions.get(key)
+            actual = self.react(Call(own, event, arguments)) if known is None else known[1]
+            if [*actual] != renamed and by_neighbour(actual) != by_neighbour(Reaction(*renamed)):
+                return "depends on the names of brokers"
+        self.renamed_calls.update(orbit)
+        return None
+
+    def test_leaders(self, call: Call, expected: Reaction) -> str | None:
+        if call.event != "opened" or not isinstance(call.own, Broker):
+            return None
+        for parent in (None, *self.world.broker):
+            other = call._replace(arguments=(call.arguments[0], parent))
+            is_untested = parent != call.own.me and other != call
+            if is_untested and self.react(other) != expected:
+                return "depends on its former parent"
+        return None
+
+
+def by_neighbour(reaction: Reaction) -> Reaction:
+    """Sort the sends by channel. The others keep their order, since they may run handlers."""
+    neighbours = getattr(reaction.own, "neighbours", ())
+    sends = sorted(reaction.sends, key=lambda send: send[0] if send[0] in neighbours else "")
+    return Reaction(reaction.own, tuple(sends))
+
+
+def describe(call: Call) -> str:
+    """Return the beginning of a sentence, such as "when b1 receives BMIG"."""
+    me = call.own.me
+    if call.event == "restart":
+        return f"when {me} restarts"
+    last: Any = call.arguments[-1]
+    match call.event:
+        case "receive" if call.arguments[0] is not None:
+            return f"when {me} receives {kind(last)}"
+        case "receive":
+            return f"when {me} is asked to {getattr(last, 'do', 'publish')}"
+        case "link_down":
+            return f"when {me} loses its link to {last}"
+        case "opened" | "link_up":
+            return f"when {me} gets a link to {call.arguments[0]}"
+        case "returned":
+            return f"when an event returns to {me}"
+    return f"when {me} handles {call.event}"

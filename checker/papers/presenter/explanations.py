@@ -1,0 +1,464 @@
+"""Explain each violation of the published protocols in a sentence, with facts from the trace."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Mapping
+from typing import NamedTuple
+
+from roamcheck.checker.core.traces.fates import DELIVERED, DROPPED, LOST, RETURNED
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.traces.tracking import TrackedMessage
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.wording.display import display_violation
+from roamcheck.checker.papers.config import ScenarioConfig
+from roamcheck.spec.messages import SubscriberId, describe, unwrapped
+from roamcheck.spec.own import strings_in
+from roamcheck.spec.state import Broker, held_events
+
+# With heartbeats, the next period may repair what is wrong at the end of this one.
+NEXT_PERIOD = "The network is quiescent", "The network is quiescent until the next period"
+NO_CORRECTION = "The network is quiescent, so no message will correct this."
+
+
+class Explanation(NamedTuple):
+    """A one-sentence summary of a violation, and supporting detail."""
+
+    sentence: str
+    detail: str
+
+
+class Evidence(NamedTuple):
+    """The facts from which an explanation is built."""
+
+    values: Mapping[str, str]  # the violation's values; a missing name gives "?"
+    trace: Trace
+    messages: list[TrackedMessage]
+    config: ScenarioConfig
+
+
+def explain_violation(
+    trace: Trace, messages: list[TrackedMessage], config: ScenarioConfig
+) -> Explanation:
+    """Return the headline and the detail for a trace's page, and for its story."""
+    if trace.violation is None or trace.property is None:
+        return Explanation(config.scenario.title, "This trace records no violation.")
+    if trace.property == NO_EXCEPTION:
+        return Explanation("A handler raises an exception.", trace.violation.conjunct)
+    evidence = Evidence(defaultdict(lambda: "?", trace.violation.values), trace, messages, config)
+    if trace.loop_start is not None:
+        # The trace ends in a cycle that repeats forever; that is explained whatever the property.
+        return explain_cycle(evidence, trace.loop_start)
+    explanation = EXPLAINERS.get(trace.property, explain_own_property)(evidence)
+    if config.scenario.overlay is None:
+        return explanation
+    # With heartbeats, the network is quiescent only until the next period, so say that.
+    return explanation._replace(detail=explanation.detail.replace(*NEXT_PERIOD))
+
+
+def violation_subject(trace: Trace) -> str:
+    """Return the event that the violation concerns, or the subscriber if it concerns routes."""
+    values = dict(trace.violation.values) if trace.violation else {}
+    if trace.loop_start is not None:
+        # The trace ends in a cycle: use the event, if any, of the first message consumed in it.
+        cycle = (step.message for step in trace.steps[trace.loop_start :])
+        return next((str(getattr(m, "event", "")) for m in cycle if m is not None), "")
+    # A violation of publisher order concerns the event that was received last.
+    if "published" in values:
+        return values["received"].split(", ")[-1]
+    return values.get("event") or values.get("subscriber", "")
+
+
+def explain_cycle(evidence: Evidence, loop: int) -> Explanation:
+    """Explain a lasso by the message that circulates in its cycle.
+
+    A lasso is an execution whose steps after the first `loop` repeat forever.
+    """
+    # `ended_at` is the step that ended the transit, so these are delivered inside the cycle.
+    cycle = [m for m in evidence.messages if m.fate == DELIVERED and (m.ended_at or 0) > loop]
+    event = violation_subject(evidence.trace)
+    copies = [m for m in carriers_of(evidence, event) if m in cycle]
+    if len({m.receiver for m in copies}) > 1:
+        sentence = f"Event {event} circulates between {ends_of(copies)} forever."
+    elif cycle:
+        example = describe(cycle[0].payload)
+        sentence = f"Messages such as {example} pass between {ends_of(cycle)} forever."
+    else:
+        sentence = "The network never becomes quiescent."
+    return Explanation(sentence, f"Steps {loop + 1}–{evidence.trace.length} form a fair cycle.")
+
+
+def ends_of(messages: list[TrackedMessage]) -> str:
+    return " and ".join(sorted({node for m in messages for node in (m.sender, m.receiver)}))
+
+
+def explain_undelivered(evidence: Evidence) -> Explanation:
+    """Name the event that a subscriber never receives, and say where it was last seen."""
+    event = evidence.values["event"]
+    subscriber = evidence.values["subscriber"]
+    return Explanation(
+        f"Event {event} never reaches subscriber {subscriber}.",
+        describe_last_location(evidence, event),
+    )
+
+
+def describe_last_location(evidence: Evidence, event: str) -> str:
+    """Return a sentence that says where the event was last queued or transmitted."""
+    last_state = evidence.trace.vectors[-1]
+    for value in last_state:
+        if isinstance(value, Broker):
+            waiting = SubscriberId(evidence.values["subscriber"])
+            for owner in (waiting, *dict(value.queues)):
+                if event in held_events(value, owner):
+                    return f"{value.me} still queues it for {owner}. The network is quiescent."
+    # No broker queues the event, so look at the messages that carried it. The copies for other
+    # subscribers say nothing about this one's.
+    subscriber = evidence.values["subscriber"]
+    others = {each.name for each in evidence.config.scenario.subscribers} - {subscriber}
+    onward = f" to {subscriber} or to another broker" if others else ""
+    carried = [m for m in carriers_of(evidence, event) if m.receiver not in others]
+    last_arrival = max((m.ended_at or 0 for m in carried), default=0)
+    if removal := describe_removal(evidence, event, after=last_arrival):
+        return removal
+    if not carried:
+        return f"No broker has forwarded it{onward}."
+    # Take the copy whose transit ended last. On a tie, prefer one that was not delivered.
+    last = max(carried, key=lambda m: (m.ended_at or 0, m.fate != DELIVERED))
+    route = (
+        f"Last seen in {describe(unwrapped(last.payload))} from {last.sender} to {last.receiver}"
+    )
+    sent_since = [
+        m
+        for m in evidence.messages
+        if m.sender == last.receiver and m.sent_at >= (last.ended_at or 0)
+        if m.receiver not in others
+    ]
+    if last.receiver == subscriber:  # a variant's subscriber may discard what it receives
+        reaction = " and did not accept it"
+    elif any(event in strings_in(m.payload) for m in sent_since):
+        reaction = ""  # a variant's message may carry the event without saying so
+    else:
+        reaction = f" and did not forward it{onward}"
+    return f"{route}: " + {
+        DELIVERED: f"{last.receiver} received it in step {last.ended_at}{reaction}.",
+        LOST: f"the radio lost it in step {last.ended_at}.",
+        DROPPED: f"it was dropped with their link in step {last.ended_at}.",
+        RETURNED: (f"their link went down, it was returned, and {last.sender} did not resend it."),
+    }.get(last.fate, "it is still in flight.")
+
+
+def describe_removal(evidence: Evidence, event: str, after: int) -> str | None:
+    """Say when the event left the subscriber's queue unsent, if it did after that step."""
+    subscriber = SubscriberId(evidence.values["subscriber"])
+    states = evidence.trace.vectors
+    for step in range(len(states) - 1, after, -1):
+        for broker in states[step - 1]:
+            if not isinstance(broker, Broker) or event not in held_events(broker, subscriber):
+                continue
+            # A variant's message may carry the event without saying so.
+            if any(m.sent_at == step and event in strings_in(m.payload) for m in evidence.messages):
+                return None
+            return (
+                f"In step {step}, it left {broker.me}'s queue for {subscriber} without being sent."
+            )
+    return None
+
+
+def carriers_of(evidence: Evidence, event: str) -> list[TrackedMessage]:
+    """Return the messages that carry the event. A receipt only names it."""
+    protocol = evidence.config.definition
+    return [
+        m
+        for m in evidence.messages
+        if protocol.carries_event(content := unwrapped(m.payload)) and content.event == event
+    ]
+
+
+def explain_duplicate(evidence: Evidence) -> Explanation:
+    """Say which brokers sent the first two copies of an event, and when."""
+    event = evidence.values["event"]
+    subscriber = evidence.values["subscriber"]
+    copies = [
+        m for m in carriers_of(evidence, event) if m.receiver == subscriber and m.fate == DELIVERED
+    ][:2]
+    # Both copies may have been sent in one step, which is then named once.
+    sent = list(dict.fromkeys(f"{m.sender} in step {m.sent_at}" for m in copies))
+    senders = f"{'Both were' if len(sent) == 1 else 'They were'} sent by {' and '.join(sent)}."
+    return Explanation(
+        f"Subscriber {subscriber} receives event {event} twice.", senders if sent else ""
+    )
+
+
+def explain_unwanted_replay(evidence: Evidence) -> Explanation:
+    """Explain that a subscriber received a missed event although it declined a replay.
+
+    A replay resends the events that a subscriber missed while it was disconnected.
+    """
+    event = evidence.values["event"]
+    subscriber = evidence.values["subscriber"]
+    return Explanation(
+        f"Event {event} reaches subscriber {subscriber}, which had missed it and did not want it.",
+        f"{subscriber} reconnected without requesting a replay.",
+    )
+
+
+def explain_matching_difference(evidence: Evidence) -> Explanation:
+    """Explain that two brokers disagree about which subscribers should get an event.
+
+    The first broker is the publisher's; it lists the recipients in the message. "broker" is the one
+    at which the message now arrives. Of the subscribers to which it could forward the event,
+    "named" are those on the list, and "matching" those whose filters in its own table match.
+    """
+    values = evidence.values
+    return Explanation(
+        f"For event {values['event']} the first broker addresses {values['named']};"
+        f" {values['broker']} would match {values['matching']}.",
+        "The two brokers did not have the same filters.",
+    )
+
+
+def explain_reordering(evidence: Evidence) -> Explanation:
+    """Contrast the order in which one publisher's events were received and published."""
+    values = evidence.values
+    return Explanation(
+        f"Subscriber {values['subscriber']} receives {values['received']};"
+        f" {values['publisher']} published {values['published']}.",
+        "The events of one publisher arrive out of order.",
+    )
+
+
+def explain_phantom(evidence: Evidence) -> Explanation:
+    """Explain a received event that nobody published, or that the subscriber never asked for.
+
+    "asked for" lists the subscriber's past and present filters. The violation has this value only
+    if the event was published.
+    """
+    values = evidence.values
+    # A value that the violation lacks reads "?".
+    reason = (
+        f"It matches none of the filters of {values['subscriber']}: {values['asked for']}."
+        if values["asked for"] != "?"
+        else "Nobody has published it."
+    )
+    return Explanation(
+        f"Subscriber {values['subscriber']} receives the unexpected event {values['event']}.",
+        reason,
+    )
+
+
+def is_loop(trace: Trace) -> bool:
+    """Return whether the route of a violation comes back to a broker, over a link that exists."""
+    assert trace.violation is not None
+    *earlier, last = dict(trace.violation.values)["path"].split(" → ")
+    nodes = trace.system.presenter.nodes(trace.model, trace.vectors[-1])
+    return last in earlier and last in nodes[earlier[-1]].neighbours
+
+
+def explain_broken_route(evidence: Evidence) -> Explanation:
+    """Explain how the chain of next hops to a subscriber fails, judging by its last element."""
+    subscriber = evidence.values["subscriber"]
+    home = evidence.values["attached to"]
+    # The path lists the brokers visited, and ends in the last next hop: the subscriber, "nowhere"
+    # (no entry), "(lost)" (its link failed), a broker seen before, or an unlinked one.
+    path = evidence.values["path"].removesuffix(" (down)").split(" → ")
+    last = path[-1]
+    route = " → ".join(path)
+    before = path[-2] if len(path) > 1 else last
+    if last == subscriber:
+        return Explanation(
+            f"{before} treats {subscriber} as local, but {subscriber} is at {home}.",
+            f"An event for {subscriber} that comes to {before} goes no further.",
+        )
+    if last == "nowhere":
+        return Explanation(
+            f"{before} has no route to subscriber {subscriber}.",
+            f"An event for {subscriber} travels {' → '.join(path[:-1])} and ends there.",
+        )
+    if last == "(lost)":
+        return Explanation(
+            f"{before} has no route to subscriber {subscriber}, who is at {home}.",
+            NO_CORRECTION,
+        )
+    if is_loop(evidence.trace):
+        return Explanation(
+            f"The route to subscriber {subscriber} has a loop.",
+            f"It goes {route}; {subscriber} is at {home}.",
+        )
+    return Explanation(
+        f"The route to subscriber {subscriber} breaks off at {before}.",
+        f"Its next hop is {last}, to which it has no link; {subscriber} is at {home}.",
+    )
+
+
+def explain_multiple_next_hops(evidence: Evidence) -> Explanation:
+    """Name a broker that routes one subscriber's events in several directions."""
+    values = evidence.values
+    hops = values["next hops"].replace(", ", " and to ")
+    return Explanation(
+        f"{values['broker']} forwards events for {values['subscriber']} to {hops}.",
+        "All filters of a subscriber should have the same next hop.",
+    )
+
+
+def explain_stranded_event(evidence: Evidence) -> Explanation:
+    """Name the events that a broker still queues when no message is left to release them."""
+    values = evidence.values
+    return Explanation(
+        f"{values['broker']} still queues {values['queue']} for {values['subscriber']}.",
+        "The network is quiescent, so no message will release the queue.",
+    )
+
+
+def explain_wrong_hop_count(evidence: Evidence) -> Explanation:
+    """Contrast a broker's stored hop count to a subscriber with the correct one."""
+    values = evidence.values
+    # T_i(s).h is the broker's stored hop count. It includes the last link, to the subscriber.
+    expected = int(values["distance"]) + 1
+    return Explanation(
+        f"{values['broker']} has the hop count {values['T_i(s).h']} for {values['subscriber']};"
+        f" the correct count is {expected}.",
+        NO_CORRECTION,
+    )
+
+
+def explain_wrong_routing_table(evidence: Evidence) -> Explanation:
+    """Explain a lost route, a wrong next hop or wrong filters. An absent value reads "?"."""
+    values = evidence.values
+    broker = values["broker"]
+    subscriber = values["subscriber"]
+    # "next hop" is the one that the broker stores, and "overlay" the one that the tree implies.
+    hop = values["next hop"]
+    if hop == "(lost)":
+        return Explanation(
+            f"{broker} has no route to subscriber {subscriber}, though there is one.",
+            f"The next hop should be {values['overlay']}. {NO_CORRECTION}",
+        )
+    if hop != "?":
+        # The correct next hop is the subscriber itself if it is attached to this broker.
+        home = values["overlay"] == subscriber
+        where = (
+            f"{subscriber} is at {broker} itself"
+            if home
+            else f"the next hop should be {values['overlay']}"
+        )
+        return Explanation(
+            f"{broker} forwards events for {subscriber} to {hop}; {where}.", NO_CORRECTION
+        )
+    # No next hop is named, so the filters are wrong. Anonymous tables report them as "knows".
+    knows = values["has"] if values["has"] != "?" else values["knows"]
+    owner = f" of {subscriber}" if subscriber != "?" else ""
+    wanted = "no filters" if values["wanted"] == "none" else f"the filters {values['wanted']}"
+    return Explanation(f"{broker} should have {wanted}{owner}, but has {knows}.", NO_CORRECTION)
+
+
+def explain_impossible_timestamp(evidence: Evidence) -> Explanation:
+    """Explain that a broker stores an unused sequence number, or a hop count below 1."""
+    values = evidence.values
+    # Only the violation about the sequence number says what the subscriber has sent.
+    if "sent" in values:
+        sentence = f"{values['broker']} has a timestamp that {values['subscriber']} never sent."
+    else:
+        sentence = f"{values['broker']} stores a hop count below 1 for {values['subscriber']}."
+    return Explanation(sentence, format_values(evidence))
+
+
+def explain_direction_conflict(evidence: Evidence) -> Explanation:
+    """Explain that two linked brokers have inconsistent next hops towards a subscriber."""
+    return Explanation(
+        "The two ends of a link do not agree on where a subscriber is.", format_values(evidence)
+    )
+
+
+def explain_ill_formed(evidence: Evidence) -> Explanation:
+    return Explanation(
+        "A table or a message has an unknown name or a duplicate entry.", format_values(evidence)
+    )
+
+
+def explain_own_property(evidence: Evidence) -> Explanation:
+    """Quote a variant's property: its description, its subjects and the text that it returned."""
+    sentence = f"The property {evidence.trace.property} is violated."
+    return Explanation(sentence, format_values(evidence))
+
+
+def explain_nontermination(evidence: Evidence) -> Explanation:
+    return Explanation("The network never becomes quiescent.", format_values(evidence))
+
+
+def explain_hop_cycle(evidence: Evidence) -> Explanation:
+    """Show a cycle of next hops. Each broker's next hop should lead towards its leader."""
+    return Explanation(
+        "The next hops form a cycle.",
+        f"{evidence.values['next hops']}: this path never reaches a leader.",
+    )
+
+
+def explain_unstable_tree(evidence: Evidence) -> Explanation:
+    """Name a broker whose next hop changes in the last step of the trace."""
+    step = evidence.trace.steps[-1]
+    # Slot 0 is the broker topology. Its `parents` are (broker, next hop) pairs.
+    hops = (step.before[0].parents, step.after[0].parents)  # type: ignore[attr-defined]
+    (b, old), (_, new) = next(pair for pair in zip(*hops, strict=True) if pair[0] != pair[1])
+    return Explanation(
+        "The tree never stabilizes, even when no broker moves.",
+        f"{b} switches from {old} to {new}, and can later follow {old} again.",
+    )
+
+
+def explain_wrong_leader(evidence: Evidence) -> Explanation:
+    """Explain that a broker has chosen the wrong leader.
+
+    "follows" is its leader. "the best is" names the right one: the broker with the highest priority
+    among those that it can reach.
+    """
+    values = evidence.values
+    return Explanation(
+        f"{values['broker']} follows {values['follows']}, but can reach {values['the best is']}.",
+        "This can recur forever.",
+    )
+
+
+def explain_broken_tree(evidence: Evidence) -> Explanation:
+    """Explain that following next hops from a broker does not reach its leader.
+
+    "path" lists the brokers visited until a next hop is missing, repeats, or has no live link.
+    """
+    values = evidence.values
+    return Explanation(
+        f"The next hops of {values['broker']} do not lead to its leader, {values['its leader']}.",
+        f"They go {values['path']}. This can recur forever.",
+    )
+
+
+def format_values(evidence: Evidence) -> str:
+    """Return the violation's text and values as one sentence."""
+    violation = evidence.trace.violation
+    assert violation is not None
+    violation = display_violation(violation)
+    values = (f"{name} = {value}" for name, value in violation.values)
+    # Alone, the condition would read as a fact.
+    return f"Expected: {'; '.join([violation.conjunct, *values])}."
+
+
+EXPLAINERS: Mapping[str, Callable[[Evidence], Explanation]] = {
+    "well-formed": explain_ill_formed,
+    "one-next-hop": explain_multiple_next_hops,
+    "no-phantom": explain_phantom,
+    "no-duplicate": explain_duplicate,
+    "timestamp-bound": explain_impossible_timestamp,
+    "arrow": explain_direction_conflict,
+    "routing-converged": explain_wrong_routing_table,
+    "no-routing-loop": explain_broken_route,
+    "no-stranded-event": explain_stranded_event,
+    "delivered": explain_undelivered,
+    "eventual-quiescence": explain_nontermination,
+    "eventual-delivery": explain_undelivered,
+    "no-replay": explain_unwanted_replay,
+    "same-matching": explain_matching_difference,
+    "publisher-order": explain_reordering,
+    "hop-count-exact": explain_wrong_hop_count,
+    "no-hop-cycle": explain_hop_cycle,
+    "settles": explain_unstable_tree,
+    "one-leader": explain_wrong_leader,
+    "spanning-tree": explain_broken_tree,
+}

@@ -1,0 +1,87 @@
+"""Short descriptions of a scenario's readings and assumptions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.papers.config import ScenarioConfig
+from roamcheck.model.papers.scenario.data import BROKERS_APART
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
+from roamcheck.spec.readings import NAMED_SETS, PRINTED, named_set
+
+NOTICES: dict[str | None, str] = {
+    "together": "both ends detect a disconnect at once",
+    "apart": "each end detects a disconnect separately",
+    BROKERS_APART: "only brokers detect a disconnect separately",
+}
+IN_FLIGHT: dict[str | None, str] = {
+    "returned": "events on a failed link return {when}",
+    "lost": "events on a failed link are lost",
+    "doubtful": "events on a failed link return {when}, perhaps also a delivered one",
+}
+
+
+def readings_label(config: ScenarioConfig) -> str:
+    """Return the name of the preset that equals the configuration's readings (interpretations of
+    ambiguous pseudocode), or "mixed" if none does.
+    """
+    # The choices that the protocol's own paper fixes override every preset.
+    printed = KNOWN_PROTOCOLS[config.protocol].printed()
+    has_overlay = config.scenario.overlay is not None
+    sets = {name: named_set(name, has_overlay).with_values(printed) for name in NAMED_SETS}
+    return next((name for name, values in sets.items() if values == config.readings), "mixed")
+
+
+def readings_text(config: ScenarioConfig) -> str:
+    """Describe the readings (interpretations of ambiguous pseudocode): their preset's name, or how
+    they differ from the paper as printed.
+    """
+    label = readings_label(config)
+    if label != "mixed":
+        return label
+    printed = PRINTED.with_values(KNOWN_PROTOCOLS[config.protocol].printed()).as_dict(
+        by_messages=True
+    )
+    return "printed but " + ", ".join(
+        f"{name}={value}"
+        for name, value in config.reading_values(include_unused=True).items()
+        if printed[name] != value
+    )
+
+
+def assumed(config: ScenarioConfig, unlimited_losses: str | None = None) -> Iterator[str]:
+    """Yield a phrase for each assumption about the network, starting with their preset."""
+    assume = config.assume.with_world_defaults()
+    yield f"world {assume.world_text()} ({NOTICES[assume.notice]})"
+    # This protocol has only heartbeats.
+    if config.protocol != OVERLAY:
+        yield from message_assumptions(config, unlimited_losses)
+    if (overlay := config.scenario.overlay) is not None:
+        # `misses` is the number of missed rounds that a broker tolerates.
+        yield f"a broker tolerates {plural(overlay.misses, 'missed heartbeat')}"
+        for kind, count in (("lost", overlay.lost), ("late", overlay.late)):
+            if count:
+                yield f"at most {plural(count, f'{kind} heartbeat')}"
+        # The fixed assumptions of the heartbeat model, by their names in the manual.
+        yield f"heartbeats: flood, timeout{'' if config.protocol == OVERLAY else ', exchange'}"
+
+
+def message_assumptions(config: ScenarioConfig, unlimited_losses: str | None) -> Iterator[str]:
+    assume = config.assume.with_world_defaults()
+    free = config.scenario.free
+    when = "at once" if assume.bounce == "atomic" else "later"
+    yield IN_FLIGHT[assume.in_flight].format(when=when)
+    if assume.client_links == "instant":
+        yield "instant client links"
+    if assume.radio == "reliable":
+        yield "reliable radio"
+    else:
+        kinds = f" ({' '.join(assume.lossy)})" if assume.lossy else ""
+        awareness = "which the sender detects" if assume.radio == "detected" else "silently"
+        lost = f"at most {plural(free.losses, 'message')}{kinds}"
+        if unlimited_losses is not None:
+            lost = unlimited_losses.format(kinds=kinds)
+        yield f"the radio loses {lost}, {awareness}"
+    if free.repeats:
+        yield f"at most {plural(free.repeats, 'premature retransmission')}"

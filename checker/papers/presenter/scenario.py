@@ -1,0 +1,101 @@
+"""What a scenario does, in words. An enumerated or generated one has no author to say so."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from roamcheck.checker.core.support.text import plural
+from roamcheck.model.papers.scenario import Scenario, ScenarioMove
+
+MAX_LISTED = 12
+# By field of `Free`. The losses are left out: they are a setting of the radio.
+FREE_MOVES = {
+    "publish": "publication",
+    "client_moves": "client move",
+    "broker_moves": "migration",
+    "link_failures": "link failure",
+    "link_changes": "radio link change",
+    "merges": "merge",
+    "crashes": "durable broker failure",
+    "volatile_crashes": "volatile broker failure",
+    "subscribe": "subscription",
+    "unsubscribe": "unsubscription",
+    "join": "late join",
+}
+# By action. A trace words its steps with these too.
+MOVES = {
+    "publish": "{actor} publishes {event}",
+    "subscribe": "{actor} subscribes to {filter}",
+    "unsubscribe": "{actor} unsubscribes from {filter}",
+    "attach": "{actor} attaches to {to}",
+    "detach": "{actor} detaches",
+    "link-down": "the link {link} goes down",
+    "link-up": "the link {link} comes up",
+    "migrate": "{actor} migrates to {to}",
+    "merge": "{actor} joins {to}, and two components merge",
+    "crash": "{actor} crashes ({state})",
+}
+
+
+def describe_scenario(scenario: Scenario) -> str:
+    """Return a sentence on the moves, and one on the state that they start from."""
+    parts = [*move_sequences(scenario)]
+    free = [
+        plural(count, noun)
+        for field, noun in FREE_MOVES.items()
+        if (count := getattr(scenario.free, field))
+    ]
+    if free:
+        parts.append(f"up to {', '.join(free)}")
+    label = "Moves, in any order" if len(parts) > 1 else "Moves"
+    return f"{label}: {listed(parts, '; ') or 'none'}. Start: {'; '.join(start(scenario))}."
+
+
+def move_sequences(scenario: Scenario) -> Iterator[str]:
+    """Yield the scripted moves. One that waits only for the end of a sequence continues it."""
+    publishers = {event.name: event.publisher for event in scenario.events}
+    texts = {move.id: describe_move(move, publishers) for move in scenario.moves}
+    sequences: list[list[str]] = []
+    ends: dict[tuple[str, ...], list[str]] = {}  # by the `after` that would continue each
+    for move in scenario.moves:
+        text = texts[move.id] + " once the network is quiet" * (move.when == "quiescent")
+        sequence = ends.pop(move.after, None)
+        if sequence is None:
+            sequences.append(sequence := [])
+            if move.after:
+                text += f" (after {' and '.join(texts[name] for name in move.after)})"
+        sequence.append(text)
+        ends[move.id,] = sequence
+    return (listed(sequence, ", then ") for sequence in sequences)
+
+
+def describe_move(move: ScenarioMove, publishers: dict[str, str]) -> str:
+    """Word a move. `publishers` has the publisher of each event."""
+    return MOVES[move.do].format(
+        actor=move.subscriber or move.publisher or move.broker or publishers.get(move.event or ""),
+        event=move.event,
+        filter=move.filter,
+        to=move.to,
+        link="–".join(move.link or ()),
+        state=move.state,
+    )
+
+
+def start(scenario: Scenario) -> Iterator[str]:
+    yield f"links {listed(['–'.join(link) for link in scenario.links], ', ') or 'none'}"
+    yield f"led by {listed(scenario.leaders, ', ')}"
+    if scenario.overlay is not None:
+        yield "heartbeats maintain the tree"
+    clients = [(client.name, client.at) for client in scenario.subscribers]
+    clients += [(client.name, client.at) for client in scenario.publishers]
+    if clients:
+        yield listed(
+            [f"{name} at {at}" if at else f"{name} detached" for name, at in clients], ", "
+        )
+    if not scenario.settled:
+        yield "the subscriptions are still to be sent"
+
+
+def listed(items: Sequence[str], separator: str) -> str:
+    rest = f" and {len(items) - MAX_LISTED:,} more" if len(items) > MAX_LISTED else ""
+    return separator.join(items[:MAX_LISTED]) + rest

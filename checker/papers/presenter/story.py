@@ -1,0 +1,95 @@
+"""Tell a counterexample of a scenario in a few sentences, before its steps.
+
+Most steps deliver a message, and they hide the few that matter to a first reading: the moves,
+publications and faults. The story has only those, in their order, and then the violation.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.papers.config import ScenarioConfig
+from roamcheck.model.papers.overlay import Overlay
+from roamcheck.spec.messages import BrokerId
+from roamcheck.spec.state import Publisher, Subscriber
+
+from .explanations import explain_violation
+from .scenario import MOVES
+
+FAULTS = ("lose", "miss", "delay", "repeat")  # by action
+MAX_SENTENCES = 6  # on moves and faults; a run that was not shrunk can have hundreds
+
+
+def story(trace: Trace, config: ScenarioConfig) -> list[str]:
+    """Return a paragraph on the moves, if there are any, and one on what goes wrong."""
+    if trace.violation is None or trace.is_witness:
+        return []
+    moves = [*move_sentences(trace)]
+    # A trace ends at its violation, so the last moves are the nearest to it.
+    if (earlier := len(moves) - MAX_SENTENCES) > 1:
+        moves[:earlier] = [f"First come {earlier:,} moves, publications or faults."]
+    explanation = explain_violation(trace, trace.system.presenter.messages(trace), config)
+    # An exception's text may have many lines. They follow the steps.
+    detail, _, _ = explanation.detail.partition("\n")
+    failure = f"{explanation.sentence} {detail}".rstrip()
+    return [" ".join(moves), failure] if moves else [failure]
+
+
+def move_sentences(trace: Trace) -> Iterator[str]:
+    """Yield a sentence for each move, publication or fault.
+
+    A client's departure and arrival share one, unless something else happens while it is away.
+    """
+    steps = [step for step in trace.steps if step.action in (*MOVES, *FAULTS)]
+    while steps:
+        step = steps.pop(0)
+        if steps and (text := client_move(step, steps[0])):
+            yield f"{role(step)} {text} (steps {step.number}–{steps.pop(0).number})."
+            continue
+        text = f"{role(step)} {with_place(step)} (step {step.number}).".lstrip()
+        yield re.sub("^the ", "The ", text)  # a name keeps its case
+
+
+def client_move(departure: TraceStep, arrival: TraceStep) -> str | None:
+    """Word two steps as one move, or return None if they are not one."""
+    client = acting_client(departure)
+    if client is None or (departure.action, arrival.action) != ("detach", "attach"):
+        return None
+    if (arriving := acting_client(arrival)) is None or arriving.me != client.me:
+        return None
+    target = arrival.arguments["to"]
+    if target == client.broker:
+        return f"{client.me} leaves {target} and returns"
+    return f"{client.me} moves from {client.broker} to {target}"
+
+
+def with_place(step: TraceStep) -> str:
+    """Return a step's headline, with the place at which its node was."""
+    text = step.presenter.headline(step)
+    if step.action == "migrate":
+        overlay = step.before[0]
+        assert isinstance(overlay, Overlay)
+        broker = BrokerId(step.arguments["broker"])
+        # A broker that has lost its parent moves from nowhere.
+        if (parent := overlay.follows(broker)) is not None:
+            return f"{broker} migrates from {parent} to {step.arguments['to']}"
+    client = acting_client(step)
+    if client is None or not client.attached or step.action == "attach":
+        return text
+    return f"{text} {'from' if step.action == 'detach' else 'at'} {client.broker}"
+
+
+def role(step: TraceStep) -> str:
+    """Return the word for the node that makes a move, or "" if no node makes it."""
+    if (client := acting_client(step)) is not None:
+        return "Subscriber" if isinstance(client, Subscriber) else "Publisher"
+    return "Broker" if "broker" in step.arguments else ""
+
+
+def acting_client(step: TraceStep) -> Subscriber | Publisher | None:
+    """Return the client that makes a move, as it was before it."""
+    name = step.arguments.get("subscriber") or step.arguments.get("publisher")
+    clients = (value for value in step.before if isinstance(value, Subscriber | Publisher))
+    return next((client for client in clients if client.me == name), None)

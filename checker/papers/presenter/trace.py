@@ -1,0 +1,522 @@
+"""Describe traces of the published protocols in the papers' notation, with their line numbers."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from roamcheck.checker.core.presenter.export import itf_value
+from roamcheck.checker.core.support.output import HandlerOutput
+from roamcheck.checker.core.support.text import wrap_lines
+from roamcheck.checker.core.traces.fates import DELIVERED, DROPPED, LOST
+from roamcheck.checker.core.traces.marks import property_places
+from roamcheck.checker.core.traces.trace import (
+    UNFOLDING,
+    Presenter,
+    Trace,
+    TraceStep,
+    note_lines,
+)
+from roamcheck.checker.core.traces.tracking import TrackedMessage, track_messages
+from roamcheck.checker.core.verdicts.failures import INDENT
+from roamcheck.checker.core.wording.changes import SlotChange, display_value
+from roamcheck.checker.papers.config import ScenarioConfig
+from roamcheck.checker.papers.coverage.line_tags import Legend, Lines, printed_lines, variant_lines
+from roamcheck.checker.papers.coverage.line_tags import describe as describe_lines
+from roamcheck.checker.papers.trace_migration import with_legacy_keys
+from roamcheck.checker.papers.variants.strays import strays_of
+from roamcheck.model.compiler.layout import Channel
+from roamcheck.model.encoding import MAPS
+from roamcheck.model.interface import Model, State, Step, Value, step_input
+from roamcheck.model.papers.budget import ScenarioBudget
+from roamcheck.model.papers.heartbeats import HeartbeatOverlay
+from roamcheck.model.papers.overlay import Overlay
+from roamcheck.spec import properties
+from roamcheck.spec.heartbeats import Heartbeat
+from roamcheck.spec.messages import Mig, Pub, Rep, describe, unwrapped
+from roamcheck.spec.properties import PROPERTIES
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS
+from roamcheck.spec.readings import SINCE_TIMESTAMP
+from roamcheck.spec.state import Broker, Publisher, Subscriber
+
+from .brief import Relevance, brief_conclusion, cited, in_words, message_notation
+from .changes import (
+    NeighbourChange,
+    NodeChange,
+    QueueChange,
+    RouteChange,
+    Topic,
+    diff_states,
+    format_slot,
+)
+from .explanations import EXPLAINERS, explain_violation
+from .folding import (
+    MAX_BRIEF_ROWS,
+    MAX_ROWS,
+    clipped,
+    clipped_line,
+    folded_steps,
+    rows,
+    shown_positions,
+)
+from .own_fields import as_set, as_table, own_names
+from .places import variant_places
+from .scenario import MOVES
+from .story import story, with_place
+
+StepLines = Callable[[TraceStep], list[str]]
+
+MAX_STEPS_WITHOUT_STORY = 20
+STORY_WORDS = 40  # at each end of a paragraph, which may quote a whole queue
+RECURRING_STATE = {
+    properties.RECURRING_QUIESCENT: "this state",
+    properties.EVENTUALLY_CONSTANT: "the state before the last step",
+}
+NOTATION = {  # the papers' symbols, by how a step shows them
+    ": C ": "C   a broker's clients",
+    ": R ": "R   a broker's routes, as (filter, next hop, subscriber)",
+    ": T(": "T   a subscriber's timestamp at a broker, as (sequence number, hops)",
+    ": Q(": "Q   the events that a broker queues for a subscriber",
+}
+
+
+@dataclass(frozen=True)
+class PubSubPresenter(Presenter):
+    """Words the traces of one scenario in the papers' notation."""
+
+    config: ScenarioConfig
+
+    def nodes(self, model: Model, state: State) -> dict[str, Any]:
+        return {v.me: v for v in state if isinstance(v, Broker | Subscriber | Publisher)}
+
+    def message(self, step: Step, before: State) -> Any:
+        return step_input(step, before).head
+
+    def headline(self, step: TraceStep) -> str:
+        return headline(step).text
+
+    def changes(self, step: TraceStep) -> tuple[SlotChange, ...]:
+        changes = diff_states(step.model, step.before, step.after)
+        if self.config.variant is None:
+            return changes
+        return (*changes, *stray_changes(step))
+
+    def slot_lines(self, value: Value) -> Iterator[str]:
+        return format_slot(value)
+
+    def messages(self, trace: Trace) -> list[TrackedMessage]:
+        """Return every message and heartbeat of the trace with its fate, in sending order."""
+        config = self.config
+        # Whether a failed link hands its event messages back to their sender.
+        protocol = config.definition
+        returns = protocol.queues and config.assume.in_flight != "lost"
+        messages = track_messages(
+            trace.model,
+            trace.vectors[0],
+            trace.steps,
+            lambda message: returns and protocol.carries_event(unwrapped(message.payload)),
+        )
+        return sorted([*messages, *track_heartbeats(trace)], key=lambda message: message.sent_at)
+
+    def participants(self, trace: Trace) -> list[str]:
+        """Return the nodes to show. If the trace has none, use the brokers of the topology in slot
+        0.
+        """
+        overlay = trace.vectors[0][0]
+        assert isinstance(overlay, Overlay)
+        return super().participants(trace) or [broker for broker, _ in overlay.parents]
+
+    def transmitted(self, step: TraceStep) -> Any:
+        # These steps receive or lose a heartbeat, which is stored apart from other messages.
+        return heartbeat_of(step) if step.action in ("hear", "miss") else step.message
+
+    def message_record(self, message: Any) -> Any:
+        record = super().message_record(message)
+        return with_legacy_keys(record) if isinstance(record, dict) else record
+
+    def is_exported(self, record: object, name: str) -> bool:
+        return is_field_used(record, name, self.config)
+
+    def itf_field(self, record: object, name: str) -> dict[str, Any] | None:
+        return collection_field(record, name, self)
+
+    def source_lines(self, step: Step, before: State) -> str:
+        return describe_lines(
+            printed_lines(step, before, KNOWN_PROTOCOLS[self.config.protocol].margin)
+        )
+
+    def step_lines(self, step: TraceStep) -> Iterator[str]:
+        return step_text(step, citation(step))
+
+    def violation_sentence(self, trace: Trace) -> str | None:
+        if trace.property not in EXPLAINERS:
+            return None
+        return explain_violation(trace, self.messages(trace), self.config).sentence
+
+    def recurrence(self, trace: Trace) -> str | None:
+        """Return a clause saying that the violating state can recur forever, or None if the
+        property is not of that kind.
+        """
+        info = PROPERTIES.get(trace.property or "")
+        where = RECURRING_STATE.get(info.scope) if info else None
+        # `where` says which state recurs; it depends on the kind (`scope`) of the property.
+        return where and f"and {where} can recur forever as periods pass"
+
+    def places(self, trace: Trace) -> list[str]:
+        variant = self.config.variant
+        if variant is None:
+            return []
+        own = {
+            each.function for each in variant.definition.properties if each.name == trace.property
+        }
+        functions = (code for (_, name), code in variant.replacements.items() if name in own)
+        with HandlerOutput().diverted(runs_own_handlers=True), trace.system.imports():
+            return [*property_places(functions), *variant_places(trace)]
+
+    def summary(self, trace: Trace) -> str:
+        """Return the notation, a line for each step with what matters of it, and the violation."""
+        relevance = Relevance(trace, self.config)
+        shown: list[TraceStep] = []
+        papers: dict[str, None] = {}
+
+        def brief(step: TraceStep, shows_sends: bool = False) -> list[str]:
+            texts: list[str | None] = []
+            for change in step.changes:
+                if relevance.includes(step, change, shows_sends):
+                    text = in_words(change) or _change_text(step, change)
+                    # The routes of a subscriber's filters change together, and read alike.
+                    if not isinstance(change, RouteChange) or text not in texts:
+                        texts.append(text)
+            sentence = with_place(step) if step.error is None else step
+            return [f"{step.number:>4}  {sentence}", *(INDENT + text for text in texts if text)]
+
+        def with_citation(step: TraceStep) -> list[str]:
+            shown.append(step)
+            own = variant_lines(step.step, step.before) if self.config.variant else ""
+            sources = [own] if own else []
+            for lines in executed_lines(step)[:1]:  # the others are subroutines
+                papers[lines.source] = None
+                is_of_first = lines.source == next(iter(papers))
+                sources.append(
+                    lines.algorithm if is_of_first else f"{lines.source} {lines.algorithm}"
+                )
+            first, *changes = brief(step, shows_sends=bool(own))
+            return [*cited(clipped_line(first), ", ".join(sources)), *changes]
+
+        with HandlerOutput().diverted(runs_own_handlers=True):
+            conclusion = brief_conclusion(trace, self.config)
+            steps, is_folded = self.fitted(trace, brief, with_citation, conclusion, MAX_BRIEF_ROWS)
+        title = f"notation (algorithms of {next(iter(papers))})" if papers else "notation"
+        notation = section(title, [*message_notation(shown), *symbols_in(steps)])
+        # In a few steps, the moves are easy to spot.
+        moves = story(trace, self.config)[:-1] if trace.length > MAX_STEPS_WITHOUT_STORY else []
+        return "\n".join([*introduction(moves, is_folded), *notation, steps])
+
+    def explain(self, trace: Trace) -> str:
+        """Return the story, a legend, and the steps with a short tag for their lines."""
+        legend = Legend()
+        steps, is_folded = self.fitted(
+            trace,
+            lambda step: [*step_text(step, "")],
+            lambda step: [*step_text(step, citation(step, legend.tag))],
+            trace.conclusion(),
+        )
+        lines = introduction(story(trace, self.config), is_folded)
+        if entries := [f"{name}  {path}" for name, path in legend.entries()]:
+            lines += section("notation", symbols_in(steps))
+            lines += section("pseudocode lines", entries)
+        return "\n".join([*lines, steps])
+
+    def fitted(
+        self,
+        trace: Trace,
+        plain: StepLines,
+        with_citation: StepLines,
+        conclusion: list[str],
+        max_rows: int = MAX_ROWS,
+    ) -> tuple[str, bool]:
+        """Return the text of the steps and the conclusion, and whether it had to be folded.
+
+        The `plain` lines decide that, since each citation takes another run of its step.
+        """
+        texts = [*map(plain, trace.steps)]
+        if trace.shows_every_step or rows(self.join(trace, texts, conclusion)) <= max_rows:
+            return self.join(trace, [*map(with_citation, trace.steps)], conclusion), False
+        shown = {k: with_citation(trace.steps[k]) for k in sorted(shown_positions(trace, texts))}
+        return self.join(trace, [*folded_steps(trace, shown)], clipped(conclusion)), True
+
+
+def introduction(paragraphs: list[str], is_folded: bool) -> list[str]:
+    if not is_folded:
+        return wrap_lines(paragraphs)
+    short = (clipped_line(each, STORY_WORDS) for each in paragraphs)
+    return wrap_lines([*short, *note_lines(UNFOLDING)])
+
+
+def section(title: str, entries: list[str]) -> list[str]:
+    return [f"   {title}:", *(INDENT + entry for entry in entries)] if entries else []
+
+
+def symbols_in(text: str) -> list[str]:
+    return [meaning for sign, meaning in NOTATION.items() if sign in text]
+
+
+def config_of(trace: Trace) -> ScenarioConfig:
+    """Return the scenario, protocol, readings and assumptions of a scenario's trace."""
+    presenter = trace.system.presenter
+    assert isinstance(presenter, PubSubPresenter)
+    return presenter.config
+
+
+def executed_lines(step: TraceStep) -> tuple[Lines, ...]:
+    """Return the lines of the printed algorithms that a step executed."""
+    assert isinstance(step.presenter, PubSubPresenter)
+    # A step that raised an exception cites no lines.
+    margin = KNOWN_PROTOCOLS[step.presenter.config.protocol].margin
+    return printed_lines(step.step, step.before, margin) if step.error is None else ()
+
+
+def citation(step: TraceStep, cite: Callable[[tuple[Lines, ...]], str] = describe_lines) -> str:
+    """Cite what a step executes: the papers' lines, and then a variant's own."""
+    assert isinstance(step.presenter, PubSubPresenter)
+    printed = cite(executed_lines(step))
+    if step.presenter.config.variant is None:
+        return printed
+    return "; ".join(filter(None, [printed, variant_lines(step.step, step.before)]))
+
+
+def stray_changes(step: TraceStep) -> Iterator[SlotChange]:
+    for sender, (to, message) in strays_of(step.step, step.before):
+        receiver = "itself" if to == sender else to
+        text = f"sends {display_value(message)} to {receiver} without a link, so it is lost"
+        yield NodeChange(sender, text, topic=Topic.LOSSES)
+
+
+def step_text(step: TraceStep, tag: str) -> Iterator[str]:
+    """Yield a step's headline and state changes. `tag` cites the pseudocode lines it executed."""
+    yield f"{step.number:>4}  {step}{f'   [{tag}]' if tag else ''}"
+    for change in step.changes:
+        if (text := _change_text(step, change)) is not None:
+            yield INDENT + text
+
+
+def _change_text(step: TraceStep, change: SlotChange) -> str | None:
+    """Describe one change of a step, or return None if it is bookkeeping or said elsewhere."""
+    slot = change.slot
+    # An "in doubt" slot holds copies of delivered messages that their sender may yet think lost.
+    # A "fallen" one flags a link failure that a node has yet to detect.
+    if slot.startswith(("in doubt ", "fallen ")):
+        return None
+    match change:
+        case NeighbourChange():  # the overlay's link changes repeat it
+            return None
+        # A channel's slot is named "sender→receiver".
+        case QueueChange(message=message, is_added=True) if "→" in slot:
+            sender, receiver = slot.removeprefix("returned ").split("→")
+            text = display_value(message)
+            # Such a slot holds the messages that a failed link will hand back to their sender.
+            if slot.startswith("returned "):
+                return f"{sender} will learn that it was not delivered to {receiver}: {text}"
+            return f"{sender} sends {text} to {receiver}"
+        case QueueChange(message=message) if "→" in slot:
+            if message == step.message:
+                return None  # the headline names it
+            return f"{slot}: {display_value(message)} is dropped with the link"
+    return str(change)
+
+
+class Headline(NamedTuple):
+    """A step as one sentence."""
+
+    text: str
+    brief: str = ""  # for the side of a chart, which shows the rest; "" if `text` will do
+
+
+def headline(step: TraceStep, show: Callable[[Any], str] = describe) -> Headline:
+    """Word a step. `show` formats its message."""
+    arguments = dict(step.step.arguments)
+    message = show(step.message) if step.message is not None else ""
+    actor = arguments.get("subscriber") or arguments.get("publisher") or arguments.get("broker", "")
+    source, target = arguments.get("from"), arguments.get("to")
+    if step.action in ("hear", "miss", "delay"):
+        message = str(heartbeat_of(step))
+    match step.action:
+        case "deliver" | "hear":
+            late = ", late" if "late" in arguments else ""
+            receipt = f"{target} receives {message}"
+            return Headline(f"{receipt} from {source}{late}", f"{receipt}{late}")
+        case "return":
+            return Headline(
+                f"{target} learns that {message} was not delivered to {source}",
+                f"{target} gets {message} back",
+            )
+        case "acknowledge":
+            return Headline(f"{target} learns that {source} has received {message}")
+        case "doubt":
+            return Headline(f"{target} treats {message} as undelivered, although {source} has it")
+        case "lose" | "miss":
+            loss = f"the radio loses {message}"
+            return Headline(f"{loss} from {source} to {target}", loss)
+        case "delay":
+            return Headline(
+                f"{message} from {source} to {target} is delayed", f"{message} is delayed"
+            )
+        case "timeout" | "repeat":
+            fires = "fires early" if step.action == "repeat" else "fires"
+            timer = f"the timer of {source} for {target}"
+            return Headline(
+                f"{timer} {fires}: it retransmits unacknowledged messages",
+                f"{source} retransmits to {target}",
+            )
+        case "notice":
+            return Headline(
+                f"{actor} detects that its link to {target} is down",
+                f"{actor} detects link to {target} down",
+            )
+        case "period":
+            return Headline("the next period begins")
+        case "half":
+            half = "half the period is over"
+            return Headline(f"{half}: a broker whose next hop is silent may choose another", half)
+        case "beat":
+            return Headline(f"{actor}, the leader, begins a round")
+        case "stand":
+            return Headline(f"{actor} has missed too many rounds and becomes a leader")
+        case "turn":
+            return Headline(
+                f"the heartbeat of the new leader reaches {actor}, which reverses its next hop",
+                f"{actor} reverses its next hop",
+            )
+        case "attach":
+            # A detached subscriber's `broker` is the one that it was last attached to.
+            subscribers = (value for value in step.before if isinstance(value, Subscriber))
+            if any((each.me, each.broker) == (actor, target) for each in subscribers):
+                return Headline(f"{actor} resumes at {target}")
+    if step.action not in MOVES:
+        return Headline(str(step.step))
+    text = MOVES[step.action].format_map(arguments | {"actor": actor})
+    return Headline(text, f"{actor} joins {target}" if step.action == "merge" else "")
+
+
+def heartbeat_of(step: TraceStep) -> Heartbeat:
+    """Return the heartbeat that a `hear`, `miss` or `delay` step consumes.
+
+    Slot 0 holds the overlay. Its `air` has the heartbeats in flight on each channel, oldest first,
+    and its `late` the delayed ones.
+    """
+    overlay = step.before[0]
+    arguments = dict(step.step.arguments)
+    assert isinstance(overlay, HeartbeatOverlay)
+    channel = (arguments["from"], arguments["to"])
+    if "late" in arguments:
+        delayed = sorted({beat for candidate, beat in overlay.late if candidate == channel})
+        return delayed[int(arguments["late"]) - 1]  # the argument counts from 1
+    return next(beats[0] for candidate, beats in overlay.air if candidate == channel)
+
+
+def track_heartbeats(trace: Trace) -> Iterator[TrackedMessage]:
+    """Yield each heartbeat of the trace. Whether it is delivered or lost is filled in as the
+    iteration proceeds.
+    """
+    in_flight: dict[Channel, list[TrackedMessage]] = defaultdict(list)
+    late: dict[Channel, list[TrackedMessage]] = defaultdict(list)
+    for step in trace.steps:
+        # Slot 0 is the overlay. Its `air` holds the heartbeats in flight on each channel.
+        overlay = step.after[0]
+        arguments = dict(step.step.arguments)
+        # The scenario has no heartbeats.
+        if not isinstance(overlay, HeartbeatOverlay):
+            return
+        if step.step.action in ("hear", "miss", "delay"):
+            channel = arguments["from"], arguments["to"]
+            # "hear" receives the oldest heartbeat and "miss" loses it. "delay" moves it to `late`,
+            # from where a step with the argument "late" takes it.
+            # Delayed heartbeats arrive in any order, and their rounds age. So `late` is kept in the
+            # overlay's sorted order, and they are found by position.
+            before = step.before[0]
+            assert isinstance(before, HeartbeatOverlay)
+            delayed = [beat for candidate, beat in before.late if candidate == channel]
+            if "late" in arguments:
+                message = late[channel].pop(delayed.index(heartbeat_of(step)))
+            else:
+                message = in_flight[channel].pop(0)
+            if step.step.action == "delay":
+                late[channel].insert(bisect_right(delayed, heartbeat_of(step)), message)
+            else:
+                message.ended_at = step.number
+                message.fate = DELIVERED if step.step.action == "hear" else LOST
+        # Delayed heartbeats go down with their link too.
+        for channel in late.keys() - {channel for channel, _ in overlay.late}:
+            for message in late.pop(channel):
+                message.ended_at = step.number
+                message.fate = DROPPED
+        # Compare with the state: missing heartbeats went down with their link, and extra ones
+        # were sent in this step.
+        air: dict[Channel, tuple[Heartbeat, ...]] = {**dict(overlay.air)}
+        for channel in sorted({*air, *in_flight}):
+            if len(air.get(channel, ())) < len(in_flight[channel]):
+                for message in in_flight.pop(channel):
+                    message.ended_at = step.number
+                    message.fate = DROPPED
+            for heartbeat in air.get(channel, ())[len(in_flight[channel]) :]:
+                in_flight[channel].append(TrackedMessage(*channel, heartbeat, step.number))
+                yield in_flight[channel][-1]
+
+
+# ---- ITF export ----------------------------------------------------------------------------------
+
+SET_FIELDS = {  # fields that the papers treat as sets, kept as sorted tuples
+    (Broker, "neighbours"),
+    (Broker, "subscribers"),
+    (Broker, "publishers"),
+    (Broker, "routing"),
+    (Subscriber, "wants"),
+    (Subscriber, "asked"),
+    (Subscriber, "owed"),
+    (Subscriber, "unwanted"),
+    (ScenarioBudget, "fired"),
+    (ScenarioBudget, "roaming"),
+    (Overlay, "tops"),
+}  # subclasses inherit their entries
+TIMESTAMP_REPLAY_FIELDS = {  # by class, because a variant's own field may have such a name
+    (Broker, "histories"),
+    (Subscriber, "last_timestamp"),
+    (Pub, "timestamp"),
+    (Rep, "timestamp"),
+    (Mig, "since"),
+}
+
+
+def is_field_used(value: object, name: str, config: ScenarioConfig) -> bool:
+    """Return False for a field of an optional feature that the configuration does not use."""
+    # The optional features are subscribers that also publish, and replay by timestamp.
+    if isinstance(value, Subscriber) and name == "published":
+        return bool(config.scenario.publishing_subscribers())
+    if isinstance(value, Subscriber) and name in ("overwritten", "just_accepted"):
+        return name == "overwritten" and config.variant is not None
+    if any((kind, name) in TIMESTAMP_REPLAY_FIELDS for kind in type(value).__mro__):
+        return config.readings.replay == SINCE_TIMESTAMP
+    return True
+
+
+def collection_field(value: object, name: str, presenter: Presenter) -> dict[str, Any] | None:
+    """Encode field `name` of `value` in Apalache's Informal Trace Format (ITF) if its tuple
+    represents a set or a map; otherwise return None.
+    """
+    item = getattr(value, name)
+    # A link is a plain pair, which must be written as an ITF tuple.
+    if isinstance(value, Overlay) and name == "links":
+        return {"#set": [{"#tup": list(pair)} for pair in item]}
+    is_set = any((kind, name) in SET_FIELDS for kind in type(value).__mro__)
+    is_map = any((kind, name) in MAPS for kind in type(value).__mro__)
+    if name in own_names(value):
+        is_set = type(item) is tuple and as_set(value, name) is not None
+        is_map = as_table(value, name) is not None
+    if is_map:
+        return {
+            "#map": [[itf_value(key, presenter), itf_value(part, presenter)] for key, part in item]
+        }
+    return {"#set": [itf_value(member, presenter) for member in item]} if is_set else None

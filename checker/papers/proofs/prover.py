@@ -1,0 +1,443 @@
+"""Prove a protocol's invariants by induction; if that fails, search for a reachable violation.
+
+A counterexample to induction may start in a state that no execution reaches. So it gives the
+verdict `violated` only if `witness.py` also finds an execution, and otherwise `not-inductive`.
+
+For `mft-pubsub-r`, `unbounded/` adds proofs for any number of brokers. They are about an abstract
+protocol, and are reported only if the handlers follow it in the scenarios that are checked.
+
+Both kinds of proof run the handlers only on small inputs, which were chosen to reach every case
+that the bundled handlers tell apart. Changed handlers may have further cases, such as a full queue.
+They get the same checks, which may find a violation, but otherwise the verdict is `unknown`.
+
+An induction depends on a protocol's handlers and on the readings that they read, not on its name.
+The prover records which readings were read, and reuses the result wherever those agree.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, fields
+from functools import partial
+
+from roamcheck.checker.papers.coverage.substitution import assignment_problem
+from roamcheck.checker.papers.mutants import MUTANTS, apply, protocols_of
+from roamcheck.checker.papers.solver import Undecided
+from roamcheck.checker.papers.variants.variant import Variant, is_variant_file, load_variant
+from roamcheck.nodes.errors import UsageError
+from roamcheck.spec.properties import PROPERTIES, not_applicable
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY, Protocol
+from roamcheck.spec.readings import NAMED_SETS, REPAIRED, Readings
+from roamcheck.spec.state import Broker
+
+from . import arrow_links, next_hops
+from .induction import (
+    LINK_ASSUMPTION,
+    LOCAL_PROPERTIES,
+    MONOTONE,
+    ONE_NEXT_HOP,
+    STRENGTHENING,
+    TIMESTAMP_BOUND,
+    WELL_FORMED,
+    InductionResult,
+    LinkCounterexample,
+    StepCounterexample,
+    induct,
+)
+from .next_hops import NO_HOP_CYCLE
+from .symbolic import Oracle
+from .transfer import ONLY_CHECKED, Transfer, UnboundedProof, why_outside_assumptions
+from .unbounded.theorems import THEOREMS
+from .universe import SCOPE, Universe, universes
+from .witness import NoWitness, Witness, find_witnesses
+
+PROVED = "proved"
+VIOLATED = "violated"
+NOT_INDUCTIVE = "not-inductive"
+UNKNOWN = "unknown"
+NOT_APPLICABLE = "not-applicable"
+ARROW = "arrow"
+PROVABLE = (*LOCAL_PROPERTIES, ARROW, NO_HOP_CYCLE)  # tried for every protocol
+SELECTABLE = tuple(dict.fromkeys((*PROVABLE, *THEOREMS)))  # tried for mft-pubsub-r
+ALL_STRENGTHENINGS = {
+    **STRENGTHENING,
+    ARROW: arrow_links.STRENGTHENING,
+    NO_HOP_CYCLE: next_hops.STRENGTHENING,
+}
+EXCLUSIONS = {
+    MONOTONE: "volatile crashes, which erase T_i by design",
+    NO_HOP_CYCLE: next_hops.EXCLUSIONS,
+}
+# Proved in one pass, over unconstrained integers. timestamp-bound needs its own hypothesis.
+STRUCTURAL_PROPERTIES = (WELL_FORMED, ONE_NEXT_HOP, MONOTONE)
+
+
+@dataclass
+class Proof:
+    """The result of trying to prove one property of one protocol."""
+
+    protocol: str
+    readings: Mapping[str, str]
+    label: str  # of the readings
+    property: str
+    verdict: str
+    reason: str = ""  # why the property is not applicable, or what the proof leaves out
+    unproved_assumptions: tuple[str, ...] = ()
+    paths: int = 0
+    reactions: Mapping[str, int] = field(default_factory=dict)
+    counterexamples: Sequence[StepCounterexample | LinkCounterexample] = ()
+    reached: Witness | NoWitness | None = None
+    # Another protocol with the same handlers and relevant readings, whose proof was reused.
+    reused_from: str = ""
+    seconds: float = 0.0
+    mutant: str | None = None
+    unbounded: UnboundedProof | None = None
+    is_changed: bool = False  # see `Prover.is_changed`; then the verdict is never PROVED
+
+
+@dataclass
+class _CachedInduction:
+    """Induction results, with the readings that they depend on."""
+
+    protocol: Protocol
+    readings: Mapping[str, object]
+    results: list[InductionResult]
+
+
+@dataclass
+class Prover:
+    """Proves properties, reusing results between protocols that share handlers and readings.
+
+    A reading is an interpretation of ambiguous pseudocode. `mutant` names a fault to inject into
+    the algorithms, and `observe` receives progress messages. With a `variant`, the prover is for
+    that alone, so that no result about another protocol is reused. `all_scenarios` widens the
+    comparison of the handlers with the abstract protocol.
+    """
+
+    mutant: str | None = None
+    deadline: float | None = None  # a time.monotonic() value
+    observe: Callable[[str], None] = lambda text: None
+    variant: Variant | None = None
+    all_scenarios: bool = False
+    _cache: dict[tuple[object, ...], list[_CachedInduction]] = field(default_factory=dict)
+
+    def of_variant(self, variant: Variant) -> Prover:
+        """Return a prover with the same settings, which knows no earlier result."""
+        return Prover(self.mutant, self.deadline, self.observe, variant, self.all_scenarios)
+
+    def is_changed(self, protocol: str, readings: Readings) -> bool:
+        """Return whether the handlers differ from those for which the proofs were written."""
+        is_mutated = self.mutant is not None and protocol in protocols_of(MUTANTS[self.mutant])
+        if self.variant is not None or is_mutated or assignment_problem():
+            return True
+        if protocol == REPAIRED:  # its abstract protocol takes no readings
+            return readings not in NAMED_SETS.values()
+        # The other proofs execute the readings, but their heartbeats carry no leader's age.
+        return protocol == OVERLAY and readings.priority != "name"
+
+    def prove(
+        self, protocol: str, readings: Readings, label: str, names: Sequence[str] | None = None
+    ) -> Iterator[Proof]:
+        """Yield a result for each property in `names`, in the order of `SELECTABLE`.
+
+        `label` is the name of `readings` to show in the results.
+        """
+        definition = KNOWN_PROTOCOLS[protocol]
+        assert self.variant is None or self.variant.base == protocol
+        if names is None:
+            names = SELECTABLE if protocol == REPAIRED else PROVABLE
+        is_changed = self.is_changed(protocol, readings)
+        transfer = Transfer(
+            names=[name for name in THEOREMS if name in names],
+            readings=readings,
+            variant=self.variant,
+            mutant=self.mutant,
+            all_scenarios=self.all_scenarios,
+            deadline=self.deadline,
+            observe=self.observe,
+            is_changed=is_changed,
+        )
+        for name in SELECTABLE:
+            if name not in names:
+                continue
+            obstacle = why_not_applicable(name, definition) or why_readings_unsupported(
+                name, readings
+            )
+            if self.variant is not None and name == NO_HOP_CYCLE:
+                obstacle = f"it is about the overlay, which runs no replacement; prove {protocol}"
+            # NOT_APPLICABLE stands unless `_prove_property` runs and replaces it.
+            proof = Proof(
+                protocol=protocol if self.variant is None else self.variant.name,
+                readings=readings.as_dict(protocol),
+                label=label,
+                property=name,
+                verdict=NOT_APPLICABLE,
+                reason=obstacle or "",
+                mutant=self.mutant,
+                is_changed=is_changed,
+            )
+            if obstacle is None:
+                started = time.monotonic()
+                if name in PROVABLE:
+                    self._prove_property(proof, definition, readings)
+                if name in THEOREMS and not proof.counterexamples:
+                    record_unbounded(proof, transfer.prove(name))
+                proof.seconds = time.monotonic() - started
+            yield proof
+
+    def _prove_property(self, proof: Proof, definition: Protocol, readings: Readings) -> None:
+        """Run the induction for `proof.property`, and fill in the verdict and its evidence.
+
+        A counterexample to induction may start in an unreachable state. So the verdict is VIOLATED
+        only if a search also finds an execution, and otherwise NOT_INDUCTIVE.
+        """
+        # These properties share one induction, whose result is cached.
+        structural = tuple(
+            name for name in STRUCTURAL_PROPERTIES if why_not_applicable(name, definition) is None
+        )
+        group = structural if proof.property in STRUCTURAL_PROPERTIES else (proof.property,)
+        results: list[InductionResult] = []
+        try:
+            proof.reused_from = self._induction(definition, readings, group, results)
+            record_results(proof, results)
+            proof.verdict = PROVED
+            if proof.property not in (WELL_FORMED, ARROW, NO_HOP_CYCLE):
+                # The other proofs assume well-formed, so report it if that is not inductive.
+                structure: list[InductionResult] = []
+                self._induction(definition, readings, structural, structure)
+                if distinct_counterexamples(structure, WELL_FORMED):
+                    proof.unproved_assumptions = (WELL_FORMED,)
+            if proof.counterexamples:
+                proof.verdict = NOT_INDUCTIVE
+                proof.reached = find_witnesses(
+                    [proof.property],
+                    protocol=self.variant or definition.name,
+                    readings=readings,
+                    mutant=self.mutant,
+                    deadline=self.deadline,
+                    observe=lambda text: self.observe(f"exploring {text}"),
+                )[proof.property]
+                proof.verdict = VIOLATED if isinstance(proof.reached, Witness) else NOT_INDUCTIVE
+            elif proof.is_changed:
+                proof.verdict = UNKNOWN
+                proof.reason = f"{ONLY_CHECKED} on the states of its scope"
+        except Undecided as error:
+            if not proof.paths:
+                record_results(proof, results)  # keep the partial results
+            proof.verdict = NOT_INDUCTIVE if proof.counterexamples else UNKNOWN
+            proof.reason = str(error)
+
+    def _induction(
+        self,
+        definition: Protocol,
+        readings: Readings,
+        properties: tuple[str, ...],
+        results: list[InductionResult],
+    ) -> str:
+        """Prove `properties` by induction, or reuse a cached proof; append the outcome to
+        `results`.
+
+        There is one result per variant of the network assumptions, and partial results survive
+        Undecided. Return the name of the other protocol whose cached results were reused, or "".
+        """
+        # The parts of the protocol that the proof depends on. Its name is left out, so that
+        # protocols with the same handlers share a proof.
+        key = (
+            tuple(definition.handlers.items()),
+            definition.migrate,
+            definition.moves,
+            definition.timestamps,
+            definition.queues,
+            definition.names_subscribers,
+            properties,
+        )
+        # A cached proof applies if the readings that it consulted have the same values here.
+        for cached in self._cache.get(key, ()):
+            if all(getattr(readings, name) == value for name, value in cached.readings.items()):
+                results += cached.results
+                return cached.protocol.name if cached.protocol != definition else ""
+        used = self._run_induction(definition, readings, properties, results)
+        used_values = {name: getattr(readings, name) for name in sorted(used)}
+        self._cache.setdefault(key, []).append(_CachedInduction(definition, used_values, results))
+        return ""
+
+    def _run_induction(
+        self,
+        definition: Protocol,
+        readings: Readings,
+        properties: tuple[str, ...],
+        results: list[InductionResult],
+    ) -> set[str]:
+        """Append to `results` while proving; return the names of the readings that may matter."""
+        # Copies of the algorithm modules with the injected fault; None selects the originals.
+        algorithms = apply(self.mutant) if self.mutant is not None else None
+        if self.variant is not None:
+            algorithms = linked = self.variant.link(algorithms, is_symbolic=True)
+            if reason := linked.guards.why_not_provable():
+                raise Undecided(reason)
+        oracle = Oracle(self.deadline)
+        all_readings = {reading.name for reading in fields(readings)}
+        # Two properties have a proof of their own, which does not track the readings that it uses.
+        if properties == (ARROW,):
+            results.append(InductionResult())
+            arrow_links.induct(
+                readings,
+                algorithms,
+                oracle,
+                observe=lambda seen: self.observe(
+                    f"{definition.name}: {ARROW}: {seen:,} link states"
+                ),
+                result=results[-1],
+            )
+            return all_readings
+        if properties == (NO_HOP_CYCLE,):
+            results.append(InductionResult())
+            next_hops.induct(
+                readings,
+                oracle,
+                observe=lambda seen: self.observe(f"{NO_HOP_CYCLE}: {seen:,} paths"),
+                result=results[-1],
+            )
+            return all_readings
+        used: set[str] = set()
+        # Only this property assumes bounds on the symbolic integers.
+        bounded = properties == (TIMESTAMP_BOUND,)
+        # A universe is the set of symbolic states under one variant of the network assumptions.
+        for universe in universes(definition.name, readings, algorithms, bounded):
+            results.append(InductionResult())
+            observe = partial(self._report_progress, universe, properties)
+            induct(universe, properties, oracle, observe=observe, result=results[-1])
+            used |= universe.used_readings.names
+        return used
+
+    def _report_progress(self, universe: Universe, properties: Sequence[str], paths: int) -> None:
+        assumptions = "".join(f", {name} = {value}" for name, value in universe.assumptions.items())
+        self.observe(
+            f"{universe.protocol.name}: {', '.join(properties)}{assumptions}: {paths:,} paths"
+        )
+
+
+def scope_of(name: str) -> Sequence[str]:
+    """Return the states on which the induction for a property executes the handlers."""
+    own_scopes = {ARROW: arrow_links.SCOPE, NO_HOP_CYCLE: next_hops.SCOPE}
+    return own_scopes.get(name, (*SCOPE, LINK_ASSUMPTION))
+
+
+def why_not_applicable(name: str, protocol: Protocol) -> str | None:
+    """Return why the property cannot be proved for this protocol, or None if it can."""
+    if name not in PROVABLE and protocol.name != REPAIRED:
+        return f"it has a proof only for {REPAIRED}"
+    if protocol.broker is not Broker and name not in THEOREMS:
+        return f"the proof does not model the extra broker state of {protocol.name}"
+    if name in PROPERTIES:
+        return not_applicable(PROPERTIES[name], protocol)
+    # The one provable property outside the registry says that timestamps never decrease.
+    return None if protocol.timestamps else f"{protocol.name} keeps no timestamps"
+
+
+def why_readings_unsupported(name: str, readings: Readings) -> str | None:
+    """Return why the proof of property `name` does not cover `readings` (interpretations of
+    ambiguous pseudocode, and protocol options), or None if it does.
+
+    The proofs of `mft-pubsub-r` model plain links, without the optional layers against message
+    loss, `acknowledged_links` and `custody`.
+    """
+    # No proof models other ways of matching events or of replaying missed ones.
+    if (readings.matching, readings.replay) != ("every-broker", "wanted"):
+        return "the proof needs the readings matching=every-broker and replay=wanted"
+    layers = [
+        layer for layer in ("acknowledged_links", "custody") if getattr(readings, layer) == "on"
+    ]
+    if name in THEOREMS and layers:
+        return f"the proof does not model links with {', '.join(layers).replace('_', '-')}"
+    return None if name in PROVABLE else why_outside_assumptions(readings)
+
+
+def record_results(proof: Proof, results: Sequence[InductionResult]) -> None:
+    """Copy the path counts and the relevant counterexamples into `proof`."""
+    proof.reactions = total_paths(results)
+    proof.paths = sum(proof.reactions.values())
+    proof.counterexamples = distinct_counterexamples(results, proof.property)
+
+
+def record_unbounded(proof: Proof, unbounded: UnboundedProof) -> None:
+    """Add the proof for any number of brokers, and settle the verdict.
+
+    `arrow` already has the verdict of a bounded proof about the handlers themselves. Either proof
+    is enough for PROVED, and the reason says if the other one is missing.
+    """
+    proof.unbounded = unbounded
+    if isinstance(unbounded.reached, Witness):
+        proof.verdict = VIOLATED
+        proof.reason = ""
+        proof.reached = unbounded.reached
+    elif unbounded.obstacle is None:
+        caveats = [unbounded.theorem.caveat]
+        if proof.verdict == UNKNOWN:
+            caveats.insert(0, f"only for subscribers that all brokers know: {proof.reason}")
+        proof.reason = "; ".join(filter(None, caveats))
+        proof.verdict = PROVED
+    elif proof.verdict == PROVED:
+        proof.reason = f"only for up to five brokers: {unbounded.obstacle}"
+    else:
+        proof.verdict = UNKNOWN
+        proof.reason = unbounded.obstacle
+        proof.reached = unbounded.reached
+
+
+def total_paths(results: Sequence[InductionResult]) -> dict[str, int]:
+    """Return the number of symbolic paths per kind of transition, summed over `results`."""
+    sums: dict[str, int] = {}
+    for result in results:
+        for reaction, paths in result.paths.items():
+            sums[reaction] = sums.get(reaction, 0) + paths
+    return sums
+
+
+def distinct_counterexamples(
+    results: Sequence[InductionResult], name: str
+) -> tuple[StepCounterexample | LinkCounterexample, ...]:
+    """Return one counterexample to induction per kind of transition: first those that violate
+    property `name` itself, then those that violate its auxiliary invariants.
+    """
+    first: dict[tuple[str, bool], StepCounterexample | LinkCounterexample] = {}
+    for result in results:
+        for example in result.counterexamples.values():
+            if example.property == name:
+                first.setdefault((example.reaction, example.violates_property), example)
+    return tuple(sorted(first.values(), key=lambda example: not example.violates_property))
+
+
+def select_protocols(names: Sequence[str], mutant: str | None) -> list[str | Variant]:
+    """Return the named protocols; by default all, or all that the mutant affects.
+
+    Raises UsageError.
+    """
+    chosen = [load_variant(name) if is_variant_file(name) else name for name in names]
+    names = [item.base if isinstance(item, Variant) else item for item in chosen]
+    for name in names:
+        if name not in KNOWN_PROTOCOLS:
+            raise UsageError(f"unknown protocol {name!r}; choose from {', '.join(KNOWN_PROTOCOLS)}")
+    if mutant is not None and mutant not in MUTANTS:
+        raise UsageError(f"unknown mutant {mutant!r}; see `roamcheck list mutants`")
+    affected = protocols_of(MUTANTS[mutant]) if mutant is not None else list(KNOWN_PROTOCOLS)
+    if names and mutant is not None and not set(names) & set(affected):
+        raise UsageError(
+            f"mutant {mutant} does not affect {', '.join(names)}; it applies to"
+            f" {', '.join(affected)}"
+        )
+    return chosen or [name for name in KNOWN_PROTOCOLS if name in affected]
+
+
+def select_readings(label: str, values: Mapping[str, str], protocol: str) -> tuple[Readings, str]:
+    """Return the readings (interpretations of ambiguous pseudocode) and their label: the preset
+    `label`, overridden by the protocol's published choices and then by `values`. Raises UsageError.
+    """
+    if label not in NAMED_SETS:
+        raise UsageError(f"unknown set of readings {label!r}; choose from {', '.join(NAMED_SETS)}")
+    try:
+        readings = NAMED_SETS[label].with_values({**KNOWN_PROTOCOLS[protocol].printed(), **values})
+    except ValueError as error:
+        raise UsageError(str(error)) from None
+    return readings, label + "".join(f" {name}={value}" for name, value in values.items())

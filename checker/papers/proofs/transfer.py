@@ -1,0 +1,148 @@
+"""Decide whether a theorem about the abstract protocol is reported for some real handlers.
+
+The handlers are compared with the abstract protocol in small scenarios, and for all sequence
+numbers in single steps of a small broker. That links the theorem to the bundled handlers, from
+which the abstract protocol was derived. It cannot do so for changed ones: a queue that keeps five
+events behaves like the original in both comparisons.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+
+from roamcheck.checker.papers.solver import Undecided
+from roamcheck.checker.papers.variants.variant import Variant
+from roamcheck.nodes.violation import Violation
+from roamcheck.spec.readings import REPAIRED, Readings
+
+from .unbounded.obligations import discharge
+from .unbounded.refinement_check import Refinement, check_refinement
+from .unbounded.scenarios import why_too_faulty
+from .unbounded.step_check import StepCheck, check_steps
+from .unbounded.theorems import THEOREMS, Lemma, Theorem, induction
+from .witness import NoWitness, Witness, find_witnesses
+
+ONLY_CHECKED = "no proof covers changed handlers; only checked"
+DEPARTS = "the handlers depart from the abstract protocol"
+
+# The number of obligations of each lemma that is proved. No lemma depends on the real handlers.
+_discharged: dict[Lemma, int] = {}
+
+
+@dataclass
+class UnboundedProof:
+    """The attempt to prove one property for any number of brokers."""
+
+    theorem: Theorem
+    refinement: Refinement = field(default_factory=Refinement)
+    single_steps: StepCheck = field(default_factory=StepCheck)
+    obligations: int = 0  # those that Z3 discharged, including the shared induction
+    obstacle: str | None = "not started"  # why the theorem may not be reported
+    reached: Witness | NoWitness | None = None  # None if no violation was looked for
+
+
+def why_outside_assumptions(readings: Readings) -> str | None:
+    """Return why the readings let the network do what the abstract one cannot, or None."""
+    if readings.old_link != "falls":
+        return "the proof needs the reading old-link=falls"
+    return None
+
+
+@dataclass
+class Transfer:
+    """Proves the properties `names` of one set of handlers, sharing the searches among them."""
+
+    names: Sequence[str]
+    readings: Readings
+    variant: Variant | None
+    mutant: str | None
+    all_scenarios: bool
+    deadline: float | None
+    observe: Callable[[str], None]
+    is_changed: bool  # whether the handlers differ from those that the theorems are about
+
+    def prove(self, name: str) -> UnboundedProof:
+        proof = UnboundedProof(THEOREMS[name])
+        proof.obstacle = why_outside_assumptions(self.readings)
+        if proof.obstacle is not None:
+            return proof
+        proof.refinement = self.refinement
+        proof.obstacle = self.why_not_transferable(proof.theorem)
+        try:
+            proof.reached = self.find_violation(name)
+            if proof.obstacle is None and isinstance(proof.reached, Witness):
+                proof.obstacle = "the handlers violate the property"
+            if proof.obstacle is None:
+                steps = proof.single_steps = self.single_steps
+                proof.obstacle = DEPARTS if steps.mismatch else steps.unfinished
+                if self.is_changed and steps.mismatch is None:
+                    checked = f"{ONLY_CHECKED} with {self.refinement.sizes()}"
+                    proof.obstacle = "; ".join(filter(None, (checked, steps.unfinished)))
+            if proof.obstacle is None:
+                lemmas = (induction, *proof.theorem.lemmas)
+                proof.obligations = sum(map(self.prove_lemma, lemmas))
+        except Undecided as error:
+            proof.obstacle = proof.obstacle or str(error)
+        return proof
+
+    @cached_property
+    def refinement(self) -> Refinement:
+        return check_refinement(
+            self.readings,
+            self.variant,
+            self.mutant,
+            full=self.all_scenarios,
+            deadline=self.deadline,
+            observe=self.observe,
+        )
+
+    @cached_property
+    def single_steps(self) -> StepCheck:
+        return check_steps(
+            self.readings, self.variant, self.mutant, deadline=self.deadline, observe=self.observe
+        )
+
+    def why_not_transferable(self, theorem: Theorem) -> str | None:
+        if self.refinement.mismatch is not None:
+            return DEPARTS
+        if theorem.needs_termination and self.refinement.divergence is not None:
+            return "the handlers can run forever"
+        return self.refinement.unfinished
+
+    def find_violation(self, name: str) -> Witness | NoWitness | None:
+        """Search for a violation, unless the handlers are the original ones and passed.
+
+        Changed handlers are searched even if they pass, because a property may fail only outside
+        the abstraction, such as for a new subscriber.
+        """
+        mismatch = self.refinement.mismatch
+        if THEOREMS[name].needs_termination and self.refinement.divergence is not None:
+            mismatch = self.refinement.divergence
+        elif mismatch is None:
+            return self.witnesses[name] if self.is_changed else None
+        elif mismatch.kind not in (name, "exception"):
+            return self.witnesses[name]
+        violation = Violation(mismatch.problem, ())
+        return Witness(mismatch.scenario, "reliable", len(mismatch.path), violation, mismatch.world)
+
+    @cached_property
+    def witnesses(self) -> Mapping[str, Witness | NoWitness]:
+        # A fault that first shows in the real world probably needs a late detection.
+        mismatch = self.refinement.mismatch
+        return find_witnesses(
+            self.names,
+            protocol=self.variant or REPAIRED,
+            readings=self.readings,
+            mutant=self.mutant,
+            deadline=self.deadline,
+            observe=lambda text: self.observe(f"exploring {text}"),
+            why_skipped=why_too_faulty,  # with those faults, the original has violations too
+            world="real" if mismatch and mismatch.world != "ideal" else "ideal",
+        )
+
+    def prove_lemma(self, lemma: Lemma) -> int:
+        if lemma not in _discharged:
+            _discharged[lemma] = discharge(lemma(), self.deadline, self.observe)
+        return _discharged[lemma]

@@ -1,0 +1,113 @@
+"""The obligations of the induction, and their decision by Z3."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import cache
+from typing import Any
+
+import z3
+
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.papers.solver import Undecided
+
+from .invariant import INVARIANT, Condition, name_of
+from .protocol import STEPS
+from .state import State, Step
+from .terms import AXIOM, arbitrary_state, are_brokers, formula, nodes, paths, restater
+
+# In Z3's own units of work, so that no verdict depends on the machine's load.
+# An unlucky choice of quantifier instances can make an obligation take many times its usual work,
+# so Z3 starts again with another seed and a higher limit.
+RESOURCE_LIMITS = (400_000, 400_000, 800_000, 1_600_000, 4_000_000, 16_000_000)
+
+
+@dataclass(frozen=True)
+class Obligation:
+    """The claim that `goal` follows from `premises`."""
+
+    name: str
+    premises: Sequence[z3.BoolRef]
+    goal: z3.BoolRef
+
+
+@cache
+def holds(condition: Condition) -> z3.BoolRef:
+    """Return the formula that says that `condition` holds in `arbitrary_state()`."""
+    return formula(condition, arbitrary_state())
+
+
+def parameters(step: Step) -> list[Any]:
+    return nodes(*"abc"[: step.arity])
+
+
+def is_enabled(step: Step) -> z3.BoolRef:
+    brokers = parameters(step)
+    return z3.And(are_brokers(*brokers), formula(step.guard, arbitrary_state(), *brokers))
+
+
+def transitions(step: Step) -> Iterator[tuple[z3.BoolRef, State]]:
+    """Yield the condition and the successor of each path of a step from `arbitrary_state()`.
+
+    The step's brokers are `nodes("a", "b")`.
+    """
+    before = arbitrary_state()
+    brokers = parameters(step)
+    guard = is_enabled(step)
+    for condition, after in paths(lambda: step.after(before, *brokers)):
+        yield z3.And(guard, condition), after
+
+
+def preservation(
+    steps: Sequence[Step] = STEPS, invariant: Sequence[Condition] = INVARIANT
+) -> Iterator[Obligation]:
+    """Yield that each step preserves each conjunct of the invariant that it can affect."""
+    conjuncts = [holds(conjunct) for conjunct in invariant]
+    for step in steps:
+        cases = [(path, restater(after)) for path, after in transitions(step)]
+        for conjunct, before in zip(invariant, conjuncts, strict=True):
+            restated = [(path, restate(before)) for path, restate in cases]
+            goals = [z3.Implies(path, after) for path, after in restated if not after.eq(before)]
+            if goals:
+                name = f"{step.name} preserves: {name_of(conjunct)}"
+                yield Obligation(name, conjuncts, z3.And(goals))
+
+
+def decide(obligation: Obligation, seconds: float | None = None) -> z3.CheckSatResult:
+    """Look for a counter-model. Only `unsat` proves the obligation."""
+    deadline = time.monotonic() + (86_400 if seconds is None else min(seconds, 86_400))
+    question = z3.And(AXIOM, *obligation.premises, z3.Not(obligation.goal))
+    for seed, limit in enumerate(RESOURCE_LIMITS):
+        milliseconds = max(int(1000 * (deadline - time.monotonic())), 0) + 1
+        solver = z3.SimpleSolver()  # the default solver takes longer to start than most goals need
+        solver.set(rlimit=limit, random_seed=seed, timeout=milliseconds, ctrl_c=False)
+        solver.add(question)
+        if (answer := solver.check()) != z3.unknown:
+            return answer
+        check_interrupt()
+    return z3.unknown
+
+
+def discharge(
+    obligations: Iterable[Obligation],
+    deadline: float | None = None,
+    observe: Callable[[str], None] = lambda text: None,
+) -> int:
+    """Return the number of obligations. Raises Undecided unless Z3 confirms each of them.
+
+    `deadline` is a `time.monotonic()` value, and `observe` receives the name of each obligation.
+    """
+    count = 0
+    for obligation in obligations:
+        check_interrupt()
+        observe(obligation.name)
+        seconds = None if deadline is None else max(deadline - time.monotonic(), 0)
+        answer = decide(obligation, seconds)
+        if deadline is not None and time.monotonic() > deadline:
+            raise Undecided("out of time")
+        if answer != z3.unsat:
+            raise Undecided(f"Z3 answers {answer} for the obligation `{obligation.name}`")
+        count += 1
+    return count

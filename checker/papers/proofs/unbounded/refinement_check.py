@@ -1,0 +1,416 @@
+"""Check that the real handlers refine the abstract protocol, on every transition of some scenarios.
+
+The proof is about the abstract protocol. It carries over to a real execution if
+
+* the first state maps to an abstract initial state;
+* each real step maps to the abstract steps that `abstraction.py` lists for it, possibly none;
+* a quiescent state maps to a quiescent one; and
+* the real properties follow from the abstract ones. The latter always hold, so the search simply
+  checks the former. That also covers what the map leaves out, such as routing entries.
+
+Termination carries over if, in addition, the protocol's own steps stand for no step of `MOBILITY`,
+and those that the measure ignores, such as the exchange of filters, cannot repeat forever.
+
+This is a search of small scenarios, not a proof.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from dataclasses import asdict, dataclass, field, replace
+from functools import partial
+from operator import getitem
+from typing import Any
+
+from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.core.engines.memoized.memo_tables import Row, ValueCache
+from roamcheck.checker.core.results.replay import Execution, build_trace
+from roamcheck.checker.core.search.reference import StopSearch
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.verdicts.failures import summarize
+from roamcheck.checker.core.verdicts.verdict import Progress
+from roamcheck.checker.papers.config import ScenarioConfig
+from roamcheck.checker.papers.solver import Undecided
+from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.checker.papers.variants.variant import Variant
+from roamcheck.model.interface import Model
+from roamcheck.model.papers.scenario import Scenario
+from roamcheck.model.papers.world import World
+from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.spec.readings import PRINTED, Readings
+
+from .abstraction import Call, Fact, View, abstract_state
+from .protocol import MOBILITY, STEPS
+from .scenarios import (
+    all_scenarios,
+    configurations,
+    known_subscribers,
+    quick_scenarios,
+    why_skipped,
+)
+from .state import Node, State
+from .theorems import is_initial
+
+# The real counterparts of what is proved. well-formed ties the routing entries to the next hops.
+PROPERTIES = (
+    "well-formed",
+    "no-duplicate",
+    "arrow",
+    "routing-converged",
+    "no-routing-loop",
+    "no-stranded-event",
+    "delivered",
+)
+TERMINATION = "eventual-quiescence"
+MAX_STATES = 500_000  # per search; a variant may have infinitely many
+
+Calls = tuple[Call, ...]
+
+
+@dataclass(frozen=True)
+class Mismatch:
+    """A real execution that the abstract protocol does not follow."""
+
+    scenario: str
+    world: str
+    start: str  # the initial links and subscribers, since an enumerated scenario has no file
+    path: Sequence[str]  # its steps, as sentences; the last one is at fault
+    kind: str  # "initial state", "step", "quiescence", "exception", or the name of a property
+    problem: str
+    differences: Sequence[str] = ()
+
+    def lines(self) -> list[str]:
+        return [
+            f"in {self.scenario} (world {self.world}; {self.start}):",
+            *(f"  {number:2}  {step}" for number, step in enumerate(self.path, 1)),
+            self.problem,
+            *(f"  {difference}" for difference in self.differences),
+        ]
+
+
+@dataclass
+class Refinement:
+    """The result of the check. States and transitions are summed over the worlds."""
+
+    scenarios: int = 0
+    # The most of each in any one scenario.
+    brokers: int = 0
+    subscribers: int = 0
+    events: int = 0
+    states: int = 0
+    transitions: int = 0
+    skipped: Counter[str] = field(default_factory=Counter)  # scenarios, by reason
+    mismatch: Mismatch | None = None
+    divergence: Mismatch | None = None  # an endless execution; it leaves the safety proofs valid
+    unfinished: str | None = "not started"  # why the check decided nothing
+    # By abstract step, the distinct abstract transitions in which real steps took it.
+    exercised: Counter[str] = field(default_factory=Counter)
+
+    @property
+    def passed(self) -> bool:
+        return self.mismatch is None and self.unfinished is None
+
+    def sizes(self) -> str:
+        return (
+            f"up to {plural(self.brokers, 'broker')}, {plural(self.subscribers, 'subscriber')} and"
+            f" {plural(self.events, 'event')}"
+        )
+
+    def summary(self) -> str:
+        return (
+            f"{plural(self.transitions, 'transition')} and {plural(self.states, 'state')} of"
+            f" {plural(self.scenarios, 'scenario')} with {self.sizes()}"
+        )
+
+    def to_json(self) -> dict[str, Any]:
+        return {
+            **vars(self),
+            "passed": self.passed,
+            "mismatch": self.mismatch and asdict(self.mismatch),
+            "divergence": self.divergence and asdict(self.divergence),
+        }
+
+
+class Numbering(dict[Any, int]):
+    """Numbers tuples on their first lookup, so that memo keys are cheap. The empty one is 0."""
+
+    def __init__(self) -> None:
+        super().__init__({(): 0})
+        self.items_by_number: list[Any] = [()]
+
+    def __missing__(self, key: Hashable) -> int:
+        number = self[key] = len(self)
+        self.items_by_number.append(key)
+        return number
+
+
+class AbstractGraph:
+    """The abstract states and steps seen so far, shared by all scenarios with the same brokers."""
+
+    def __init__(self, brokers: Sequence[Node], exercised: Counter[str]) -> None:
+        self.brokers = brokers
+        self.exercised = exercised
+        self.states: list[State] = []
+        self.ids: dict[Hashable, int] = {}
+        self.facts = Numbering()  # the facts of one slot
+        self.sequences = Numbering()  # the calls of one real step
+        self.images: dict[tuple[int, ...], int] = {}  # the facts of all slots -> their state
+        self.matched: set[tuple[int, int, int]] = set()  # state, sequence, successor
+
+    def image(self, facts: tuple[int, ...]) -> int:
+        """Return the state to which the slots' numbered facts add up."""
+        if facts not in self.images:
+            listed = self.facts.items_by_number
+            found: Iterable[Fact] = (fact for number in facts for fact in listed[number])
+            state = abstract_state(self.brokers, found)
+            self.images[facts] = self.ids.setdefault(state.key(), len(self.states))
+            if self.images[facts] == len(self.states):
+                self.states.append(state)
+        return self.images[facts]
+
+    def matches(self, transition: tuple[int, int, int]) -> bool:
+        """Return whether a numbered sequence of calls can lead from one state to the other."""
+        if transition in self.matched:
+            return True
+        source, sequence, target = transition
+        for state, made in outcomes(self.states[source], self.sequences.items_by_number[sequence]):
+            if state == self.states[target]:
+                self.matched.add(transition)
+                self.exercised.update(call.step.name for call in made)
+                return True
+        return False
+
+
+def outcomes(state: State, calls: Calls, made: Calls = ()) -> Iterator[tuple[State, Calls]]:
+    """Yield each state to which `calls` can lead, with those that are made on the way."""
+    for position, call in enumerate(calls, 1):
+        if call.step.guard(state, *call.brokers):
+            successor = call.step.after(state, *call.brokers)
+            yield from outcomes(successor, calls[position:], (*made, call))
+        if not call.is_optional:
+            return
+    yield state, made
+
+
+class RefinementSearch(MemoizedSearch):
+    """The usual search of a scenario, which also maps each state and transition."""
+
+    def __init__(
+        self, system: ScenarioSystem, model: Model, world: World, graph: AbstractGraph
+    ) -> None:
+        super().__init__(model, MAX_STATES, max_depth=None, first=False)
+        self.system = system
+        self.overlay = world.overlay
+        self.abstract = graph
+        events: list[str | None] = [event.name for event in world.scenario.events]
+        self.views = [
+            View(world, s, e) for s in known_subscribers(world.scenario) for e in events or [None]
+        ]
+        # By view and slot: a value's id -> the number of its facts.
+        self.facts = [
+            [ValueCache(partial(self.number_facts, view, slot)) for slot in world.names]
+            for view in self.views
+        ]
+        self.images: list[tuple[int, ...]] = []  # by state and view
+        self.sequences: dict[Hashable, tuple[int, ...]] = {}  # by what they depend on, and view
+        self.mismatch: Mismatch | None = None
+
+    def number_facts(self, view: View, slot: Any, value_id: int) -> int:
+        return self.abstract.facts[view.facts(slot, self.values[value_id])]
+
+    def record_edges(self, i: int, steps: list[int], targets: list[int], is_active: bool) -> None:
+        """Check state i and its transitions."""
+        super().record_edges(i, steps, targets, is_active)
+        for row in self.states[len(self.images) :]:
+            self.images.append(self.map_state(row))
+        if i == 0:
+            self.check_initial_state()
+        if self.quiescent[i]:
+            self.check_quiescence(i)
+        matched = self.abstract.matched
+        for step, target in zip(steps, targets, strict=True):
+            sequences = self.map_step(step, self.states[i], self.states[target])
+            transitions = [*zip(self.images[i], sequences, self.images[target], strict=True)]
+            if not matched.issuperset(transitions):
+                for view, transition in zip(self.views, transitions, strict=True):
+                    if not self.abstract.matches(transition):
+                        self.fail(
+                            (*self.path(i)[1], step), "step", *self.explain(view, *transition)
+                        )
+        # These come last, because a wrong step says more than the violation that it causes.
+        for name, found in self.counterexamples.items():
+            self.fail(found.steps, name, f"This violates {name}: {found.violation}")
+
+    def map_state(self, row: Row) -> tuple[int, ...]:
+        image = self.abstract.image
+        return tuple([image(tuple(filter(None, map(getitem, facts, row)))) for facts in self.facts])
+
+    def map_step(self, index: int, before: Row, after: Row) -> tuple[int, ...]:
+        """Return for each view the number of the calls that stand for a transition."""
+        step = self.model.steps[index]
+        takes = step.footprint.takes
+        channel = None if takes is None else before[takes]
+        key = index, channel, before[self.overlay], after[self.overlay]
+        if key not in self.sequences:
+            values: list[Any] = self.values
+            message = None if channel is None else values[channel][0]
+            overlays = values[before[self.overlay]], values[after[self.overlay]]
+            calls = [view.calls(step, message, *overlays) for view in self.views]
+            # Termination needs this. Only a heartbeat changes the links in a node's step.
+            if step.kind.is_node_step and overlays[0].links == overlays[1].links:
+                assert not any(call.step in MOBILITY for sequence in calls for call in sequence)
+            self.sequences[key] = tuple(self.abstract.sequences[sequence] for sequence in calls)
+        return self.sequences[key]
+
+    def check_initial_state(self) -> None:
+        for view, image in zip(self.views, self.images[0], strict=True):
+            if not is_initial(self.abstract.states[image]):
+                problem = f"For {view}, the first state is not an abstract initial state."
+                self.fail((), "initial state", problem)
+
+    def check_quiescence(self, i: int) -> None:
+        vector = self.state(self.states[i])
+        for view, image in zip(self.views, self.images[i], strict=True):
+            if problem := view.why_not_at_rest(self.abstract.states[image], vector):
+                self.fail(self.path(i)[1], "quiescence", f"For {view}, {problem}.")
+
+    def explain(self, view: View, source: int, sequence: int, target: int) -> tuple[str, list[str]]:
+        """Describe an unmatched transition, by the nearest state that the calls can reach."""
+        states = self.abstract.states
+        calls = self.abstract.sequences.items_by_number[sequence]
+        candidates = [
+            (view.differences(states[target], expected), made)
+            for expected, made in outcomes(states[source], calls)
+        ]
+        if not candidates:
+            required = ", ".join(str(call) for call in calls if not call.is_optional)
+            return f"For {view}, the last step stands for {required}, which is not enabled.", []
+        differences, made = min(candidates, key=lambda candidate: len(candidate[0]))
+        steps = ", ".join(map(str, made)) or "no abstract step"
+        return f"For {view}, the last step stands for {steps}. Afterwards:", differences
+
+    def fail(
+        self, steps: Sequence[int], kind: str, problem: str, differences: Sequence[str] = ()
+    ) -> None:
+        """Record the mismatch at the end of `steps`, and raise StopSearch."""
+        self.mismatch = self.describe(steps, kind, problem, differences)
+        raise StopSearch
+
+    def describe(
+        self, steps: Sequence[int], kind: str, problem: str, differences: Sequence[str] = ()
+    ) -> Mismatch:
+        system = self.system
+        trace = build_trace(system, self.model, Execution(tuple(steps)), engine="memoized")
+        path = [system.presenter.headline(step) for step in trace.steps]
+        world = system.config.assume.world_text()
+        scenario = system.config.scenario
+        links = [f"{u}–{v}" for u, v in scenario.links]
+        start = ", ".join([*links, *(f"{s.name} at {s.at}" for s in scenario.subscribers if s.at)])
+        return Mismatch(system.name, world, start, path, kind, problem, differences)
+
+
+@dataclass
+class RefinementCheck:
+    """Runs the searches, and sums up their results."""
+
+    mutant: str | None
+    deadline: float | None
+    observe: Callable[[str], None]
+    result: Refinement = field(default_factory=Refinement)
+    graphs: dict[Sequence[Node], AbstractGraph] = field(default_factory=dict)
+
+    def run(self, scenarios: Iterable[Sequence[ScenarioConfig]]) -> None:
+        """Check each scenario in each of its worlds, up to the first mismatch. Raises Undecided."""
+        result = self.result
+        for configs in scenarios:
+            if reason := why_skipped(configs[0]):
+                result.skipped[reason] += 1
+                continue
+            result.scenarios += 1
+            scenario = configs[0].scenario
+            result.brokers = max(result.brokers, len(scenario.brokers))
+            result.subscribers = max(result.subscribers, len(scenario.subscribers))
+            result.events = max(result.events, len(scenario.events))
+            for config in configs:
+                system = ScenarioSystem(
+                    replace(config, properties=(*PROPERTIES, TERMINATION)), self.mutant
+                )
+                result.mismatch = system.builder().with_layout(partial(self.search, system))
+                if result.mismatch is not None:
+                    return
+
+    def search(self, system: ScenarioSystem, model: Model, world: Any) -> Mismatch | None:
+        brokers = tuple(world.broker)
+        if brokers not in self.graphs:
+            self.graphs[brokers] = AbstractGraph(brokers, self.result.exercised)
+        search = RefinementSearch(system, model, world, self.graphs[brokers])
+        try:
+            exploration = search.explore(partial(self.report_progress, system.name))
+        except (AttributeError, LookupError, TypeError, ValueError) as error:
+            # Not a handler's own exception, which the search returns: the map or a property failed.
+            if not world.is_variant or isinstance(error, RoamcheckError):
+                raise
+            problem = f"the variant makes a malformed message or state in {system.name}"
+            raise Undecided(f"{problem} ({summarize(error)})") from error
+        self.result.states += exploration.counts.states
+        self.result.transitions += exploration.counts.transitions
+        if exploration.interrupted:
+            raise KeyboardInterrupt
+        if (failed := exploration.failed) is not None:
+            if not model.semantics.is_failure(failed.cause):
+                raise failed.cause
+            problem = f"The last step raises {summarize(failed.cause)}"
+            return search.describe((*failed.steps, failed.index), "exception", problem)
+        if search.mismatch is None and not exploration.complete:
+            limit = exploration.stopped or f"more than {MAX_STATES:,} states"
+            raise Undecided(f"the search of {system.name} stopped: {limit}")
+        if (lasso := search.counterexamples.get(TERMINATION)) and not self.result.divergence:
+            assert lasso.loop is not None
+            problem = f"The steps from number {lasso.loop + 1} on can repeat forever."
+            self.result.divergence = search.describe(lasso.steps, TERMINATION, problem)
+        return search.mismatch
+
+    def report_progress(self, name: str, progress: Progress) -> None:
+        check_interrupt()
+        if self.deadline is not None and time.monotonic() > self.deadline:
+            raise Undecided("out of time")
+        transitions = self.result.transitions + progress.transitions
+        self.observe(f"comparing the handlers in {name}: {plural(transitions, 'transition')}")
+
+
+def check_refinement(
+    readings: Readings = PRINTED,
+    variant: Variant | None = None,
+    mutant: str | None = None,
+    *,
+    full: bool = False,
+    deadline: float | None = None,
+    observe: Callable[[str], None] = lambda text: None,
+    scenarios: Iterable[Scenario] | None = None,
+) -> Refinement:
+    """Compare the handlers of `mft-pubsub-r`, a variant or a mutant with the abstract protocol.
+
+    It searches the quick scenarios, all of them if `full`, or else the given `scenarios`.
+    `deadline` is a `time.monotonic()` value. Raises KeyboardInterrupt, and RoamcheckError for a
+    variant that its guards refuse.
+    """
+    check = RefinementCheck(mutant, deadline, observe)
+    result = check.result
+    if "on" in (readings.acknowledged_links, readings.custody):
+        result.unfinished = "the abstract protocol has no acknowledged links and no custody"
+        return result
+    if scenarios is None:
+        scenarios = all_scenarios() if full else quick_scenarios()
+    try:
+        check.run([*configurations(scenario, readings, variant)] for scenario in scenarios)
+    except Undecided as error:
+        result.unfinished = str(error)
+        return result
+    result.unfinished = None
+    unused = [step.name for step in STEPS if step.name not in result.exercised]
+    if unused and result.mismatch is None:
+        result.unfinished = f"no scenario takes these abstract steps: {', '.join(unused)}"
+    return result

@@ -1,0 +1,121 @@
+"""The scenarios on which the real handlers are compared with the abstract protocol.
+
+Whether a scenario is within the proof's assumptions depends on its description alone. So nothing
+that a variant does can take a state out of the comparison.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from importlib import resources
+
+from roamcheck.checker.papers.config import ScenarioConfig, make_config
+from roamcheck.checker.papers.enumeration import space
+from roamcheck.checker.papers.enumeration.generator import enumerate_scenarios
+from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.checker.papers.variants.variant import Variant
+from roamcheck.model.papers.scenario import Scenario, parse_scenario
+from roamcheck.spec.messages import SubscriberId
+from roamcheck.spec.readings import PRINTED, REPAIRED, Readings
+
+QUICK = (
+    # Moves of clients
+    "client-there-and-back",
+    "client-there-and-back-instant",
+    "hunt-there-and-back",
+    "two-way-chat",
+    # Moves of brokers
+    "broker-migration-publish",
+    "broker-moves-under-shared-filter",
+    "child-above-parent",
+    "two-subscribers-move-with-their-broker",
+    "hunt-far-move",
+    # Partitions, merges and crashes
+    "link-lost-and-found",
+    "free-cut-and-merge",
+    "figure-1b-settled",
+    "crash-durable",
+    "merge-below-a-crash",
+    # Filters that change, which must leave next hops and events alone
+    "branch-cut-off-unsubscribes",
+    "cut-off-while-subscribing",
+    "event-returns-after-unsubscribe",
+    "filters-change-twice",
+    "gives-up-while-away",
+    "late-unsubscribe-meets-queue",
+    "merge-brings-empty-filters",
+    "subscriber-follows-moved-broker",
+)
+# Benchmarks for the compiled engine. They repeat the moves of peers-b with more clients.
+TOO_LARGE = ("peers-c", "peers-d", "peers-e", "peers-f")
+ENUMERATED = space.EnumerationBounds(
+    sizes=(
+        space.ScenarioSize(brokers=2, moves=2),
+        space.ScenarioSize(brokers=3, moves=1),
+        space.ScenarioSize(brokers=4, moves=1),
+    ),
+    kinds=(space.CLIENT_MOVE, space.LINK_DOWN, space.MIGRATE, space.MERGE, space.DURABLE),
+    ordered=False,  # concurrent moves have the executions of every order
+)
+
+
+def own_scenarios() -> Iterator[Scenario]:
+    """Yield the scenarios that lie beside this module."""
+    for name in ("flapping-link.toml", "stale-filters.toml", "tour.toml"):
+        text = (resources.files(__package__) / name).read_text(encoding="utf-8")
+        yield parse_scenario(text, where=name)
+
+
+def quick_scenarios() -> Iterator[Scenario]:
+    """Yield scenarios that take seconds, and in which every relevant mutant fails."""
+    yield from map(load_scenario, QUICK)
+    yield from own_scenarios()
+
+
+def all_scenarios() -> Iterator[Scenario]:
+    """Yield the bundled scenarios, and one for each isomorphism class within `ENUMERATED`."""
+    yield from map(load_scenario, bundled_scenarios())
+    yield from own_scenarios()
+    for number, candidate in enumerate(enumerate_scenarios(ENUMERATED), 1):
+        yield space.to_scenario(candidate, f"enumerated-{number}")
+
+
+def configurations(
+    scenario: Scenario, readings: Readings, variant: Variant | None
+) -> Iterator[ScenarioConfig]:
+    """Yield the scenario in each world. A reading that is not as printed overrides the file's."""
+    chosen = readings.as_dict(REPAIRED, by_messages=scenario.overlay is not None)
+    changed = {name: value for name, value in chosen.items() if value != PRINTED.value(name)}
+    for world in ("ideal", "real"):
+        yield make_config(scenario, protocol=variant or REPAIRED, reading=changed, world=world)
+
+
+def known_subscribers(scenario: Scenario) -> list[SubscriberId]:
+    """Return the subscribers whose filters all brokers have at the start."""
+    if not scenario.settled or len(scenario.leaders) > 1:
+        return []
+    return [SubscriberId(s.name) for s in scenario.subscribers if s.at and s.filters]
+
+
+def why_skipped(config: ScenarioConfig) -> str | None:
+    """Return why the scenario is outside the assumptions or too large, or None."""
+    if not known_subscribers(config.scenario):
+        return "no subscriber is known to all brokers at the start"
+    return why_too_faulty(config) or ("too large" if config.scenario.name in TOO_LARGE else None)
+
+
+def why_too_faulty(config: ScenarioConfig) -> str | None:
+    """Return the fault of the scenario that the assumptions exclude, or None."""
+    scenario = config.scenario
+    free = scenario.free
+    if config.assume.radio != "reliable" or config.assume.in_flight != "returned":
+        return "messages can be lost"
+    if free.volatile_crashes or any(move.state == "volatile" for move in scenario.moves):
+        return "a crash erases a broker's state"
+    if scenario.overlay is not None:
+        if config.readings.old_link != "falls":
+            return "messages arrive over a closed link"
+        can_recover = free.link_changes or any(move.do == "link-up" for move in scenario.moves)
+        if can_recover and config.readings.short_break != "migrates":
+            return "a link can come back without a BMIG"
+    return None

@@ -1,0 +1,69 @@
+"""Symbolic integers that refuse each use on which they cannot branch.
+
+A plain `SymbolicInt` hashes to 0, so `n in {700}` is false without a comparison, and the path on
+which n is 700 is never taken. The same goes for `str(n) == "700"` and `n == 700.0`. No object can
+notice `type(n)` or `n is m`, so those two remain unseen.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from numbers import Number
+from typing import Any, NoReturn
+
+from roamcheck.checker.papers.proofs.symbolic import Atom, Oracle, SymbolicInt
+from roamcheck.checker.papers.solver import Undecided
+
+MAX_BRANCHES = 40  # on one path; a loop that counts up to a symbol would branch forever
+
+
+class StrictOracle(Oracle):
+    """Explores the paths for all values of some symbols, each from its `minimum` upwards."""
+
+    def __init__(self, minimum: Mapping[str, int], deadline: float | None) -> None:
+        super().__init__(deadline)
+        self.refusal: str | None = None  # stored, since a handler may catch the exception
+        for name, least in minimum.items():
+            self.assume_at_most(least, self.symbol(name))
+        self._start = self._path
+
+    def symbol(self, name: str) -> Any:
+        return StrictInt(self, ((name, 1),))
+
+    def decide(self, atom: Atom) -> bool:
+        if self._position > MAX_BRANCHES:
+            self.refuse(f"it branches on numbers more than {MAX_BRANCHES} times")
+        try:
+            return super().decide(atom)
+        except Undecided as error:
+            self.refuse(str(error))
+
+    def refuse(self, reason: str) -> NoReturn:
+        self.refusal = self.refusal or reason
+        raise Undecided(reason)
+
+
+def refusing(reason: str) -> Callable[..., Any]:
+    return lambda number, *_: number.oracle.refuse(reason)
+
+
+class StrictInt(SymbolicInt):
+    """It can be added to, subtracted from and compared with integers."""
+
+    __slots__ = ()
+    __class__ = int  # type: ignore[assignment]  # for `isinstance` and `match`
+    oracle: StrictOracle
+
+    __hash__ = refusing("it hashes a number, as a set or a dict does")
+    __str__ = __repr__ = __format__ = refusing("it turns a number into text")
+
+    def _plus(self, other: object, sign: int) -> SymbolicInt | None:
+        total = super()._plus(other, sign)
+        if total is None and isinstance(other, Number):
+            self.oracle.refuse(f"it mixes an integer with a {type(other).__name__}")
+        return total
+
+
+for _name in set(dir(int)) - set(dir(StrictInt)):
+    _refuse = refusing(f"it applies `{_name.strip('_')}` to a number")
+    setattr(StrictInt, _name, _refuse if callable(getattr(int, _name)) else property(_refuse))

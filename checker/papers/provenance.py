@@ -1,0 +1,103 @@
+"""Record in a saved scenario what it failed with, and warn if it is checked without that.
+
+A scenario is data, so reading one must import nothing. Its `protocol` is therefore the base, and
+the variant and mutant are only named in its `source`, a free text that every release can read.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from roamcheck.checker.core.support.text import shell_command
+from roamcheck.model.papers.scenario import Scenario
+from roamcheck.model.papers.scenario.tables import is_text_character
+from roamcheck.nodes.notices import Code, Notice
+
+if TYPE_CHECKING:
+    from .config import ScenarioConfig
+    from .variants.variant import Variant
+
+# Up to 0.9.0, only the variant's name was stored. The user may have added remarks at the end.
+SOURCE = re.compile(
+    r"(?P<verb>found with|drawn for) "
+    r"(the variant (?P<variant>\S+)( \((?P<file>.+?\.py)(?P<member>:\w+)?\))?)?"
+    r"(( and )?the mutant (?P<mutant>[\w.-]*\w))?"
+    r"((?<=drawn for )the protocol (?P<protocol>[\w-]+))?"
+)
+
+
+def found_with(
+    scenario: Scenario, variant: Variant | None, mutant: str | None = None, verb: str = "found with"
+) -> Scenario:
+    """Return the scenario with a `source` that names the variant and the mutant, if any."""
+    parts = []
+    if variant is not None:
+        has_file = variant.file and all(map(is_text_character, variant.file))
+        parts.append(f"the variant {variant.name}" + (f" ({variant.file})" if has_file else ""))
+    if mutant is not None:
+        parts.append(f"the mutant {mutant}")
+    return replace(scenario, source=f"{verb} {' and '.join(parts)}") if parts else scenario
+
+
+def drawn_for(scenario: Scenario, config: ScenarioConfig) -> Scenario:
+    """Return the scenario with a `source` that names the protocol of `config`, if it is another.
+
+    To set its `protocol` instead would change the verdicts of existing tests.
+    """
+    if config.variant is None and config.protocol != scenario.protocol:
+        return replace(scenario, source=f"drawn for the protocol {config.protocol}")
+    return found_with(scenario, config.variant, verb="drawn for")
+
+
+def other_protocol(
+    config: ScenarioConfig, file: str | None, *, names_protocol: bool, mutant: str | None = None
+) -> Notice | None:
+    """Return a warning if the options omit what the scenario in `file` failed with.
+
+    To name another protocol, such as the base or a repair, is deliberate. So is another mutant.
+    """
+    found = SOURCE.match(config.scenario.source)
+    if found is None:
+        return None
+    is_named = {"variant": names_protocol, "mutant": mutant is not None}
+    is_named["protocol"] = names_protocol or found["protocol"] == config.protocol
+    omitted = [f"the {key} {found[key]}" for key in is_named if found[key] and not is_named[key]]
+    if not omitted:
+        return None
+    options = []
+    protocol: str | None = found["protocol"] or config.protocol
+    if config.variant is not None:
+        protocol = config.variant.file
+    elif found["variant"] and not names_protocol:
+        path = found["file"] and locate(found["file"], file)
+        protocol = path and path + (found["member"] or "")
+    if found["variant"] or found["protocol"] or names_protocol:
+        options += ["--protocol", protocol or "FILE.py"]
+    if mutant or found["mutant"]:
+        options += ["--mutant", mutant or found["mutant"]]
+    if file and os.path.isfile(file) and protocol:
+        remedy = f"run `{shell_command('roamcheck', 'check', file, *options)}`"
+    else:
+        keywords = " and ".join(f"{flag.removeprefix('--')}=" for flag in options[::2])
+        remedy = f"pass {shell_command(*options)}, or {keywords} in Python"
+    default = "its base" if found["verb"] == "found with" else config.protocol
+    checked = f"the mutant {mutant}" if mutant else f"only {default}"
+    if names_protocol:
+        checked = f"{config.protocol_name} without it"
+    origin = f"{found['verb']} {' and '.join(omitted)}"
+    text = f"this scenario was {origin}, but {checked} has been checked"
+    return Notice(Code.OTHER_PROTOCOL, f"{text}; {remedy}")
+
+
+def locate(variant_file: str, scenario_file: str | None) -> str | None:
+    """Return a path to the variant's file that works from here, or None if it is not found.
+
+    The stored path starts where the hunt ran, which is usually a folder above the scenario.
+    """
+    folders = Path(os.path.abspath(scenario_file)).parents if scenario_file else ()
+    paths = (folder / variant_file for folder in (Path(), *folders))
+    return next(map(os.path.relpath, filter(os.path.isfile, paths)), None)

@@ -1,0 +1,57 @@
+"""Load a scenario from a TOML file, or a bundled one by name."""
+
+from __future__ import annotations
+
+import difflib
+import re
+from importlib import resources
+
+from roamcheck.checker.core.storage.files import FileError, exists, read_text
+from roamcheck.model.papers.scenario import Scenario, parse_scenario
+from roamcheck.nodes.quoting import printable
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS
+
+from .config import KNOWN_READINGS
+
+TRACE_HEADER = re.compile(r'\ufeff?\s*\{.*"format": ?"roamcheck-(network-)?trace/')
+
+
+def bundled_scenarios() -> dict[str, str]:
+    """Return the TOML text of each bundled scenario, sorted by name."""
+    folder = resources.files("roamcheck.model") / "scenarios"
+    entries = {
+        entry.name.removesuffix(".toml"): entry
+        for entry in folder.iterdir()
+        if entry.name.endswith(".toml")
+    }
+    return {name: entries[name].read_text(encoding="utf-8") for name in sorted(entries)}
+
+
+def load_scenario(name: str) -> Scenario:
+    """Parse the scenario file `name`, or else the bundled scenario of that name.
+
+    Raises FileError or ScenarioError.
+    """
+    # A name that looks like a path is never bundled, so a missing file is reported as such.
+    if exists(name) or name.endswith(".toml") or "/" in name:
+        text = read_text(name)
+        if TRACE_HEADER.match(text):
+            raise FileError(f"{printable(name)}: is a trace, not a model; use `roamcheck replay`")
+        return parse_scenario(
+            text,
+            where=printable(name),
+            known_protocols=KNOWN_PROTOCOLS,
+            known_readings=KNOWN_READINGS,
+        )
+    library = bundled_scenarios()
+    if name not in library:
+        # Suggest a file whose suffix was left off, or else a bundled scenario with a similar name.
+        files = [name + suffix for suffix in (".py", ".toml") if exists(name + suffix)]
+        near = files or difflib.get_close_matches(name, library, n=1)
+        hint = f"did you mean {near[0]}?" if near else "see `roamcheck list scenarios`"
+        raise FileError(
+            f"{printable(name)}: no such file and no bundled scenario of that name; {hint}"
+        )
+    return parse_scenario(
+        library[name], where=name, known_protocols=KNOWN_PROTOCOLS, known_readings=KNOWN_READINGS
+    )

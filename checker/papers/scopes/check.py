@@ -1,0 +1,177 @@
+"""`check` with sizes and no scenario: close each scope, and give each property one verdict."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+from math import factorial
+from time import monotonic
+
+from roamcheck import native
+from roamcheck.checker.core.results.out_of_time import in_time
+from roamcheck.checker.core.results.result import PropertyResult
+from roamcheck.checker.core.support.interrupts import defer_interrupts
+from roamcheck.checker.core.support.options import EngineOptions
+from roamcheck.checker.core.support.time_limit import TimeLimit
+from roamcheck.checker.core.verdicts.gate import Gate
+from roamcheck.checker.core.verdicts.verdict import (
+    Holds,
+    NotApplicable,
+    Progress,
+    Verdict,
+)
+from roamcheck.checker.hunts.interface import best_finding
+from roamcheck.checker.papers.coverage.substitution import assignment_problem
+from roamcheck.checker.papers.hunts.findings import SeedFinding
+from roamcheck.checker.papers.hunts.hunt import Hunt
+from roamcheck.checker.papers.hunts.monitor import NEVER_AT_REST
+from roamcheck.checker.papers.hunts.system import review_mutants
+from roamcheck.checker.papers.normal.form import Reduction
+from roamcheck.checker.papers.variants.unreached import VariantLines, never_run
+from roamcheck.checker.scopes.verdict import STORED_NAME, ScopesStats, open_verdict, stats_of
+from roamcheck.model.papers.own_properties import NO_SUBJECT
+from roamcheck.model.papers.properties import NOTHING_DUE, SUBSCRIBER_PREDICATES
+from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.notices import Code, Notice
+from roamcheck.spec.properties import delivered
+
+from .result import ResultOfScopes, ScopeResult
+from .scopes import Scope, ScopesSystem, moves_of
+
+
+def check_scopes(
+    system: ScopesSystem,
+    options: EngineOptions,
+    progress: Callable[[Scope, Progress], object] = lambda scope, progress: None,
+    on_finding: Callable[[SeedFinding], None] = lambda finding: None,
+    limit: TimeLimit | None = None,
+) -> ResultOfScopes:
+    """Search the scopes in order. After Ctrl-C, the result holds what was found so far.
+
+    `limit` is as in `check_system`. Raises TimeLimitReached.
+    """
+    if options.seconds is not None:
+        unlimited = replace(options, seconds=None)
+        check = partial(check_scopes, system, unlimited, progress, on_finding)
+        return in_time(limit or TimeLimit(options.seconds), check)
+    validate(options)
+    from .search import ScopeSearch  # which needs the extension
+
+    review_mutants([system.hunt])
+    began = monotonic()
+    findings: list[SeedFinding] = []
+
+    def keep(finding: SeedFinding) -> None:
+        findings.append(finding)
+        on_finding(finding)
+
+    search = ScopeSearch(system.hunt, keep, options, observe=progress)
+    recorders: list[VariantLines] = []
+    is_interrupted = False
+    try:
+        with defer_interrupts():
+            for scope in system.scopes:
+                if search.is_over:
+                    break
+                for _ in search.close(scope):
+                    pass
+                if search.latest is not None and (lines := search.latest[0].lines):
+                    recorders.append(lines)
+    except KeyboardInterrupt:
+        is_interrupted = True
+    scopes = search.results
+    stats = statistics(system, scopes, is_interrupted, monotonic() - began)
+    findings.sort(key=SeedFinding.priority)
+    properties = {}
+    for name in dict.fromkeys((*system.config.properties, *(each.name for each in findings))):
+        if (finding := best_finding(findings, name)) is not None:
+            properties[name] = finding.outcome_for(name)
+        else:
+            verdict = verdict_without_finding(system, name, scopes, stats)
+            bounds = stats.bounds if isinstance(verdict, Holds) else None
+            properties[name] = PropertyResult(verdict, bounds=bounds)
+    unfired = unfired_moves(system.hunt, scopes) if stats.complete else ()
+    result = ResultOfScopes(
+        system,
+        STORED_NAME,
+        properties,
+        stats=stats,
+        warnings=(*caveats(scopes), *unfired_caveats(system, unfired)),
+        disagreements=tuple(search.disagreements),
+        findings=tuple(findings),
+        failing_runs={},
+        cut_short_runs=0,
+        shrunk_runs=len(findings),
+        scopes=tuple(scopes),
+        unfired=unfired,
+        unreached=never_run(recorders) if stats.complete else (),
+    )
+    return result.gated(Gate.of(options.strict, options.accept))
+
+
+def validate(options: EngineOptions) -> None:
+    options.validate("tabled")
+    if not native.is_built():
+        raise UsageError(f"a check of scopes is unavailable: {native.why_missing()}")
+
+
+def statistics(
+    system: ScopesSystem, scopes: Sequence[ScopeResult], is_interrupted: bool, seconds: float
+) -> ScopesStats:
+    stats = stats_of(system.scopes, scopes, is_interrupted, seconds)
+    # Two states collide if any renaming of the one has the fingerprint of the other.
+    pairs = sum(each.states**2 / 2 * factorial(each.scope.sizes.brokers) for each in scopes)
+    return replace(
+        stats,
+        quiescent=sum(scope.rest_states for scope in scopes),
+        reductions=tuple(r.value for r in Reduction if any(r in s.reductions for s in scopes)),
+        collision_bound=min(1.0, pairs / 2**64),
+        has_tested_reductions=stats.complete,
+    )
+
+
+def verdict_without_finding(
+    system: ScopesSystem, name: str, scopes: Sequence[ScopeResult], stats: ScopesStats
+) -> Verdict:
+    if why := system.config.not_applicable(name):
+        return NotApplicable(why)
+    if not stats.complete:
+        return open_verdict(stats, is_judged=name not in NEVER_AT_REST)
+    if all(name in scope.without_subject for scope in scopes):
+        return Holds(NO_SUBJECT)
+    is_due = any(scope.has_owed_event for scope in scopes)
+    return Holds(
+        NOTHING_DUE if SUBSCRIBER_PREDICATES.get(name) is delivered and not is_due else None
+    )
+
+
+def unfired_moves(hunt: Hunt, scopes: Sequence[ScopeResult]) -> tuple[str, ...]:
+    fired = {kind for scope in scopes for kind in scope.fired}
+    if "publish" in fired:
+        fired.add("publisher-move")
+    return tuple(kind for kind in moves_of(hunt) if kind not in fired)
+
+
+def caveats(scopes: Sequence[ScopeResult]) -> list[Notice]:
+    notices = [each for scope in scopes for each in scope.warnings]
+    if problem := assignment_problem():
+        notices.append(problem)
+    if memory := next((scope.remembers for scope in scopes if scope.remembers), None):
+        notices.append(Notice(Code.RETAINED_EVENT, memory))
+    return [*dict.fromkeys(notices)]
+
+
+def unfired_caveats(system: ScopesSystem, unfired: Sequence[str]) -> Iterator[Notice]:
+    """Warn of the moves that the user has asked for. Small networks lack some default ones."""
+    for kind in unfired:
+        if kind == "lose":
+            yield Notice(
+                Code.UNUSED_MOVE,
+                "no message is ever lost; a move must send one first, so allow 2 at once",
+                subject=kind,
+            )
+        elif system.has_chosen_kinds:
+            yield Notice(
+                Code.UNUSED_MOVE, f"the move {kind} never fires in these networks", subject=kind
+            )

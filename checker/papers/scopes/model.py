@@ -1,0 +1,338 @@
+"""The model of all networks of some sizes: the scenarios' own steps, and moves that never run out.
+
+The bound on moves is a matter of the normal form (`allowance.py`). So the scopes of one size differ
+only in that form, and share their tables.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
+from functools import partial
+from itertools import combinations, permutations, product
+from typing import Any, NamedTuple
+
+from roamcheck.checker.core.search.normal_form import NormalForm
+from roamcheck.checker.papers.hunts.hunt import Hunt
+from roamcheck.checker.papers.hunts.network import initial_slots
+from roamcheck.checker.papers.hunts.runs import Placement, RunStep, Setup
+from roamcheck.checker.papers.hunts.steps import define_move
+from roamcheck.checker.papers.hunts.universe import FILTER_NAMES, universe
+from roamcheck.checker.papers.normal.counters import may_count, renumbering_for
+from roamcheck.checker.papers.normal.form import (
+    EventRules,
+    FormerBrokerRules,
+    Marks,
+    NumberRules,
+    Reduction,
+)
+from roamcheck.checker.papers.normal.names import BrokerSymmetry
+from roamcheck.checker.papers.normal.premises import Premises
+from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.checker.papers.variants.unreached import VariantLines
+from roamcheck.model.compiler.layout import BUDGET, GROUND, HALF_OPEN, has_tag
+from roamcheck.model.interface import Disabled, Footprint, Slot, State, Step, StepKey, StepKind
+from roamcheck.model.papers import moves
+from roamcheck.model.papers.action import ScenarioAction
+from roamcheck.model.papers.build import action_steps, build, is_idle
+from roamcheck.model.papers.overlay import Overlay
+from roamcheck.model.papers.world import World
+from roamcheck.nodes.counters.ledger import Ledger, counting
+from roamcheck.nodes.guards.functions import FunctionGuards
+from roamcheck.nodes.notices import Notice
+from roamcheck.spec.state import Broker
+
+from .allowance import NOTHING, Allowance, AllowanceRules
+from .events import PUBLISHER, EventNames, memory_property
+from .publishing import publication_steps
+from .scopes import Scope, Sizes, moves_of
+from .views import with_views
+from .world import ScopeWorld
+
+# A link that acknowledges, or leaves its sender in doubt, may return an event that has arrived. So
+# each failure of a link can double the copies of an event, and the states never end.
+MAX_COPIES = 1
+KINDS_BY_ACTION = {"detach": "client-move", "attach": "join"}  # the others are named alike
+
+
+def needs_leaders(hunt: Hunt, protocol_reroots: bool) -> bool:
+    """Return whether the model must know the leader of each tree.
+
+    Without leaders, a broker may leave any neighbour, and not only its parent. That is a real
+    execution only if the failure of the link and a merge can take its place.
+    """
+    kinds = set(hunt.kinds)
+    if "migrate" in kinds and not {"link-down", "merge"} <= kinds:
+        return True
+    reroots = protocol_reroots or "reroot-is-nothing" in hunt.config.readings.removed
+    return reroots and "merge" in kinds
+
+
+class ModelKey(NamedTuple):
+    """All that the steps of a scope depend on, besides the hunt."""
+
+    sizes: Sizes
+    varies_events: bool
+    has_leaders: bool
+    publisher_stays: bool  # it can be attached between two steps
+    renumbers: bool = False  # the counters of a variant
+
+
+class ScopeModel:
+    """The steps of one size. Fire them within `guarded`."""
+
+    def __init__(
+        self, hunt: Hunt, scope: Scope, key: ModelKey, ledger: Ledger | None = None
+    ) -> None:
+        """The bound of `scope` does not matter. `ledger` is used only if there are counters."""
+        self.hunt = hunt
+        self.sizes = sizes = scope.sizes
+        self.has_leaders = key.has_leaders
+        self.key = key
+        self.events = EventNames(scope)
+        scenario = universe(sizes.brokers, sizes.subscribers, events=0)
+        scenario = replace(
+            scenario,
+            publishers=scenario.publishers[:1],
+            moves=tuple(move for move in scenario.moves if move.publisher == PUBLISHER),
+            events=self.events.declared(),
+        )
+        self.system = ScenarioSystem(replace(hunt.config, scenario=scenario), hunt.mutant)
+        with self.system.imports():
+            world = self.world = ScopeWorld(self.system.new_world())
+            second_world = self.system.new_world()
+        self.guards: FunctionGuards | None = getattr(world.algorithms, "guards", None)
+        self.lines = world.lines = None if self.guards is None else VariantLines(world)
+        self.symmetry = BrokerSymmetry([*world.broker], world.names)
+        self.premises = Premises(
+            world,
+            second_world,
+            renamings=self.symmetry.renamings,
+            aliases=self.events.aliases,
+            finished=self.events.finished,
+        )
+        self.bounds_copies = world.layered or bool(world.doubtful_channels)
+        base = build(world, hunt.config.properties)
+        kinds = moves_of(hunt)
+        cost = world.budget, Allowance.after_move
+        steps = [with_timer_hint(world, step) for step in base.steps if self.is_kept(step)]
+        if "publisher-move" in kinds:
+            steps += publication_steps(
+                world, base, self.events, visits=True, stays=key.publisher_stays
+            )
+        if key.publisher_stays:
+            steps += publication_steps(world, base, self.events, visits=False, stays=True)
+        for move in self.moves(kinds):
+            steps += action_steps(world, move, Allowance.after_move)
+        world.factory.dynamic_footprints.update(delivery_hints(world, steps))
+        self.model = replace(
+            base,
+            steps=tuple(replace(s, cost=cost) if s.kind is StepKind.LOSS else s for s in steps),
+            spent=lambda _: True,  # the environment may stop at any time
+            properties=(
+                *(with_views(world, prop) for prop in base.properties),
+                memory_property(world, self.events, hunt.config),
+            ),
+        )
+        self.ledger = world.ledger = ledger if may_count(world) else None
+        self.renumbering = None if self.ledger is None else renumbering_for(self.ledger)
+
+    @property
+    def is_exact(self) -> bool:
+        """Whether each operation on a counter has had a certain answer."""
+        return self.ledger is None or self.ledger.is_exact
+
+    @contextmanager
+    def guarded(self) -> Iterator[None]:
+        try:
+            with counting(self.ledger), self.system.guarded(self.guards):
+                yield
+        finally:
+            if self.lines is not None:
+                self.lines.stop_monitoring()
+
+    def warnings(self) -> list[Notice]:
+        return [] if self.guards is None else [*self.guards.warnings()]
+
+    def is_kept(self, step: Step) -> bool:
+        """Return whether a step of the scenario is the protocol's, or a loss that is a move."""
+        nodes = dict(step.arguments).values()
+        if PUBLISHER in nodes:
+            # A publication has the rest.
+            return step.action == "notice" and self.key.publisher_stays
+        if step.kind is StepKind.LOSS:
+            return step.action in moves_of(self.hunt)
+        return step.kind is StepKind.PROTOCOL
+
+    def moves(self, kinds: Collection[str]) -> Iterator[ScenarioAction]:
+        world = self.world
+        filters = FILTER_NAMES[: self.sizes.filters]
+        # A client that a crash has cut off comes back, even if it never moves by itself.
+        clients = [*world.subscriber, *(world.publisher if self.key.publisher_stays else ())]
+        steps: list[RunStep] = [("attach", c, b) for c in clients for b in world.broker]
+        if self.key.publisher_stays and "publisher-move" in kinds:
+            steps.append(("detach", PUBLISHER, ""))
+        for s in world.subscriber:
+            steps += [("detach", s, "")] if "client-move" in kinds else []
+            for do in filter(kinds.__contains__, ("subscribe", "unsubscribe")):
+                steps += [(do, s, f) for f in filters]
+        yield from (define_move(world, step) for step in steps)
+        steps = [("link-down", u, v) for u, v in combinations(world.broker, 2)]
+        steps += [("merge", u, v) for u, v in permutations(world.broker, 2)]
+        if self.has_leaders:
+            steps += [("migrate", u, v) for u, v in permutations(world.broker, 2)]
+        steps = [step for step in steps if step[0] in kinds]
+        for state in ("durable", "volatile"):
+            steps += [("crash", b, state) for b in world.broker if f"crash-{state}" in kinds]
+        for step in steps:
+            move = define_move(world, step)
+            yield move if self.has_leaders else without_leaders(move)
+        if "migrate" in kinds and not self.has_leaders:
+            for b, old, new in permutations(world.broker, 3):
+                yield without_leaders(moves.migrate(world, b, new), leaving=(b, old))
+
+    def setups(self, is_symmetric: bool) -> list[Setup]:
+        """Return every network at rest in which a run can start, or one for each renaming."""
+        kinds = self.hunt.kinds
+        brokers = [*self.world.broker]
+        filters = FILTER_NAMES[: self.sizes.filters]
+        wants = [each for n in range(len(filters) + 1) for each in combinations(filters, n)]
+        homes = [*brokers, *((None,) if "join" in kinds else ())]
+        placements = [Placement(home, each) for home in homes for each in wants]
+        publisher_homes: list[str | None] = [None] if "publisher-move" in kinds else []
+        if self.key.publisher_stays:
+            publisher_homes += brokers
+        return [
+            Setup(parents, dict(zip(self.world.subscriber, placed, strict=True)), {PUBLISHER: home})
+            for parents in forests(brokers, "merge" in kinds, is_symmetric)
+            for placed in product(placements, repeat=self.sizes.subscribers)
+            for home in publisher_homes
+        ]
+
+    def state_of(self, setup: Setup) -> State:
+        world = self.world
+        slots = initial_slots(world, setup)
+        slots[BUDGET] = NOTHING  # the normal form grants the moves
+        if not self.has_leaders:
+            slots[GROUND] = leaderless(slots[GROUND])
+        state = tuple(
+            world.unwrap_node(slots.get(name, False if has_tag(name, HALF_OPEN) else ()))
+            for name in world.names
+        )
+        return tuple(map(world.marked, state))
+
+    def form(
+        self,
+        scope: Scope,
+        reductions: Collection[Reduction],
+        properties: Collection[str],
+        max_publications: int | None = None,
+    ) -> NormalForm:
+        """Return the normal form that has these reductions, and preserves these properties."""
+        mark = Marks()
+        allowance = AllowanceRules(scope, max_publications, mark)
+        former = FormerBrokerRules(reductions, mark)
+        numbers = NumberRules(self.world, reductions, mark)
+        reused = self.events.names if Reduction.EVENTS in reductions else ()
+        events = EventRules(self.world, reused, mark, properties)
+
+        def marks(slot: Slot, value: Any) -> int:
+            if slot == self.world.budget:
+                return allowance.marks(value)
+            return numbers.marks(slot, value) | events.marks(slot, value) | former.marks(value)
+
+        limit = scope.overlap if scope.counts_pending else 1
+        return NormalForm(
+            rules=[*allowance.rules(), *former.rules(), *events.rules(), *numbers.rules()],
+            marks=marks,
+            load=partial(self.load, limit),
+            limit=limit,
+            renamings=len(self.symmetry.renamings) if Reduction.NAMES in reductions else 1,
+            keys=self.symmetry.keys,
+            renumbering=self.renumbering,
+        )
+
+    def load(self, limit: int, slot: Slot, value: Any) -> int:
+        """Return how much is pending in a slot. Too many copies count as all that is allowed."""
+        if type(value) is tuple:
+            return len(value)
+        return limit if self.has_many_copies(value) else int(not is_idle(self.world, slot, value))
+
+    def has_many_copies(self, value: object) -> bool:
+        if not self.bounds_copies or not isinstance(value, Broker):
+            return False
+        queues = (self.world.acts.held(value, s) for s in self.world.subscriber)
+        return any(queue.count(e) > MAX_COPIES for queue in queues for e in queue)
+
+
+def kind_of(step: Step) -> str:
+    """Return a move's name in `--kinds`."""
+    if PUBLISHER in dict(step.arguments).values():
+        return "publisher-move"
+    if step.action == "crash":
+        return f"crash-{dict(step.arguments)['state']}"
+    return KINDS_BY_ACTION.get(step.action, step.action)
+
+
+def forests(
+    brokers: Sequence[str], may_be_split: bool, up_to_renaming: bool
+) -> Iterator[Mapping[str, str | None]]:
+    """Yield the parent of each broker, for each forest."""
+    orders = [brokers] if up_to_renaming else permutations(brokers)
+    seen = set()
+    for order in orders:
+        choices = [
+            [*order[:k], *([None] if may_be_split or not k else [])] for k in range(len(order))
+        ]
+        for parents in product(*choices):
+            by_broker = dict(zip(order, parents, strict=True))
+            forest = tuple((b, by_broker[b]) for b in brokers)
+            if forest not in seen:
+                seen.add(forest)
+                yield dict(forest)
+
+
+def with_timer_hint(world: World, step: Step) -> Step:
+    """A retransmission asks only whether its two channels are empty, which saves table entries."""
+    if step.action != "timeout":
+        return step
+    channels = tuple(slot for slot in step.footprint.reads if slot in world.channel.values())
+    return replace(step, footprint=replace(step.footprint, emptiness_only=channels))
+
+
+def delivery_hints(world: World, steps: Sequence[Step]) -> Iterator[tuple[StepKey, Any]]:
+    """Nothing arrives over a failed link, which need not be found out for each receiver."""
+
+    def footprint(step: Step, has_failed: bool) -> Footprint | Disabled:
+        return Disabled("the link is up") if has_failed else step.footprint
+
+    for step in steps:
+        flag = HALF_OPEN, *(node for _, node in step.arguments)
+        if step.action == "deliver" and flag in world.slot:
+            yield (step.action, step.arguments), (world.slot[flag], partial(footprint, step))
+
+
+def leaderless(overlay: Overlay) -> Overlay:
+    return Overlay(overlay.links, tuple((b, None) for b, _ in overlay.parents))
+
+
+def without_leaders(move: ScenarioAction, leaving: tuple[Any, Any] | None = None) -> ScenarioAction:
+    """Return the same move in a forest without leaders. `leaving` is a broker and its parent."""
+
+    def effect(overlay: Overlay) -> Any:
+        trees = [*overlay.trees()]
+        if leaving is not None:
+            if not overlay.is_up(*leaving):
+                return f"the link {'–'.join(leaving)} is up"
+            trees.append(overlay.tree(leaving[1]))
+        parents = {b: parent for tree in trees for b, parent in tree.items()}
+        change = move.effect(Overlay(overlay.links, tuple(sorted(parents.items()))))
+        if isinstance(change, str):
+            return change
+        assert isinstance(change.environment, Overlay)
+        opens = tuple((b, to, None) for b, to, *_ in change.opens)
+        return replace(change, environment=leaderless(change.environment), opens=opens)
+
+    origin = () if leaving is None else (("from", leaving[1]),)
+    return replace(move, effect=effect, arguments=(*move.arguments, *origin))

@@ -1,0 +1,136 @@
+"""The one step in which an event of a scope is published.
+
+An event that waits on the publisher's link is an event that is published later. So one step is
+composed of the publisher's real steps, until the broker has handled the event. A publisher that is
+not attached *visits*: that step also has its arrival and its departure. Unless a broker can tell
+whether the publisher is there, visits are enough, which saves most of the states.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+from itertools import count
+from typing import Any
+
+from roamcheck.checker.papers.hunts.steps import define_move
+from roamcheck.model.compiler.layout import HALF_OPEN, SlotName
+from roamcheck.model.interface import (
+    Disabled,
+    Footprint,
+    Layout,
+    Model,
+    SlotSpec,
+    State,
+    Step,
+    StepContext,
+    StepKind,
+    fire,
+)
+from roamcheck.model.papers.build import action_steps
+from roamcheck.model.papers.world import World
+
+from .allowance import Allowance
+from .events import PUBLISHER, EventNames
+
+VISITOR = "visitor"
+
+
+def publication_steps(
+    world: World, base: Model, events: EventNames, visits: bool, stays: bool
+) -> Iterator[Step]:
+    """Yield the step for each broker and event. Unless it `visits`, the publisher is there."""
+    cost = world.budget, Allowance.after_publication
+    for b in world.broker:
+        link = PublisherLink(world, base, b, visits, stays)
+        for alike in events.alike:
+            for k, event in enumerate(alike):
+                move = define_move(world, ("publish", PUBLISHER, event))
+                request = next(action_steps(world, move, cost=None))
+                footprint = partial(link.footprint_for, alike[:k], events.in_play)
+                act = partial(link.publish, request, footprint)
+                arguments = ("broker", b), ("event", event), ("as", VISITOR if visits else "client")
+                world.factory.dynamic_footprints["publish", arguments] = link.publisher, footprint
+                yield Step("publish", arguments, StepKind.ENVIRONMENT, act, link.footprint, cost)
+
+
+class PublisherLink:
+    """Fires the steps between the publisher and one broker, on a state that has little else."""
+
+    def __init__(self, world: World, base: Model, b: str, visits: bool, stays: bool) -> None:
+        self.world = world
+        self.b = b
+        self.visits = visits
+        self.publisher = world.slot[PUBLISHER]
+        reads, appends = world.handler_accesses(b, PUBLISHER)
+        flags: list[SlotName] = (
+            [(HALF_OPEN, PUBLISHER, b), (HALF_OPEN, b, PUBLISHER)] if stays else []
+        )
+        self.flags = world.factory.footprint((flags, [])).reads
+        appends = [*appends, *(("back", *c) for c in world.return_channels if c[0] == b)]
+        appends = [name for name in appends if name not in reads and PUBLISHER not in name]
+        self.footprint: Footprint = world.factory.footprint(([PUBLISHER, *reads, *flags], appends))
+        # A slot that is only appended to starts as an empty queue, and so collects its items.
+        slots = list(base.layout.slots)
+        self.blank = list(base.initial_states[0])
+        for slot in self.footprint.appends:
+            slots[slot] = SlotSpec(slots[slot].name)
+            self.blank[slot] = ()
+        self.model = replace(base, layout=Layout(tuple(slots)))
+        self.protocol_steps = [
+            step
+            for step in base.steps
+            if step.kind is StepKind.PROTOCOL and {*dict(step.arguments).values()} == {b, PUBLISHER}
+        ]
+
+    def footprint_for(
+        self, earlier: Sequence[str], in_play: int, publisher: Any
+    ) -> Footprint | Disabled:
+        """`earlier` are the names with the same filters, which are used first."""
+        if len(publisher.published) >= in_play or not set(earlier) <= set(publisher.published):
+            return Disabled("few events are in play")
+        if self.visits and publisher.attached:
+            return Disabled(f"{PUBLISHER} is detached")
+        if not self.visits and publisher.broker != self.b:
+            return Disabled(f"{PUBLISHER} is attached to {self.b}")
+        return self.footprint
+
+    def publish(
+        self, request: Step, guard: Callable[[Any], object], context: StepContext
+    ) -> Disabled | None:
+        if isinstance(disabled := guard(context[self.publisher]), Disabled):
+            return disabled
+        if any(context[flag] for flag in self.flags):
+            return Disabled(f"{PUBLISHER} and {self.b} have detected that their link is down")
+        if self.visits:
+            self.tell(context, self.b, "link_up", PUBLISHER)
+            self.tell(context, PUBLISHER, "opened", self.b, None)
+        state: State = tuple(map(context.get, count(), self.blank))
+        after = fire(self.model, request, state)
+        if isinstance(after, Disabled):
+            return after
+        state = self.drained(after)
+        for slot in self.footprint.reads:
+            context[slot] = state[slot]
+        for slot in self.footprint.appends:
+            items: Any = state[slot]
+            if items:
+                context.send(slot, *items)
+        if self.visits:
+            self.tell(context, PUBLISHER, "link_down", self.b)
+            self.tell(context, self.b, "link_down", PUBLISHER)
+        return None
+
+    def tell(self, context: StepContext, node: str, *call: object) -> None:
+        """The link is empty before and after a visit, so its ends only call their handlers."""
+        slot = self.world.slot[node]
+        context[slot] = self.world.append_to_node(node, context[slot], (call,))
+
+    def drained(self, state: State) -> State:
+        for step in self.protocol_steps:
+            if step.serves is not None and not self.model.idle(step.serves, state[step.serves]):
+                after = fire(self.model, step, state)
+                if not isinstance(after, Disabled):
+                    return self.drained(after)
+        return state

@@ -1,0 +1,93 @@
+"""Take a path of a scope's model in a hunt's network, with real numbers and a new event each time.
+
+Nothing is reported that has not failed there, so a wrong reduction cannot raise a false alarm.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+
+from roamcheck.checker.papers.hunts.hunter import Hunter
+from roamcheck.checker.papers.hunts.network import RunningBrokers
+from roamcheck.checker.papers.hunts.runs import RunStep, Setup
+from roamcheck.checker.papers.hunts.scenarios import run_step
+from roamcheck.model.interface import Step
+
+from .events import PUBLISHER
+from .model import ScopeModel
+from .publishing import VISITOR
+
+
+class RealRun:
+    """The run with these steps, checked for these properties. It ends at its first failure."""
+
+    def __init__(
+        self, model: ScopeModel, steps: Sequence[Step], properties: Collection[str], renames: bool
+    ) -> None:
+        """`renames` is false if no event is published twice, and its name may matter."""
+        self.model = model
+        self.steps = steps
+        uses = Counter(dict(step.arguments)["event"] for step in steps if step.action == "publish")
+        self.names = model.events.fresh_names(uses) if renames else {e: [e] for e in uses}
+        last_event = max((int(e[1:]) for names in self.names.values() for e in names), default=1)
+        hunt = model.hunt
+        checked = tuple(name for name in hunt.config.properties if name in properties)
+        self.hunter = Hunter(
+            replace(
+                hunt,
+                config=replace(hunt.config, properties=checked),
+                brokers=range(1, model.sizes.brokers + 1),
+                subscribers=range(1, model.sizes.subscribers + 1),
+                moves=range(1, last_event + 1),  # which is also the number of its events
+                limits_moves=True,
+            )
+        )
+
+    def take(self, setup: Setup) -> RunningBrokers | None:
+        """Return the network after the steps, or None if one was not enabled."""
+        network = self.hunter.start(setup)
+        for step in self.steps:
+            for part in self.parts(step, network):
+                if not network.is_over and not network.take(part):
+                    return None
+        return network
+
+    def parts(self, step: Step, network: RunningBrokers) -> Iterator[RunStep]:
+        """Yield the real steps for one of the model. Each is taken before the next is chosen."""
+        arguments = dict(step.arguments)
+        if step.action == "publish":
+            event = self.names[arguments["event"]].pop(0)
+            moves = [("publish", PUBLISHER, event)]
+            if arguments["as"] == VISITOR:
+                moves = [
+                    ("attach", PUBLISHER, arguments["broker"]),
+                    *moves,
+                    ("detach", PUBLISHER, ""),
+                ]
+            for move in moves:
+                yield move
+                yield from pending(network, PUBLISHER, arguments["broker"])
+        elif step.action == "link-down":
+            u, v = arguments["link"].split("–")
+            yield "link-down", u, v
+        elif step.action == "migrate" and "from" in arguments:
+            b, old = arguments["broker"], arguments["from"]
+            if dict(network.overlay.parents).get(b) == old and b not in network.overlay.tops:  # type: ignore[call-overload]
+                yield run_step(step)
+            else:  # it leaves a child
+                yield "link-down", b, old
+                if self.model.world.detects_separately:
+                    yield "notice", b, old
+                yield "merge", b, arguments["to"]
+        else:
+            yield run_step(step)
+        if not self.model.has_leaders:
+            yield from pending(network, "turn")
+
+
+def pending(network: RunningBrokers, *words: str) -> Iterator[RunStep]:
+    """Yield an enabled step with this action or these nodes, for as long as there is one."""
+    while not network.is_over and (steps := [*filter({*words}.issubset, network.enabled)]):
+        yield steps[0]

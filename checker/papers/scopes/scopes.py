@@ -1,0 +1,179 @@
+"""`Scope`, and the `System` that stands for the scopes of one check."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from itertools import product
+from typing import Any, NamedTuple
+
+from roamcheck.checker.core.support.facts import Fact, labelled
+from roamcheck.checker.core.support.options import as_sizes
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.hunts.sizes import counted
+from roamcheck.checker.papers.hunts.hunt import Hunt
+from roamcheck.checker.papers.hunts.system import HuntSystem, load_hunt
+from roamcheck.checker.papers.hunts.universe import FILTER_NAMES
+from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.checker.scopes.verdict import DEFAULT_CONCURRENT_MOVES, STORED_NAME, require_overlap
+from roamcheck.nodes.errors import UsageError
+from roamcheck.spec.protocols import OVERLAY
+
+# Only protocols without mobility close near these. Each state has a key for each order of brokers.
+MAX_SIZES = {"brokers": 6, "subscribers": 4, "filters": len(FILTER_NAMES), "events": 4}
+NOT_WITH_SCOPES = {
+    "moves": "a check of scopes allows any number of moves",
+    "losses": "a loss is a move in a check of scopes; use --radio silent",
+    "repeats": "a check of scopes has no premature retransmissions",
+    "periods": "a check of scopes has no heartbeat overlay",
+}
+
+
+class Sizes(NamedTuple):
+    brokers: int
+    subscribers: int = 1
+    filters: int = 1  # each subscriber may take any of them
+    events: int = 1  # in play at a time
+
+
+@dataclass(frozen=True, slots=True)
+class Scope:
+    """All networks of some sizes, under a bound on the overlap of moves."""
+
+    sizes: Sizes
+    # The moves between two moments of rest. With `counts_pending`, a move is instead allowed while
+    # fewer than this many messages or detections are pending.
+    overlap: int
+    counts_pending: bool = False
+    varies_events: bool = True  # otherwise each matches f1 alone, which saves most of the states
+
+    def bound(self) -> str:
+        if self.counts_pending:
+            return f"moves while fewer than {self.overlap} pending"
+        return plural(self.overlap, "concurrent move")
+
+    def __str__(self) -> str:
+        sizes = (plural(size, name[:-1]) for name, size in self.sizes._asdict().items())
+        events = "" if self.varies_events else f" for {FILTER_NAMES[0]}"
+        return f"{', '.join(sizes)}{events}; {self.bound()}"
+
+    def label(self) -> str:
+        """Return a short name, such as "b3-s1-f1-e1-concurrent2"."""
+        sizes = "-".join(f"{name[0]}{size}" for name, size in self.sizes._asdict().items())
+        return f"{sizes}-{'pending' if self.counts_pending else 'concurrent'}{self.overlap}"
+
+    def to_json(self) -> dict[str, Any]:
+        bound = "pending" if self.counts_pending else "concurrent_moves"
+        return self.sizes._asdict() | {
+            "concurrent_moves": None,
+            "pending": None,
+            bound: self.overlap,
+            "varies_events": self.varies_events,
+        }
+
+
+@dataclass(frozen=True, repr=False, kw_only=True)
+class ScopesSystem(HuntSystem):
+    """`hunt` has the protocol, its settings and the kinds of move."""
+
+    scopes: tuple[Scope, ...]
+    has_chosen_kinds: bool
+
+    @property
+    def name(self) -> str:
+        return "scopes"
+
+    @property
+    def unlimited_losses(self) -> str:
+        return "any number of messages{kinds}"
+
+    def settings(self) -> dict[str, Any]:
+        scopes = [scope.to_json() for scope in self.scopes]
+        bounds = {"scopes": scopes, "kinds": [*self.hunt.kinds]}
+        return ScenarioSystem.settings(self) | {"scenario": None, STORED_NAME: bounds}
+
+    def stored_heading(self) -> list[str]:
+        columns = zip(*(scope.sizes for scope in self.scopes), strict=True)
+        ranges = (range(min(column), max(column) + 1) for column in columns)
+        sizes = map(counted, ranges, ("broker", "subscriber", "filter", "event"))
+        return [
+            *ScenarioSystem.stored_heading(self),
+            labelled("covers", f"every network of {', '.join(sizes)} in play at a time"),
+            *dict.fromkeys(labelled("covers", describe_bound(each)) for each in self.scopes),
+            Fact("moves", ", ".join(moves_of(self.hunt))),
+            *(labelled("bounds", line) for line in limits_of(self.scopes[-1].sizes)),
+        ]
+
+
+def describe_bound(scope: Scope) -> str:
+    if scope.counts_pending:
+        return (
+            f"any number of moves, each while fewer than {scope.overlap} messages or detections"
+            " are pending"
+        )
+    return (
+        f"any number of moves, at most {scope.overlap} between two moments of rest,"
+        " not counting publications"
+    )
+
+
+def moves_of(hunt: Hunt) -> tuple[str, ...]:
+    """Return the kinds of move, with those that `--kinds` does not list."""
+    is_lossy = hunt.config.assume.radio != "reliable" and hunt.config.scenario.free.losses
+    return ("publish", *hunt.kinds, *(("lose",) if is_lossy else ()))
+
+
+def limits_of(sizes: Sizes) -> list[str]:
+    """Return what the networks of a scope cannot do, although a scenario can."""
+    limits = ["one publisher hands each event to its broker in one step"]
+    if sizes.filters == len(FILTER_NAMES):
+        limits.append(f"no event matches {FILTER_NAMES[-1]} alone")
+    return limits
+
+
+def load_scopes(
+    *,
+    concurrent_moves: int | None = None,
+    pending: int | None = None,
+    **keywords: Any,
+) -> ScopesSystem:
+    """Return the system for sizes, bounds and the keywords of `load`. Raises RoamcheckError."""
+    for name, why in NOT_WITH_SCOPES.items():
+        if keywords.get(name) is not None:
+            raise UsageError(f"--{name}: {why}")
+    if keywords.get("brokers") is None:
+        raise UsageError('missing model: pass one, or brokers="2-3" to check every such network')
+    if keywords.get("protocol") == OVERLAY:
+        raise UsageError(f"--protocol {OVERLAY}: {NOT_WITH_SCOPES['periods']}")
+    ranges = [read_sizes(name, keywords.pop(name, None)) for name in Sizes._fields]
+    if concurrent_moves is None and pending is None:
+        concurrent_moves = DEFAULT_CONCURRENT_MOVES
+    bounds = {False: concurrent_moves, True: pending}
+    for name, overlap in zip(("concurrent_moves", "pending"), bounds.values(), strict=True):
+        require_overlap(name, overlap)
+    # Each further broker or subscriber multiplies the states more than a filter or an event does.
+    all_sizes = sorted((Sizes(*each) for each in product(*ranges)), key=lambda s: (sum(s[:2]), s))
+    scopes = [
+        Scope(sizes, overlap, counts_pending)
+        for sizes in all_sizes
+        for counts_pending, overlap in bounds.items()
+        if overlap is not None
+    ]
+    hunt = load_hunt(brokers=ranges[0], subscribers=ranges[1], **keywords).hunt
+    config = replace(hunt.config, scenario=replace(hunt.config.scenario, name=STORED_NAME))
+    return ScopesSystem(
+        config,
+        hunt.mutant,
+        selected=hunt.selected,
+        hunt=replace(hunt, config=config),
+        scopes=tuple(scopes),
+        has_chosen_kinds=keywords.get("kinds") is not None,
+    )
+
+
+def read_sizes(name: str, value: object) -> range:
+    sizes = as_sizes(name, 1 if value is None else value)
+    limit = MAX_SIZES[name]
+    if not sizes or sizes.step != 1 or sizes[0] < 1 or sizes[-1] > limit:
+        advice = "; `hunt` samples larger ones" if name in ("brokers", "subscribers") else ""
+        raise UsageError(f"--{name}: a check of scopes takes 1-{limit}{advice}")
+    return sizes

@@ -1,0 +1,99 @@
+"""Tell the engine which parts of the slots a property reads.
+
+A property of two brokers would otherwise be evaluated for each pair of their states, which is most
+of the entries in the tables. A wrong view could hide a violation, so a test compares each with its
+predicate on the states of faulty protocols.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Sequence
+from dataclasses import replace
+from functools import partial
+from operator import attrgetter
+from typing import Any
+
+from roamcheck.model.interface import Predicate, Projection, Property, PropertyKind
+from roamcheck.model.papers.world import World
+from roamcheck.spec.messages import Message
+from roamcheck.spec.repaired.arrow import reversed_subscribers
+from roamcheck.spec.repaired.state import ArrowBroker
+
+LINKS = attrgetter("links")
+ROUTES = attrgetter("neighbours", "routing")
+WANTS = attrgetter("attached", "broker", "wants")
+QUEUES = attrgetter("queues")
+DEBTS = attrgetter("attached", "broker", "owed", "received")
+# The views of the subscriber and of each broker.
+AT_REST = {
+    "routing-converged": (WANTS, ROUTES),
+    "no-routing-loop": (WANTS, ROUTES),
+    "no-stranded-event": (WANTS, QUEUES),
+    "delivered": (DEBTS, QUEUES),
+    "eventual-delivery": (DEBTS, QUEUES),
+}
+INVARIANTS = {
+    "timestamp-bound": (attrgetter("timestamps"), attrgetter("sent")),
+    "no-phantom": (attrgetter("received", "asked", "published"), attrgetter("published")),
+}
+
+
+def with_views(world: World, prop: Property) -> Property:
+    predicates = []
+    for predicate in prop.predicates:
+        if (views := views_of(world, prop.name, predicate)) is not None:
+            projections: Any = dict(zip(predicate.reads, views, strict=True))
+            predicate = replace(predicate, projections=projections)
+            if prop.kind is PropertyKind.EVERY_STATE:
+                predicate = on_whole_states(predicate, len(world.names))
+        predicates.append(predicate)
+    return replace(prop, predicates=tuple(predicates))
+
+
+def views_of(world: World, name: str, predicate: Predicate) -> Sequence[Projection] | None:
+    """Return a view for each slot that the predicate reads."""
+    if name in AT_REST and world.rules.names_subscribers:
+        subscriber, broker = AT_REST[name]
+        if broker is QUEUES and world.protocol.holds_events_elsewhere:
+            return None
+        return [subscriber, LINKS, *[broker] * len(world.broker)]
+    if name == "arrow" and not (world.framed and world.protocol.has_own_broker):
+        first, second = (world.names[slot] for slot in predicate.reads[:2])
+        if world.framed:
+            return [partial(framed_end, second), partial(framed_end, first), nothing, nothing]
+        return [partial(link_end, second), partial(link_end, first), reversals, reversals]
+    return INVARIANTS.get(name)
+
+
+def on_whole_states(predicate: Predicate, slots: int) -> Predicate:
+    """The engine looks a lazy predicate up by its own views alone, and not by those of all."""
+    return Predicate(
+        tuple(range(slots)),
+        lambda state: predicate.check(tuple([state[slot] for slot in predicate.reads])),
+        reads_lazily=True,
+        projections=predicate.projections,
+    )
+
+
+def link_end(peer: Any, i: ArrowBroker) -> Hashable:
+    if peer not in i.neighbours:
+        return None
+    behind = tuple(s for s, hop in i.directions if hop == peer)
+    return ArrowBroker.numbered(i), behind, ArrowBroker.role(i, peer)
+
+
+def framed_end(peer: Any, i: ArrowBroker) -> Hashable:
+    line = i.line(peer)
+    unacknowledged = tuple(reversals([m]) for m in line.unacknowledged)
+    return link_end(peer, i), line.first, line.expected, unacknowledged
+
+
+def reversals(channel: Sequence[Message]) -> Hashable:
+    return tuple(
+        tuple(sorted(s for m in channel for s in reversed_subscribers(m, from_joiner)))
+        for from_joiner in (False, True)
+    )
+
+
+def nothing(value: object) -> None:
+    return None

@@ -1,0 +1,86 @@
+"""`ScopeWorld`: the scenarios' world, with smaller tables and one more test of symmetry.
+
+A broker that is joined only adds the link. So a move *appends* that call, and need not be evaluated
+for each state of that broker.
+
+A crash takes its links down in the order of their names. The handlers may treat all names alike,
+and the result still depend on that order, for example by the order of the returned events. So each
+crash is also tried in the other orders.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from functools import cache
+from itertools import permutations
+from typing import Any
+
+from roamcheck.checker.papers.normal.calls import RecordingWorld
+from roamcheck.checker.papers.normal.form import SOME_BROKER
+from roamcheck.model.compiler.execution import StepExecution
+from roamcheck.model.compiler.layout import Accesses, Channel, SlotName
+from roamcheck.model.interface import SCENARIO_SEMANTICS
+from roamcheck.model.network import Change
+from roamcheck.model.papers.world import World
+from roamcheck.spec.messages import BrokerId
+
+
+class ScopeWorld(RecordingWorld):
+    ordered_crash: str | None = None  # the first broker whose crash has depended on the order
+
+    def __init__(self, plain: World) -> None:
+        super().__init__(plain)
+        self.splits = cache(super().split_by_detection)  # the same few moves recur
+
+    def broker_names(self) -> frozenset[BrokerId]:
+        return super().broker_names() | {SOME_BROKER}
+
+    def split_by_detection(
+        self, falls: Sequence[Channel], cuts: Sequence[Channel] = ()
+    ) -> tuple[list[Channel], list[Channel]]:
+        now, later = self.splits(tuple(falls), tuple(cuts))
+        return [*now], [*later]
+
+    def begin_step(self, values: Mapping[SlotName, Any]) -> StepExecution:
+        return ScopeExecution(self, values)
+
+    def change_accesses(self, change: Change, move_input: Any = None) -> Accesses:
+        reads, appends = super().change_accesses(change, move_input)
+        # The user's `linked` may raise, which only a step can report.
+        for _, joined, _ in () if self.protocol.has_own_broker else change.opens:
+            reads.remove(joined)  # it stays if there is another reason to read it
+            appends.append(joined)
+        return reads, appends
+
+
+class ScopeExecution(StepExecution):
+    layout: ScopeWorld
+
+    def call(self, node: str, event: str, *arguments: Any, connection: int | None = None) -> None:
+        if event == "link_up" and node not in self.values:
+            self.append(node, (event, *arguments))
+        else:
+            super().call(node, event, *arguments)
+
+    def apply_change(self, change: Change) -> Iterator[StepExecution]:
+        world = self.layout
+        links = tuple(link for link in change.falls if link[1] in world.broker)
+        if len(links) < 2 or world.ordered_crash is not None:
+            return super().apply_change(change)
+        clients = tuple(link for link in change.falls if link not in links)
+        _, *orders = permutations(links)
+        others = [self.result_of(replace(change, falls=(*clients, *order))) for order in orders]
+        (after,) = super().apply_change(change)
+        if any(other != (after.values, after.appended) for other in others):
+            world.ordered_crash = links[0][0]
+        return iter([after])
+
+    def result_of(self, change: Change) -> object:
+        try:
+            (after,) = StepExecution.apply_change(self.fork(), change)
+        except Exception as error:
+            if not SCENARIO_SEMANTICS.is_failure(error):
+                raise
+            return error
+        return after.values, after.appended

@@ -1,0 +1,460 @@
+"""`ScenarioSystem`: a TOML scenario under one of the published protocols."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from dataclasses import dataclass, replace
+from functools import cached_property
+from types import ModuleType
+from typing import TYPE_CHECKING, Any, Self
+
+from roamcheck.checker.core.loading.projects import model_errors
+from roamcheck.checker.core.loading.watchdog import watch_user_code
+from roamcheck.checker.core.storage.filenames import TraceFiles
+from roamcheck.checker.core.support.facts import Fact, labelled
+from roamcheck.checker.core.system.system import (
+    Deployment,
+    ModelBuilder,
+    Review,
+    System,
+    T,
+    Uses,
+    json_digest,
+)
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, format_error
+from roamcheck.checker.core.verdicts.verdict import Exploration, NotApplicable, Verdict
+from roamcheck.checker.core.wording.display import display_heading
+from roamcheck.model.compiler.layout import Channel, NodeLayout
+from roamcheck.model.formats import SCENARIO_MANIFEST, VARIANT_COMMENT
+from roamcheck.model.interface import Measure, Model, State, Step, StepKind
+from roamcheck.model.papers.build import build
+from roamcheck.model.papers.initial import initial_state
+from roamcheck.model.papers.measures import measures
+from roamcheck.model.papers.scenario import as_data, to_toml
+from roamcheck.model.papers.scenario import warnings as scenario_warnings
+from roamcheck.model.papers.world import World, effective_assumptions
+from roamcheck.model.runtime.log import NodeConfig, log_codec
+from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.guards.functions import FunctionGuards
+from roamcheck.nodes.notices import Code, Notice
+from roamcheck.spec.properties import is_required
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
+
+from . import trace_format
+from .config import ScenarioConfig, select_properties
+from .coverage.guards import GuardCoverage, uncovered_guards
+from .coverage.substitution import assignment_problem, require_unassigned
+from .presenter.labels import assumed, readings_label, readings_text
+from .presenter.trace import PubSubPresenter
+
+if TYPE_CHECKING:
+    from roamcheck.nodes.guards.functions import FunctionGuards
+
+ALTERNATIVES = (
+    ("in_flight", "doubtful"),
+    ("in_flight", "lost"),
+    ("notice", "together"),
+    ("bounce", "atomic"),
+)
+ALTERNATIVE_LOSSES = 10
+
+
+@dataclass(frozen=True, repr=False)
+class ScenarioSystem(System):
+    """A scenario under a published protocol, optionally with the injected fault `mutant`."""
+
+    config: ScenarioConfig
+    mutant: str | None = None
+    algorithms: Mapping[str, ModuleType] | None = None  # instrumented copies
+    random_losses: frozenset[Channel] | None = None  # if set, these lose without a budget
+    other_protocol: Notice | None = None  # if the options omit what the scenario failed with
+
+    @property
+    def name(self) -> str:
+        return self.config.scenario.name
+
+    @property
+    def world(self) -> str:
+        """The name of the preset of network assumptions."""
+        return self.config.assume.world or "real"
+
+    @property
+    def unlimited_losses(self) -> str | None:
+        """What the radio loses, if no budget limits that."""
+        return None if self.random_losses is None else "random messages{kinds} on arrival"
+
+    def settings(self) -> dict[str, Any]:
+        return {
+            "scenario": self.name,
+            "protocol": self.config.protocol_name,
+            "readings": self.config.reading_values(),
+            "world": self.world,
+            "assumptions": trace_format.assumptions_data(self.config.assume),
+            **({} if self.mutant is None else {"mutant": self.mutant}),
+        }
+
+    def sources(self) -> Mapping[str, str] | None:
+        if assignment_problem():
+            return None
+        sources = {"scenario": json_digest(as_data(self.config.scenario))}
+        variant = self.config.variant
+        return sources if variant is None else sources | {"variant": variant.digest()}
+
+    def require_shippable(self) -> None:
+        require_unassigned()
+
+    def source_files(self) -> list[str]:
+        project = self.config.variant and self.config.variant.project
+        files = project.imported_files().values() if project else ()
+        return [*super().source_files(), *map(str, files)]
+
+    def heading(self) -> list[str]:
+        return [*map(display_heading, self.stored_heading())]
+
+    def stored_heading(self) -> list[str]:
+        config = self.config
+        variant = config.variant
+        source = KNOWN_PROTOCOLS[config.protocol].source if variant is None else variant.summary()
+        protocol = f"{config.protocol_name} ({source}), readings {readings_text(config)}"
+        title = config.scenario.title
+        return [
+            self.name,
+            *([labelled("scenario", title)] if title else []),
+            Fact("protocol", protocol, f"protocol {protocol}"),
+            Fact("assumes", "; ".join(assumed(config, self.unlimited_losses))),
+            *([labelled("protocol", f"with the mutant {self.mutant}")] if self.mutant else []),
+        ]
+
+    def why_not_applicable(self) -> str | None:
+        return self.config.why_not_applicable()
+
+    def is_required(self, name: str) -> bool:
+        return is_required(name)
+
+    # ---- derived systems -------------------------------------------------------------------------
+
+    def select(self, properties: Sequence[str]) -> Self:
+        """Return a copy that checks only `properties`; an empty list changes nothing."""
+        if not properties:
+            return self
+        # no_exception is built in, so the registry of properties does not list it.
+        config, names = self.config, tuple(name for name in properties if name != NO_EXCEPTION)
+        if names:
+            names = select_properties(
+                config.scenario, config.protocol, config.readings, names, config.variant
+            )
+        return replace(self, config=replace(config, properties=names), selected=tuple(properties))
+
+    def assuming(self, **assumptions: Any) -> Self:
+        """Return a copy with the given network assumptions replaced."""
+        assume = replace(self.config.assume, **assumptions)
+        assume = effective_assumptions(assume, KNOWN_PROTOCOLS[self.config.protocol])
+        return replace(self, config=replace(self.config, assume=assume))
+
+    def with_random_losses(self, keys: Collection[str | tuple[str, str]] | None) -> Self:
+        self.require_applicable()
+        scenario = self.config.scenario
+        if scenario.overlay is not None:
+            raise UsageError(
+                "probability cannot take a heartbeat overlay: its rounds are not single messages"
+            )
+        scenario = replace(scenario, free=replace(scenario.free, losses=0))
+        config = replace(self.config, scenario=scenario)
+        system = replace(self, config=config)
+        if config.assume.radio == "reliable":
+            system = system.assuming(radio="silent")
+        world = system.new_world()
+        for key in keys or ():
+            if unknown := {*([key] if isinstance(key, str) else key)} - world.nodes.keys():
+                nodes = ", ".join(world.nodes)
+                raise UsageError(f"loss: there is no node {min(unknown)!r}, only {nodes}")
+            if not any(key in (channel, *channel) for channel in world.channels):
+                reason = "it is never linked, or only by instant client links"
+                raise UsageError(f"loss: {key!r} covers no channel: {reason}")
+        covered = (c for c in world.channels if keys is None or not {c, *c}.isdisjoint(keys))
+        return replace(system, random_losses=frozenset(covered))
+
+    def on_sockets(self) -> Self:
+        """Return a copy with the network assumptions of a run over TCP. Raises UsageError."""
+        self.require_applicable()
+        if self.config.variant is not None:
+            self.config.variant.require_bundled_types("running over sockets")
+        if self.config.protocol == OVERLAY:
+            raise UsageError(
+                f"{self.name}: a bare overlay cannot run over sockets; add --protocol mft-pubsub"
+            )
+        # Over TCP, each end notices a failed link by itself, undelivered messages return in a later
+        # step, and messages to and from clients are queued.
+        return self.assuming(world="real", notice="apart", bounce="later", client_links="queued")
+
+    def require_applicable(self) -> None:
+        if (why := self.why_not_applicable()) is not None:
+            raise UsageError(f"{self.name}: {why}")
+
+    # ---- roles -----------------------------------------------------------------------------------
+
+    def new_world(self) -> World:
+        """Build the scenario's nodes and state layout, with the mutant applied if there is one."""
+        if self.mutant is None:
+            return self.config.world(self.algorithms)
+        from .mutants import apply  # parses the mutant registry
+
+        return self.config.world(apply(self.mutant, self.algorithms))
+
+    def imports(self) -> AbstractContextManager[object]:
+        variant = self.config.variant
+        return nullcontext() if variant is None else watch_user_code(variant.harmless, variant)
+
+    @contextmanager
+    def guarded(self, guards: FunctionGuards | None) -> Iterator[None]:
+        """Raise ModelError if a variant does harm in the block, hangs, or is not pure."""
+        with self.imports():
+            yield
+            if guards is not None:
+                guards.verify()
+
+    def builder(self) -> ScenarioBuilder:
+        return ScenarioBuilder(self)
+
+    @property
+    def presenter(self) -> PubSubPresenter:
+        return PubSubPresenter(self.config)
+
+    @property
+    def trace_files(self) -> TraceFiles:
+        # File names omit the default readings, "printed". A mutant's trace cannot be replayed, so
+        # it gets no file stem.
+        name = f"{self.name}.{self.config.protocol_name}.{readings_label(self.config)}"
+        variant = self.config.variant
+        return TraceFiles(
+            stem=None if self.mutant else name.removesuffix(".printed"),
+            database_name=name if variant is None else f"{name}.{variant.digest()[:12]}",
+            required_target=None,
+            encode=self.encode,
+            required_protocol=None if variant is None else variant.file or "FILE.py",
+        )
+
+    def encode(self, trace: Trace) -> str:
+        if self.mutant is not None:
+            raise UsageError("a mutant's trace cannot be saved: replay uses the printed algorithms")
+        return trace_format.dumps(trace_format.record(self.config, trace))
+
+    @property
+    def deployment(self) -> ScenarioDeployment:
+        return ScenarioDeployment(self)
+
+
+class ScenarioBuilder(ModelBuilder):
+    """A scenario's steps are all known in advance, so its model is built only once."""
+
+    system: ScenarioSystem
+
+    def __init__(self, system: ScenarioSystem) -> None:
+        self.system = system
+        # Counts the outcomes of the pseudocode's conditions; None unless `prepare` set it.
+        self.coverage: GuardCoverage | None = None
+
+    @cached_property
+    def compiled(self) -> tuple[Model, World]:
+        system = self.system
+        system.require_applicable()
+        if self.coverage is not None:
+            system = replace(system, algorithms=self.coverage.algorithms)
+        world = system.new_world()
+        # Subscribers attach while the initial state is built, which may run a replacement.
+        with model_errors(system.name) if world.is_variant else nullcontext():
+            model = build(world, system.config.properties)
+        if system.random_losses is not None:
+            lossy = {world.slot[channel] for channel in system.random_losses}
+            steps = (
+                replace(step, cost=None) if step.action == "lose" else step
+                for step in model.steps
+                if step.action != "lose" or step.footprint.takes in lossy
+            )
+            model = replace(model, steps=tuple(steps))
+        return replace(model, can_repeat=self.can_repeat), world
+
+    def can_repeat(self, model: Model, steps: Sequence[Step], first: State, last: State) -> bool:
+        from .normal.cycles import can_repeat
+
+        return can_repeat(self.system.new_world, steps, first, last)
+
+    def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
+        with self.system.imports():
+            result = use(*self.compiled)
+            self.verify()
+        if self.keeps_model and self.guards:  # any later change is the caller's
+            self.original_guards.rebase()
+        return result
+
+    @property
+    def guards(self) -> FunctionGuards | None:
+        """The guards of a variant's replacements, once its model has been built."""
+        if "compiled" not in vars(self):
+            return None
+        return getattr(self.compiled[1].algorithms, "guards", None)
+
+    def all_guards(self) -> list[FunctionGuards]:
+        return [self.guards, self.original_guards] if self.guards else []
+
+    @cached_property
+    def original_guards(self) -> FunctionGuards:
+        """For the globals of a variant's own modules. `guards` sees only the model's copies."""
+        from roamcheck.nodes.guards.functions import FunctionGuards
+
+        variant = self.system.config.variant
+        assert variant is not None
+        with variant.imports():
+            return FunctionGuards(variant.replacements.values(), variant.harmless)
+
+    def verify(self) -> None:
+        if self.guards is not None:
+            self.guards.verify()
+
+    def measures(self) -> tuple[Measure, ...]:
+        _, world = self.compiled
+        return measures(world)
+
+    def prepare(self, uses: Uses) -> None:
+        # A mutant replaces the modules that would be counted.
+        if uses.guard_counts and self.system.mutant is None:
+            self.coverage = GuardCoverage()
+
+    @cached_property
+    def input_warnings(self) -> list[Notice]:
+        """The warnings that need no search."""
+        scenario = self.system.config.effective_scenario()
+        if self.system.random_losses is not None:  # then a budget of 0 does not rule losses out
+            scenario = replace(scenario, assume=replace(scenario.assume, radio="reliable"))
+        warnings = [*scenario_warnings(scenario)]
+        if problem := assignment_problem():
+            warnings.append(problem)
+        if self.system.other_protocol is not None:
+            warnings.append(self.system.other_protocol)
+        return warnings
+
+    def review(self) -> ScenarioReview:
+        return ScenarioReview(self.system, self.guards, self.coverage, self.input_warnings)
+
+
+@dataclass(frozen=True)
+class ScenarioReview(Review):
+    system: ScenarioSystem
+    guards: FunctionGuards | None
+    coverage: GuardCoverage | None
+    input_warnings: Sequence[Notice]
+
+    def all_verdicts(self, verdicts: Mapping[str, Verdict]) -> dict[str, Verdict]:
+        """Return a verdict for each selected property, including those that do not apply."""
+        config = self.system.config
+        reasons = {
+            name: config.why_not_applicable() or config.not_applicable(name)
+            for name in config.properties
+        }
+        return {
+            name: NotApplicable(why) if why else verdicts[name] for name, why in reasons.items()
+        }
+
+    def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[Notice]:
+        """Yield warnings about the scenario and, after a complete search, about scripted moves that
+        never fire or may wait forever.
+        """
+        yield from self.input_warnings
+        if self.guards is not None:
+            yield from self.guards.warnings()
+        # Only a complete search shows that a move never fires.
+        if model is None or exploration is None or not exploration.complete:
+            return
+        for step in (model.steps[index] for index in exploration.unfired):
+            move = dict(step.arguments).get("move")
+            if step.kind is StepKind.ENVIRONMENT and move is not None:
+                yield Notice(
+                    Code.UNUSED_MOVE,
+                    f"move {move} ({step.action}) never fires: its guard is always false",
+                    subject=str(move),
+                )
+        if exploration.counts.waiting_cycles:
+            yield Notice(
+                Code.NEVER_RESTS,
+                "the protocol can run forever while the remaining moves wait for quiescence;"
+                " eventual-quiescence does not cover that execution",
+            )
+
+    def uncovered_guards(self) -> dict[str, list[str]] | None:
+        """Return the pseudocode conditions that were never true, never false or never evaluated, or
+        None if they were not counted.
+        """
+        if self.coverage is None:
+            return None
+        guards = uncovered_guards(self.coverage, KNOWN_PROTOCOLS[self.system.config.protocol])
+        return dict(
+            zip(("never_true", "never_false", "never_asked"), map(list, guards), strict=True)
+        )
+
+
+@dataclass(frozen=True)
+class ScenarioDeployment(Deployment):
+    """The settings for running a scenario's nodes as separate processes."""
+
+    system: ScenarioSystem
+
+    def node_configs(self, mutant: str | None = None) -> dict[str, NodeConfig]:
+        """Return each node's configuration by name.
+
+        `mutant` names a fault to inject: "NAME" for all nodes, or "NAME@NODE" for one.
+        """
+        plain = node_config(self.system)
+        name, _, only = (mutant or "").partition("@")
+        if only and only not in plain.layout.nodes:
+            raise UsageError(f"--mutant {mutant}: the scenario has no node {only}")
+        mutated = node_config(replace(self.system, mutant=name)) if name else plain
+        return {node: mutated if only in ("", node) else plain for node in plain.layout.nodes}
+
+    @property
+    def tolerates_loss(self) -> bool:
+        return self.system.config.readings.acknowledged_links == "on"
+
+    @property
+    def subscribers(self) -> tuple[str, ...]:
+        return tuple(subscriber.name for subscriber in self.system.config.scenario.subscribers)
+
+    def allowing_losses(self, count: int) -> ScenarioSystem:
+        """Return the system in which the radio may silently lose up to `count` messages, or the
+        scenario's own budget if that is larger. A count of 0 changes nothing.
+        """
+        if not count:
+            return self.system
+        scenario = self.system.config.scenario
+        free = replace(scenario.free, losses=max(count, scenario.free.losses))
+        config = replace(self.system.config, scenario=replace(scenario, free=free))
+        return replace(self.system, config=config).assuming(radio="silent")
+
+    def log_manifest(self) -> tuple[str, str]:
+        """Return the name and TOML text of the file that describes the scenario of a run's logs."""
+        config = self.system.config
+        scenario = replace(config.effective_scenario(), protocol=config.protocol, expect=())
+        comment = "" if config.variant is None else f"{VARIANT_COMMENT}{config.variant.name}\n"
+        return SCENARIO_MANIFEST, comment + to_toml(scenario)
+
+    def alternatives(self) -> Iterator[tuple[str, ScenarioSystem]]:
+        """Yield (description, system) for variants that each change one network assumption."""
+        variants = {
+            f"{name.replace('_', '-')} = {value}": self.system.assuming(**{name: value})
+            for name, value in ALTERNATIVES
+        }
+        variants["radio = silent"] = self.allowing_losses(ALTERNATIVE_LOSSES)
+        for difference, variant in variants.items():
+            # Skip a variant that the system already assumes.
+            if variant.config.assume != self.system.config.assume:
+                yield difference, variant
+
+
+def node_config(system: ScenarioSystem) -> NodeConfig:
+    """Return the configuration for running the nodes as processes, without auxiliary state."""
+    world = system.new_world()
+    world.family = replace(world.family, notes=False)  # notes exist only in the checker
+    state = zip(world.names, initial_state(world), strict=True)
+    initial = {name: world.wrap_node(name, value) for name, value in state}
+    return NodeConfig(world, [initial], log_codec(world), format_error=format_error)

@@ -1,0 +1,713 @@
+"""The file formats `roamcheck-trace/1` and `/2`: a scenario's trace, self-contained and data only.
+
+It is JSON Lines: a header with everything that the execution depends on, then one line per step.
+Reading runs no code, and reports a malformed file in one line.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass
+from typing import Any, Final, NoReturn
+
+from roamcheck import __version__
+from roamcheck.checker.core.storage.jsonlines import content_lines, encode_line, without_comments
+from roamcheck.checker.core.support.text import shell_command
+from roamcheck.checker.core.traces.stored.recording import RecordedHeader, RecordedStep, Recording
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.traces.violations import is_same_violation
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.model import formats
+from roamcheck.model.encoding import DIGEST, InvalidMessage, digest, message_from_data, to_data
+from roamcheck.model.format_versions import newer_version_problem, parse_release
+from roamcheck.model.interface import State
+from roamcheck.model.papers.bounds import possible_links, possible_visitors
+from roamcheck.model.papers.scenario import (
+    ASSUMPTIONS,
+    JSON,
+    WORLDS,
+    Assumptions,
+    Scenario,
+    ScenarioError,
+    as_data,
+    assumed_values,
+    from_data,
+)
+from roamcheck.model.papers.scenario.data import BROKERS_APART, LocatedError
+from roamcheck.model.papers.scenario.tables import FieldError, Table, format_path
+from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.quoting import printable, show
+from roamcheck.nodes.violation import Violation
+from roamcheck.spec.filters import NAME
+from roamcheck.spec.properties import PROPERTIES, RUN
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS
+from roamcheck.spec.readings import (
+    ALL_READINGS,
+    PRINTED,
+    REPAIRED,
+    SINCE_TIMESTAMP,
+    ReadingError,
+    Readings,
+    require_applicable,
+)
+from roamcheck.spec.state import Subscriber, as_overwritten
+
+from .config import KNOWN_READINGS, ScenarioConfig
+from .trace_migration import (
+    REPEATED_UNS,
+    find_correction,
+    legacy_value,
+    may_repeat_uns,
+    upgrade_message,
+)
+
+OVERWRITTEN: Final = "a variant can no longer change what a subscriber wants or is owed"
+FORMAT: Final = formats.TRACE_1
+MAX_BYTES: Final = 16 << 20
+MAX_WORK: Final = 4_000_000  # limit on the estimated cost of building a model; see _check_size
+
+# The valid argument lists of each action.
+ARGUMENTS: Final[Mapping[str, tuple[tuple[str, ...], ...]]] = {
+    "deliver": (("from", "to"),),
+    "return": (("from", "to"),),
+    "acknowledge": (("from", "to"),),
+    "doubt": (("from", "to"),),
+    "turn": (("broker",),),
+    "period": ((),),
+    "half": ((),),
+    "beat": (("broker",),),
+    "stand": (("broker",),),
+    "hear": (("from", "to"), ("from", "to", "late")),
+    "miss": (("from", "to"),),
+    "delay": (("from", "to"),),
+    "lose": (("from", "to"),),
+    "timeout": (("from", "to"),),
+    "repeat": (("from", "to"),),
+    "notice": (("broker", "to"), ("subscriber", "to"), ("publisher", "to")),
+    "publish": (("publisher", "event"),),
+    "subscribe": (("subscriber", "filter"),),
+    "unsubscribe": (("subscriber", "filter"),),
+    "attach": (("subscriber", "to"), ("publisher", "to")),
+    "detach": (("subscriber",), ("publisher",)),
+    "link-down": (("link",),),
+    "link-up": (("link",),),
+    "migrate": (("broker", "to"),),
+    "merge": (("broker", "to"),),
+    "crash": (("broker", "state"),),
+}  # An environment step may also have `move`, its id in the scenario.
+NON_MOVE_ACTIONS: Final = (
+    "deliver",
+    "return",
+    "acknowledge",
+    "doubt",
+    "turn",
+    "lose",
+    "timeout",
+    "repeat",
+    "notice",
+    "period",
+    "half",
+    "beat",
+    "stand",
+    "hear",
+    "miss",
+    "delay",
+)
+_HEADER_KEYS: Final = (
+    "format",
+    "scenario",
+    "protocol",
+    "readings",
+    "assumptions",
+    "property",
+    "breach",
+    "loop",
+    "length",
+    "engine",
+    "seed",
+    "version",
+    "initial",
+    "digest",
+)
+_LINK: Final = re.compile(f"{NAME.pattern}–{NAME.pattern}")
+
+
+class TraceError(LocatedError):
+    """A malformed trace file."""
+
+
+@dataclass(frozen=True)
+class RecordedVariant:
+    """What a trace says about the variant that it was recorded with. It holds none of its code."""
+
+    name: str
+    file: str | None  # only for messages: reading a trace never runs code
+    sources: str | None
+    code: str
+
+
+@dataclass(frozen=True, kw_only=True)
+class Header(RecordedHeader):
+    """The first line of a trace file: everything that the execution depends on."""
+
+    scenario: Scenario
+    protocol: str
+    readings: Readings
+    assume: Assumptions  # with in_flight filled in
+    version: str  # of roamcheck
+    is_legacy: bool = False  # recorded before worlds existed; see trace_migration.py
+    variant: RecordedVariant | None = None  # of `protocol`
+    needs_version_4: bool = False
+
+    def config(self, path: str = "the file") -> ScenarioConfig:
+        """Return the configuration in which the trace was recorded.
+
+        Raises UsageError for a variant's trace, which does not contain its algorithms.
+        """
+        if self.variant is not None:
+            raise UsageError(
+                f"{path}: is a trace of the variant {self.variant.name}; name it with --protocol"
+                f" {shell_command(self.variant.file or 'FILE.py')}, or in Python with protocol="
+            )
+        return self.base_config()
+
+    def protocol_change(self, config: ScenarioConfig) -> str | None:
+        """Return how the algorithms of `config` differ from the recorded ones, if they do."""
+        old = self.variant
+        new = config.variant
+        if old is not None and new is not None:
+            # Bytecode differs between versions of Python, so files are compared where possible.
+            has_files = old.sources and new.sources
+            if old.sources == new.sources if has_files else old.code == new.code():
+                return None
+            if old.name == new.name:
+                return "the variant has changed since this trace was recorded"
+        elif old is None and new is None:
+            return None
+        return f"this trace was recorded with {self.protocol if old is None else old.name}"
+
+    def base_config(self) -> ScenarioConfig:
+        """Return the recorded configuration, without its variant."""
+        return ScenarioConfig(
+            scenario=self.scenario,
+            protocol=self.protocol,
+            readings=self.readings,
+            assume=self.assume,
+            properties=(self.property,) if self.property in PROPERTIES else (),
+        )
+
+
+@dataclass(frozen=True)
+class ScenarioRecording(Recording):
+    """The contents of a scenario's trace file."""
+
+    header: Header
+
+    def as_recorded(self, value: Any) -> Any:
+        """Return a state or message as the release that wrote the trace represented it."""
+        return legacy_value(value) if self.header.is_legacy else value
+
+    def digest(self, state: State) -> str:
+        if self.header.variant is not None and not self.header.needs_version_4:
+            # Up to 0.5.0, a variant wrote to the fields that the properties read.
+            values: Any = state
+            state = tuple(as_overwritten(v) if is_overwritten(v) else v for v in values)
+        return digest(self.as_recorded(state))
+
+    def has_message(self, step: TraceStep) -> bool:
+        """Return whether a replayed step consumed the message that the file records for it."""
+        recorded = self.steps[step.number - 1].message
+        if self.header.variant is not None:  # its own messages are read without their classes
+            return to_data(step.message) == to_data(recorded)
+        return bool(self.as_recorded(step.message) == self.as_recorded(recorded))
+
+    def has_violation(self, violation: Violation | None) -> bool:
+        return is_same_violation(violation, self.header.violation)
+
+    def correction(self, step: TraceStep) -> str | None:
+        """Describe the later model fix that may make an old trace diverge at `step`, if any."""
+        header = self.header
+        if not header.needs_version_4 and any(map(is_overwritten, (*step.before, *step.after))):
+            return OVERWRITTEN
+        is_old_repair = header.protocol == REPAIRED and parse_release(header.version) <= (0, 4)
+        if is_old_repair and may_repeat_uns(step.before, step.after):
+            return REPEATED_UNS
+        return find_correction(header.assume, step.step, step.message) if header.is_legacy else None
+
+
+def record(config: ScenarioConfig, trace: Trace) -> ScenarioRecording:
+    """Return the data of the trace's file."""
+    is_open = config.variant is not None and config.variant.is_open
+    has_overwritten = any(is_overwritten(value) for state in trace.vectors for value in state)
+    header = Header(
+        scenario=config.scenario,
+        protocol=config.protocol,
+        readings=config.readings,
+        assume=config.assume,
+        property=trace.property,
+        violation=trace.violation,
+        loop=trace.loop_start,
+        length=trace.length,
+        engine=trace.engine,
+        seed=trace.seed,
+        version=__version__,
+        initial=trace.initial_index,
+        digest=digest(trace.vectors[0]),
+        variant=recorded_variant(config),
+        needs_version_4=trace.has_rising_numbers or is_open or has_overwritten,
+    )
+    steps = tuple(
+        RecordedStep(s.number, s.action, s.step.arguments, s.message, digest(s.after))
+        for s in trace.steps
+    )
+    return ScenarioRecording(header, steps)
+
+
+def is_overwritten(value: object) -> bool:
+    return isinstance(value, Subscriber) and bool(value.overwritten)
+
+
+def recorded_variant(config: ScenarioConfig) -> RecordedVariant | None:
+    if (variant := config.variant) is None:
+        return None
+    file = variant.file
+    # A trace may be passed on, so it does not reveal the folders of this machine.
+    if file is not None and (os.path.isabs(file) or not file.isprintable()):
+        file = printable(os.path.basename(file))
+    return RecordedVariant(variant.name, file, variant.sources, variant.code())
+
+
+# ---- writing -------------------------------------------------------------------------------------
+
+
+def dumps(recording: ScenarioRecording) -> str:
+    """Return the file's text. Equal recordings give identical bytes."""
+    lines = [_header_data(recording.header), *map(_step_data, recording.steps)]
+    return "".join(encode_line(line) + "\n" for line in lines)
+
+
+def assumptions_data(assume: Assumptions) -> dict[str, JSON]:
+    """Return every assumption by name. `lossy = []` means all kinds of message."""
+    return assumed_values(assume) | {"lossy": [*assume.lossy]}
+
+
+def header_assumptions(assume: Assumptions) -> dict[str, JSON]:
+    """Return the network assumptions for a trace header, with their preset's name as `world`."""
+    return assumptions_data(assume) | {"world": assume.world}
+
+
+def _required_format(header: Header) -> str:
+    """Return the oldest format that can express the trace."""
+    scenario_format = header.scenario.required_format()
+    if header.needs_version_4 or scenario_format == formats.SCENARIO:
+        return formats.TRACE
+    if scenario_format == formats.SCENARIO_3:
+        return formats.TRACE_3
+    is_newer = scenario_format == formats.SCENARIO_2 or header.readings.replay == SINCE_TIMESTAMP
+    return formats.TRACE_2 if is_newer else FORMAT
+
+
+def _header_data(header: Header) -> dict[str, JSON]:
+    """Return the first line of a trace file as JSON. The violation is stored as `breach`."""
+    violation = header.violation
+    breach: JSON = None
+    if violation is not None:
+        breach = {"conjunct": violation.conjunct, "values": dict(violation.values)}
+    # A legacy header is recognized by its lack of `world`, so it is written back without one.
+    encode_assumptions = assumptions_data if header.is_legacy else header_assumptions
+    return {
+        "format": _required_format(header),
+        "scenario": as_data(header.scenario),
+        "protocol": header.protocol,
+        **({} if header.variant is None else {"variant": asdict(header.variant)}),
+        "readings": _readings_data(header),
+        "assumptions": encode_assumptions(header.assume),
+        "property": header.property,
+        "breach": breach,
+        "loop": header.loop,
+        "length": header.length,
+        "engine": header.engine,
+        "seed": header.seed,
+        "version": header.version,
+        "initial": header.initial,
+        "digest": header.digest,
+    }
+
+
+def _readings_data(header: Header) -> dict[str, JSON]:
+    """Return the readings (interpretations of ambiguous pseudocode) to store in the header.
+
+    One added in a later release is omitted if it follows the paper, so that older traces
+    round-trip.
+    """
+    late = {reading.name: reading.printed for reading in ALL_READINGS if reading.omit_if_printed}
+    applicable = header.readings.as_dict(header.protocol, header.scenario.overlay is not None)
+    return {name: value for name, value in applicable.items() if late.get(name) != value}
+
+
+def _step_data(step: RecordedStep) -> dict[str, JSON]:
+    message = None if step.message is None else to_data(step.message)
+    return {
+        "step": step.number,
+        "kind": step.kind,
+        **dict(step.arguments),
+        "message": message,
+        "digest": step.digest,
+    }
+
+
+# ---- reading -------------------------------------------------------------------------------------
+
+
+def loads(text: str, where: str) -> ScenarioRecording:
+    """Parse the text of the file `where`. Raises TraceError."""
+    size = len(text.encode("utf-8", "surrogatepass"))
+    if size > MAX_BYTES:
+        raise TraceError(
+            where, 1, f"the file has {size} bytes", f"the limit for a trace is {MAX_BYTES}"
+        )
+    # `number` tracks the line of the file that an error will cite.
+    (number, line), *lines = [*content_lines(text)] or [(1, "")]
+    try:
+        header = _read_header(_parse_object(line))
+        steps: list[RecordedStep] = []
+        for entry in lines[: header.length]:
+            number, line = entry
+            steps.append(_read_step(_parse_object(line), len(steps) + 1, header.is_legacy))
+        # A truncated trace is reported at the line after the last one read.
+        number += 1
+        if len(steps) < header.length:
+            problem = f"the trace is truncated: it ends after {len(steps)} of {header.length} steps"
+            raise FieldError((), None, problem, "restore the rest, or record the run again")
+        if len(lines) > header.length:
+            number, _ = lines[header.length]
+            raise FieldError(
+                (),
+                None,
+                f"extra lines follow the trace's {header.length} steps",
+                "remove them, or correct `length` in the header",
+            )
+    except FieldError as error:
+        location = " = ".join(filter(None, (format_path(error.path), error.actual)))
+        hint = error.hint or "compare it with a trace written by `roamcheck check`"
+        raise TraceError(
+            where, number, f"{location}: {error.problem}" if location else error.problem, hint
+        ) from None
+    return ScenarioRecording(header, tuple(steps))
+
+
+def _parse_object(line: str) -> dict[str, object]:
+    """Parse one line as a JSON object, rejecting NaN, huge numbers and duplicate keys."""
+
+    def reject_duplicate_keys(items: list[tuple[str, object]]) -> dict[str, object]:
+        counts = Counter(key for key, _ in items)
+        if len(counts) < len(items):
+            key = next(key for key, count in counts.items() if count > 1)
+            raise FieldError((), None, f"duplicate key {show(key)}", "keep one of the two")
+        return dict(items)
+
+    def reject_constant(name: str) -> NoReturn:
+        raise FieldError(
+            (), None, f"{name} is not a JSON number", "expected an integer or a finite decimal"
+        )
+
+    if not line.strip():
+        raise FieldError(
+            (), None, "the line is empty", "expected one complete JSON object per line"
+        )
+    try:
+        data = json.loads(
+            line, object_pairs_hook=reject_duplicate_keys, parse_constant=reject_constant
+        )
+    except RecursionError:
+        raise FieldError(
+            (), None, "not JSON: nested too deeply", "expected one complete JSON object per line"
+        ) from None
+    except ValueError as error:
+        reason = (
+            f"{error.msg} at column {error.colno}"
+            if isinstance(error, json.JSONDecodeError)
+            else "a number has too many digits"
+        )
+        raise FieldError(
+            (),
+            None,
+            f"not JSON: {printable(reason)}",
+            "expected one complete JSON object per line",
+        ) from None
+    if not isinstance(data, dict):
+        raise FieldError(
+            (), show(data), "not an object", 'expected a JSON object such as {"step": 1, ...}'
+        )
+    return without_comments(data)
+
+
+def _read_header(data: dict[str, object]) -> Header:
+    """Validate the first line of a trace file. Raises FieldError."""
+    # A file from a later release gets advice to upgrade, instead of "unknown format".
+    if problem := newer_version_problem(data.get("format"), data.get("version")):
+        raise FieldError((), None, problem, formats.UPGRADE_HINT)
+    actual_format = show(data.get("format")) if "format" in data else None
+    if data.get("format") not in (FORMAT, formats.TRACE_2, formats.TRACE_3, formats.TRACE):
+        raise FieldError(
+            ("format",),
+            actual_format,
+            "unknown format" if actual_format else "missing",
+            f"this version reads format = {show(FORMAT)} to {show(formats.TRACE)}",
+        )
+    table = Table((), data, (*_HEADER_KEYS, "variant"))
+    for key in _HEADER_KEYS:
+        table.require(key, f"a header has {', '.join(_HEADER_KEYS)}")
+    scenario = _read_scenario(table.get("scenario"))
+    protocol = table.choice("protocol", KNOWN_PROTOCOLS)
+    assumptions = Table(
+        ("assumptions",), table.get("assumptions"), (*ASSUMPTIONS, "lossy", "world")
+    )
+    header = Header(
+        scenario=scenario,
+        protocol=protocol,
+        readings=_read_readings(table.get("readings"), protocol, scenario.overlay is not None),
+        assume=_read_assumptions(assumptions, scenario),
+        property=None
+        if data["property"] is None
+        else _read_text(table, "property")  # it may be the variant's own
+        if "variant" in data and data["format"] == formats.TRACE
+        else table.choice("property", (*PROPERTIES, NO_EXCEPTION)),
+        violation=(
+            None
+            if data["breach"] is None
+            else _read_violation(Table(("breach",), table.get("breach"), ("conjunct", "values")))
+        ),
+        loop=None if data["loop"] is None else _read_integer(table, "loop"),
+        length=_read_integer(table, "length"),
+        engine=_read_text(table, "engine"),
+        seed=None if data["seed"] is None else _read_integer(table, "seed"),
+        version=_read_text(table, "version"),
+        initial=_read_integer(table, "initial"),
+        digest=_read_digest(table),
+        is_legacy="world" not in assumptions.data,
+        variant=_read_variant(data["variant"]) if "variant" in data else None,
+        needs_version_4=data["format"] == formats.TRACE,
+    )
+    _check_consistency(header)
+    _check_size(header)
+    return header
+
+
+def _read_variant(data: object) -> RecordedVariant:
+    table = Table(("variant",), data, ("name", "file", "sources", "code"))
+    return RecordedVariant(
+        name=_read_text(table, "name"),
+        file=None if table.get("file") is None else _read_text(table, "file"),
+        sources=None if table.get("sources") is None else _read_text(table, "sources"),
+        code=_read_text(table, "code"),
+    )
+
+
+def _check_consistency(header: Header) -> None:
+    """Raise FieldError if the fields of the header contradict each other.
+
+    `breach` is the file's key for the violation. `loop` is the index of the step at which a
+    liveness counterexample starts to repeat.
+    """
+    name = header.property
+    config = header.base_config()
+    if (name is None) != (header.violation is None):
+        problem = "a violation without a property" if name is None else f"missing for {name}"
+        raise FieldError(
+            ("breach",),
+            None,
+            problem,
+            "set both `property` and `breach`, or set both to null",
+        )
+    if header.loop is not None and not 0 <= header.loop < header.length:
+        raise FieldError(
+            ("loop",),
+            str(header.loop),
+            f"not one of the {header.length} steps",
+            "expected the index, from 0, of the first step of the cycle",
+        )
+    if header.loop is not None and (name not in PROPERTIES or PROPERTIES[name].scope != RUN):
+        raise FieldError(
+            ("loop",),
+            str(header.loop),
+            f"a cycle needs a liveness property, got {name or 'none'}",
+            "set `loop` to null",
+        )
+    reason = config.why_not_applicable() or (
+        config.not_applicable(name) if name is not None and header.variant is None else None
+    )
+    if reason:
+        raise FieldError(
+            ("protocol",),
+            show(header.protocol),
+            reason,
+            "expected a protocol that supports the trace's scenario and property",
+        )
+
+
+def _check_size(header: Header) -> None:
+    """Reject a header whose model would take too long to build; a small file can describe one.
+
+    `work` estimates that cost. It counts the pairs of brokers, once more for each subscriber and
+    each kind of unscripted move between two brokers. It adds the square of each broker's possible
+    neighbours and clients.
+    """
+    scenario = header.scenario
+    brokers = len(scenario.brokers)
+    clients = len(scenario.subscribers) + len(scenario.publishers)
+    work = brokers * brokers * (1 + len(scenario.subscribers))
+    # The degrees are themselves costly, so they are computed only if the cheap estimates pass.
+    if work <= MAX_WORK and brokers * clients <= MAX_WORK:
+        peers = zip(
+            possible_links(scenario).values(), possible_visitors(scenario).values(), strict=True
+        )
+        work += sum((len(neighbours) + len(visitors)) ** 2 for neighbours, visitors in peers)
+        free = scenario.free
+        pairwise_moves = sum(map(bool, (free.broker_moves, free.merges, free.link_failures)))
+        work += brokers * brokers * pairwise_moves
+    if work > MAX_WORK or brokers * clients > MAX_WORK:
+        problem = f"{brokers} brokers and {clients} clients"
+        raise FieldError(("scenario", "network"), None, problem, "too many to replay")
+
+
+def _read_scenario(data: object) -> Scenario:
+    try:
+        return from_data(data, "", known_protocols=KNOWN_PROTOCOLS, known_readings=KNOWN_READINGS)
+    except ScenarioError as error:
+        raise FieldError(("scenario",), None, error.problem, error.hint) from None
+
+
+def _read_readings(data: object, protocol: str, by_messages: bool) -> Readings:
+    """Parse the header's interpretations of ambiguous pseudocode. `by_messages` says that the
+    brokers build their tree from heartbeats.
+    """
+    applicable = PRINTED.as_dict(protocol, by_messages)
+    if isinstance(data, dict):  # older traces list the repairs of mft-pubsub-r as readings, "in"
+        data = {name: value for name, value in data.items() if name in applicable or value != "in"}
+    table = Table(("readings",), data, applicable)
+    # A reading that is newer than the trace takes its printed value.
+    printed = PRINTED.as_dict(by_messages=True)
+    readings = PRINTED.with_values(
+        {name: table.choice(name, KNOWN_READINGS[name], printed[name]) for name in applicable}
+    )
+    try:
+        require_applicable(protocol, readings, by_messages)
+    except ReadingError as error:
+        problem, _, hint = str(error).partition("; ")
+        raise FieldError(("readings",), None, problem, hint) from None
+    return readings
+
+
+def _read_assumptions(table: Table, scenario: Scenario) -> Assumptions:
+    """Parse the header's network assumptions. A legacy header names no preset (`world`), and has
+    `notice` only if a link's ends notice its failure separately (`apart`).
+    """
+    values = {
+        name.replace("-", "_"): table.choice(name, choices)
+        for name, choices in ASSUMPTIONS.items()
+        if name != "notice"
+    }
+    notice = table.choice("notice", (*ASSUMPTIONS["notice"], BROKERS_APART), "together")
+    # In a legacy header, "apart" applied only to links between brokers.
+    values["notice"] = BROKERS_APART if notice == "apart" and "world" not in table.data else notice
+    world = table.choice("world", tuple(WORLDS), "ideal")
+    lossy = (
+        table.names("lossy")
+        if table.require("lossy", "[] stands for every kind of message") is not None
+        else ()
+    )
+    # The kinds of message that can be lost are stored twice, and both copies must agree.
+    if lossy != scenario.assume.lossy:
+        raise FieldError(
+            ("assumptions", "lossy"),
+            show(lossy),
+            "differs from the scenario",
+            f"the scenario has {show(scenario.assume.lossy)}",
+        )
+    return Assumptions(**values, lossy=lossy, world=world)
+
+
+def _read_violation(table: Table) -> Violation:
+    hint = "expected an object that maps printable names to the violation's values"
+    values = Table(("breach", "values"), table.require("values", hint), None)
+    if not all(name.isprintable() for name in values.data):
+        raise FieldError(("breach", "values"), None, "a name has unprintable characters", hint)
+    return Violation(
+        _read_text(table, "conjunct"),
+        tuple((name, _read_text(values, name)) for name in values.data),
+    )
+
+
+def _read_step(data: dict[str, object], number: int, is_legacy: bool) -> RecordedStep:
+    """Validate the line of step `number`. Raises FieldError."""
+    table = Table((), data, None)
+    kind = table.choice("kind", ARGUMENTS)
+    # Of the valid argument lists, take the one that the line comes closest to.
+    required = max(ARGUMENTS[kind], key=lambda names: sum(name in data for name in names))
+    # An environment step may name the scripted move of the scenario that it performs.
+    optional = () if kind in NON_MOVE_ACTIONS else ("move",)
+    table.reject_unknown_keys(("step", "kind", *required, *optional, "message", "digest"))
+    stored_number = _read_integer(table, "step")
+    if stored_number != number:
+        raise FieldError(
+            ("step",), str(stored_number), "out of order", f"this line is step {number}"
+        )
+    arguments = tuple(
+        (name, _read_argument(table, name))
+        for name in (*required, "move")
+        if name in required or name in data
+    )
+    table.require("message", "the message that the step consumes, or null")
+    # A legacy trace, from an earlier release, stores some messages in an older form.
+    stored = upgrade_message(data["message"]) if is_legacy else data["message"]
+    try:
+        message = None if stored is None else message_from_data(stored)
+    except InvalidMessage as problem:
+        raise FieldError(
+            ("message", *problem.path), problem.found, problem.problem, problem.hint
+        ) from None
+    return RecordedStep(number, kind, arguments, message, _read_digest(table))
+
+
+def _read_argument(table: Table, name: str) -> str:
+    if name != "link":
+        return table.name(name)
+    link = table.require(name, "a link is written b1–b2")
+    if not isinstance(link, str) or not _LINK.fullmatch(link):
+        raise FieldError((*table.path, name), show(link), "not a link", "a link is written b1–b2")
+    return link
+
+
+def _read_integer(table: Table, key: str) -> int:
+    value = table.require(key, "an integer")
+    if isinstance(value, bool) or not isinstance(value, int) or not 0 <= value < 2**63:
+        raise FieldError(
+            (*table.path, key), show(value), "invalid number", "expected a non-negative integer"
+        )
+    return value
+
+
+def _read_text(table: Table, key: str) -> str:
+    value = table.require(key, "a single-line string")
+    if not isinstance(value, str) or not value.isprintable():
+        raise FieldError(
+            (*table.path, key),
+            show(value),
+            "not a single-line string",
+            "expected printable characters in quotes",
+        )
+    return value
+
+
+def _read_digest(table: Table) -> str:
+    value = table.require("digest", "32 hexadecimal digits")
+    if not isinstance(value, str) or not DIGEST.fullmatch(value):
+        raise FieldError(
+            (*table.path, "digest"), show(value), "not a digest", "expected 32 hexadecimal digits"
+        )
+    return value

@@ -1,0 +1,108 @@
+"""Migration of legacy scenario traces: those whose header names no `world` (release e5db5db).
+
+Two things are translated, so that steps keep their numbers and digests are still verified:
+
+* `notice = apart` applied only to links between brokers. The reader maps it to `BROKERS_APART`.
+* In mft-pubsub-r, TURN listed subscribers without arrival numbers, and brokers stored none.
+  Messages and states are compared with those numbers removed.
+
+Where a later correction changes the effect of a step, `find_correction` names it. One correction,
+`REPEATED_UNS`, also concerns the traces of all releases up to 0.4.
+"""
+
+from __future__ import annotations
+
+from dataclasses import fields, is_dataclass, replace
+from typing import Any
+
+from roamcheck.model.interface import State, Step
+from roamcheck.model.papers.scenario import Assumptions
+from roamcheck.spec.messages import Message, Turn
+from roamcheck.spec.repaired.state import ArrowBroker
+from roamcheck.spec.state import Subscriber
+
+VOLATILE_CRASH = (
+    "a volatile crash now also discards the undelivered messages that were due to return to the"
+    " crashed broker"
+)
+NEWER_TURN = (
+    "in mft-pubsub-r, a subscriber's home broker now accepts a TURN that reports a later"
+    " attachment, instead of sending it back"
+)
+REPEATED_UNS = (
+    "in mft-pubsub-r, a subscriber that has dropped all its filters now answers an empty FILTERS"
+    " with UNS"
+)
+
+
+def upgrade_message(data: Any) -> Any:
+    """Convert a JSON message of a legacy trace to the current form. Its route-reversal messages
+    (TURN) lack each subscriber's sequence number at arrival, so 1 is filled in.
+    """
+    if not isinstance(data, dict):
+        return data
+    upgraded = dict(data)
+    if "message" in data:  # a frame
+        upgraded["message"] = upgrade_message(data["message"])
+    if data.get("kind") == "TURN" and isinstance(data.get("subscribers"), list):
+        upgraded["turned"] = [{"subscriber": name, "t": 1} for name in upgraded.pop("subscribers")]
+    return upgraded
+
+
+def with_legacy_keys(data: Any) -> Any:
+    """Return a JSON message in which TURN also has its original key, `subscribers`."""
+    if "message" in data:  # a frame
+        return {**data, "message": with_legacy_keys(data["message"])}
+    if data.get("kind") == "TURN" and "turned" in data:  # a variant's own TURN has "fields"
+        return {**data, "subscribers": [entry["subscriber"] for entry in data["turned"]]}
+    return data
+
+
+def legacy_value(value: Any) -> Any:
+    """Return a state or message without the subscribers' sequence numbers at arrival, which legacy
+    traces lack, so that it can be compared with one.
+    """
+    # A legacy route reversal (TURN) lists bare names instead of (subscriber, number) pairs.
+    if isinstance(value, Turn):
+        names: Any = tuple(entry.subscriber for entry in value.turned)
+        return Turn(names)
+    if isinstance(value, ArrowBroker):
+        # `came` holds the numbers that the broker stores.
+        value = replace(value, came=())
+    if is_dataclass(value) and not isinstance(value, type):
+        parts = {f.name: legacy_value(getattr(value, f.name)) for f in fields(value) if f.init}
+        return replace(value, **parts)
+    if isinstance(value, tuple):
+        # `_make` preserves the type of a named tuple.
+        return getattr(value, "_make", tuple)(map(legacy_value, value))
+    return value
+
+
+def find_correction(assume: Assumptions, step: Step, message: Message | None) -> str | None:
+    """Describe the later model fix that may make a legacy trace diverge at `step`, if any.
+
+    A legacy trace is one recorded by an earlier release. `message` is the one that the step
+    consumes. `bounce` is "later" if undelivered messages return to their sender in a separate step.
+    """
+    is_volatile_crash = step.action == "crash" and ("state", "volatile") in step.arguments
+    if is_volatile_crash and assume.bounce == "later":
+        return VOLATILE_CRASH
+    # On an acknowledged link, a frame wraps the payload.
+    payload = getattr(message, "message", message)
+    if step.action == "deliver" and isinstance(payload, Turn):
+        # Legacy route reversals (TURN) are all read with the sequence number 1.
+        return NEWER_TURN if any(entry.t > 1 for entry in payload.turned) else None
+    return None
+
+
+def may_repeat_uns(before: State, after: State) -> bool:
+    """Return whether a subscriber that had dropped all its filters sent a message in a step.
+
+    The step's own message does not tell: on an instant link, FILTERS is answered within the step
+    that sends it.
+    """
+    return any(
+        old.asked and not old.wants and not new.wants and new.sent > old.sent
+        for old, new in zip(before, after, strict=True)
+        if isinstance(old, Subscriber) and isinstance(new, Subscriber)
+    )

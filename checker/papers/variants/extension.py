@@ -1,0 +1,253 @@
+"""Validate what a variant adds to its base, and derive its `Protocol`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, replace
+from inspect import isasyncgenfunction, iscoroutinefunction, signature
+from typing import Any
+
+from roamcheck.checker.papers.coverage.substitution import Function
+from roamcheck.nodes.errors import ModelError, UsageError
+from roamcheck.nodes.quoting import printable
+from roamcheck.spec.fields import field_hints
+from roamcheck.spec.messages import EVENT_MESSAGES, KINDS, Ack, Earlier, EventId, Frame
+from roamcheck.spec.own import OWN, OWN_KINDS, Link, OwnProperty
+from roamcheck.spec.properties import PROPERTIES
+from roamcheck.spec.protocols import Protocol
+from roamcheck.spec.state import Broker, Publisher, Subscriber
+
+from .records import kind_of, mentions_event, require_message, require_state, undeclared_event
+
+NODE_PARAMETER = re.compile(r"[bsp]\d+")  # as scenarios and hunts name their nodes
+Functions = dict[Function, Callable[..., Any]]
+# By the first word of an own function's name: its parameters, and the type of its result.
+ROLES = {
+    "receive": (("i", "z", "m", "rules"), "Reaction"),
+    "returned": (("i", "y", "m", "rules"), "Reaction"),
+    "link": (("i", "z", "rules"), "Broker"),
+    "subscriber": (("s", "m", "rules"), "ClientReaction"),
+    "property": ((), "bool | str | None"),
+}
+KEYWORDS = {"receive": "handlers", "returned": "returned", "subscriber": "subscriber_handlers"}
+
+
+@dataclass(frozen=True)
+class Extension:
+    """The classes and properties that a variant adds. Its functions are with the replacements."""
+
+    received: tuple[type, ...] = ()
+    returned: tuple[type, ...] = ()  # they carry an event
+    dropped: tuple[type, ...] = ()  # they name an event, but do not carry it
+    to_subscribers: tuple[type, ...] = ()
+    broker: type[Broker] | None = None
+    subscriber: type[Subscriber] | None = None
+    has_link_down: bool = False
+    reroot_migrates: bool | None = None
+    hops: bool | None = None
+    properties: tuple[OwnProperty, ...] = ()
+
+    @property
+    def messages(self) -> list[type]:
+        return [
+            cls for cls in dict.fromkeys((*self.received, *self.to_subscribers)) if cls not in KINDS
+        ]
+
+    @property
+    def classes(self) -> list[type]:
+        return [*self.messages, *filter(None, (self.broker, self.subscriber))]
+
+    def annotations(self) -> list[str]:
+        """Return how the fields are declared, which decides what a search may rewrite."""
+        bases = (base for cls in self.classes for base in cls.__mro__)
+        return [repr(getattr(base, "__annotations__", None)) for base in bases]
+
+    def register(self) -> None:
+        OWN_KINDS.update({cls: kind_of(cls) for cls in self.messages})
+
+    def summary(self) -> list[str]:
+        return [cls.__name__ for cls in self.classes] + [p.name for p in self.properties]
+
+    def applied_to(self, base: Protocol) -> Protocol:
+        def paths(role: str, classes: Iterable[type]) -> dict[type, str]:
+            return {cls: f"{OWN}.{role}_{cls.__name__}" for cls in classes}
+
+        return replace(
+            base,
+            handlers={**base.handlers, **paths("receive", self.received)},
+            returns=paths("returned", self.returned),
+            name_events=frozenset(self.dropped),
+            subscriber_handlers=paths("subscriber", self.to_subscribers),
+            broker=self.broker or base.broker,
+            subscriber=self.subscriber,
+            on_link_down=f"{OWN}.link_down" if self.has_link_down else base.on_link_down,
+            reroot_migrates=base.reroot_migrates
+            if self.reroot_migrates is None
+            else self.reroot_migrates,
+            hops=base.hops if self.hops is None else self.hops,
+            properties=self.properties,
+        )
+
+
+def extend(
+    base: Protocol,
+    old: Extension,
+    functions: Functions,
+    *,
+    handlers: Mapping[type, Any],
+    returned: Mapping[type, Any],
+    subscriber_handlers: Mapping[type, Any],
+    on_link_down: Any,
+    broker: Any,
+    subscriber: Any,
+    reroot_migrates: bool | None,
+    hops: bool | None,
+    always: Iterable[Any],
+    when_quiescent: Iterable[Any],
+) -> Extension:
+    """Return `old` with these additions, and put their functions into `functions`."""
+    tables = {"receive": handlers, "returned": returned, "subscriber": subscriber_handlers}
+    for name, trait in {"reroot_migrates": reroot_migrates, "hops": hops}.items():
+        if trait is not None and not isinstance(trait, bool):
+            raise UsageError(f"variant: {name} must be True or False, got {trait!r}")
+    for role, table in tables.items():
+        if not isinstance(table, Mapping):
+            raise UsageError(f"variant: expected {KEYWORDS[role]}={{message class: your function}}")
+        for cls, function in table.items():
+            require_message(cls)
+            if cls in (Frame, Ack, Earlier):
+                raise UsageError(f"variant: {cls.__name__} belongs to the link, and has no handler")
+            if function is not None or role != "returned":
+                add(functions, f"{role}_{cls.__name__}", function)
+    if on_link_down is not None:
+        add(functions, "link_down", on_link_down)
+    for cls, parent in (
+        (broker, old.broker or base.broker),
+        (subscriber, old.subscriber or Subscriber),
+    ):
+        if cls is not None:
+            require_state(cls, parent)
+    classes = {
+        "broker": broker or old.broker or base.broker,
+        "subscriber": subscriber or old.subscriber or Subscriber,
+        "publisher": Publisher,
+    }
+    properties = {p.name: p for p in old.properties}
+    for is_invariant, listed in ((True, always), (False, when_quiescent)):
+        for function in [listed] if callable(listed) else listed:
+            own = declare(function, is_invariant, classes)
+            if own.name == "lambda":
+                own = replace(own, name=f"lambda_{len(properties) + 1}")
+            if own.name in (*properties, *PROPERTIES, "no_exception"):
+                raise UsageError(f"variant: there is already a property {own.name}; rename yours")
+            properties[own.name] = own
+            functions[OWN, own.function] = function
+    carries = dict.fromkeys(old.returned, True) | dict.fromkeys(old.dropped, False)
+    carries |= {cls: function is not None for cls, function in returned.items()}
+    new = Extension(
+        received=tuple(dict.fromkeys((*old.received, *handlers))),
+        returned=tuple(cls for cls in carries if carries[cls]),
+        dropped=tuple(cls for cls in carries if not carries[cls]),
+        to_subscribers=tuple(dict.fromkeys((*old.to_subscribers, *subscriber_handlers))),
+        broker=broker or old.broker,
+        subscriber=subscriber or old.subscriber,
+        has_link_down=old.has_link_down or on_link_down is not None,
+        reroot_migrates=old.reroot_migrates if reroot_migrates is None else reroot_migrates,
+        hops=old.hops if hops is None else hops,
+        properties=tuple(properties.values()),
+    )
+    require_consistent(base, new)
+    return new
+
+
+def require_consistent(base: Protocol, new: Extension) -> None:
+    names = [cls.__name__ for cls in {*new.received, *new.to_subscribers, *new.returned}]
+    if len(set(names)) < len(names):
+        raise UsageError(f"variant: two message classes are called {max(names, key=names.count)}")
+    for cls in (*new.returned, *new.dropped):
+        name = cls.__name__
+        if cls not in KINDS and cls not in new.messages:
+            raise UsageError(f"variant: {name} has no handler; add handlers={{{name}: function}}")
+        if cls in new.dropped and cls in EVENT_MESSAGES:
+            raise UsageError(f"variant: {name} carries an event; `returned` needs its function")
+    for cls in new.returned:
+        if not base.queues:
+            raise UsageError(
+                f"variant: {base.name} loses all that is in flight; write"
+                f" returned={{{cls.__name__}: None}}, or vary a protocol with queues"
+            )
+        if dict(field_hints(cls)).get("event") not in (EventId, str):
+            raise UsageError(
+                f"variant: {cls.__name__} is returned, so it needs the field `event: EventId`;"
+                " send each event in a message of its own"
+            )
+    for cls in new.messages:
+        # A wrong guess would either lose events that the author returns, or charge a payload.
+        if has_event(cls) and cls not in (*new.returned, *new.dropped):
+            raise UsageError(f"variant: {undeclared_event(cls)}")
+
+
+def has_event(cls: type) -> bool:
+    return mentions_event(cls) or "event" in dict(field_hints(cls))
+
+
+def add(functions: Functions, name: str, function: Any) -> None:
+    parameters, _ = ROLES[name.partition("_")[0]]
+    if not takes(function, parameters):
+        expected = ", ".join(parameters)
+        raise UsageError(f"variant: {describe_function(name)} must be a plain def of ({expected})")
+    functions[OWN, name] = function
+
+
+def describe_function(name: str) -> str:
+    role, _, subject = name.partition("_")
+    return {
+        "receive": f"the handler of {subject}",
+        "returned": f"the handler of a returned {subject}",
+        "subscriber": f"the subscriber's handler of {subject}",
+        "link": "on_link_down",
+        "property": f"the property {subject}",
+    }[role]
+
+
+def takes(function: Any, parameters: Iterable[str]) -> bool:
+    try:
+        signature(function).bind(*parameters)
+    except (TypeError, ValueError):
+        return False
+    return not iscoroutinefunction(function) and not isasyncgenfunction(function)
+
+
+def declare(function: Any, is_invariant: bool, classes: Mapping[str, type]) -> OwnProperty:
+    """Read a property's signature, as a `Network` does. `classes` are those of the nodes."""
+    from roamcheck.model.compiler.predicates import properties as network  # slow to import
+
+    try:
+        label = network.function_label(function)
+        parameters = network.required_parameters(function)
+    except ModelError as error:
+        raise UsageError(f"variant: {error}") from None
+    roles: list[tuple[str, ...]] = []
+    for name, hint in parameters.items():
+        matching = tuple(role for role, cls in classes.items() if hint and issubclass(cls, hint))
+        if name == "net" or NODE_PARAMETER.fullmatch(name):
+            roles.append((name,))
+        elif hint is Link:
+            roles.append(("link",))
+        elif matching:
+            roles.append(matching)
+        else:
+            raise UsageError(
+                f"variant: {label}: call the parameter {name} `net`, or annotate it with"
+                f" {classes['broker'].__name__}, {classes['subscriber'].__name__} or Link"
+            )
+    if not roles or not takes(function, parameters):
+        raise UsageError(f"variant: {label} needs a positional parameter, such as `broker: Broker`")
+    return OwnProperty(
+        # It becomes a part of file names.
+        name=re.sub(r"\W+", "_", label, flags=re.ASCII).strip("_") or "lambda",
+        description=printable(network.description(function).rstrip(".")),
+        is_invariant=is_invariant,
+        parameters=tuple(roles),
+    )

@@ -1,0 +1,391 @@
+"""Link a variant's replacements into a copy of the protocol's modules, under the guard.
+
+A replacement names the original modules and functions, which must not change. So the user's
+functions are copied too, with those names bound to the variant. The exception is the function that
+is being replaced: in its own replacement, its name means the original body.
+"""
+
+from __future__ import annotations
+
+import builtins
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import replace
+from functools import lru_cache, partial
+from types import CellType, FrameType, FunctionType, ModuleType
+from typing import Any
+
+from roamcheck.checker.papers.coverage.substitution import (
+    MODULE_NAMES,
+    Function,
+    Substitution,
+    copy_function,
+    function_name,
+)
+from roamcheck.nodes.analysis.bytecode import global_names, nested_code
+from roamcheck.nodes.analysis.origins import Origin, origin_of
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.guards.barrier import contained
+from roamcheck.nodes.guards.functions import FunctionGuards
+from roamcheck.nodes.guards.mutation_guard import MutationGuard
+from roamcheck.nodes.guards.reachability import CachedFunction
+from roamcheck.nodes.guards.watches import read_cell
+from roamcheck.nodes.notices import Code, Notice
+from roamcheck.spec.messages import EVENT_MESSAGES, Mig, Turn
+from roamcheck.spec.own import OWN
+from roamcheck.spec.protocols import MODULES, Behaviour, Protocol, VariantModules
+from roamcheck.spec.rules import Rules
+from roamcheck.spec.state import Broker, Subscriber
+
+from .extension import ROLES, describe_function
+from .ledger import Ledger
+from .set_orders import IN_ORDER, SetOrder, in_order
+from .supervision import Supervisor, require_no_sends
+
+Replacements = Mapping[Function, Callable[..., Any]]
+Imports = Callable[[], AbstractContextManager[object]]
+# The modules through whose attributes a function of a protocol can be reached.
+PATHS = {name.rsplit(".", depth)[0] for name in MODULE_NAMES for depth in range(4)}
+# By the return annotation of a handler, the local state that it returns before its sends.
+REACTIONS = {"Reaction": Broker, "ClientReaction": Subscriber}
+STATES = ("Broker", "ArrowBroker", "Subscriber", "Publisher")  # those of hooks that cannot send
+INSPECTORS = frozenset({"type", "int", "float", "str", "repr", "format", "getattr", "hasattr"})
+NODE_NAME = re.compile(r"[bspef]\d+")  # as scenarios name their nodes, events and filters
+MATCHING = "rules.matching"  # the name under which that table is watched
+
+
+class VariantGuards(FunctionGuards):
+    """The guard of frozen nodes, which here also refuses files and calls that evade the variant."""
+
+    external_advice = file_advice = "a replacement must be pure; if no result depends on it, add {}"
+
+    def __init__(
+        self,
+        roots: Iterable[object],
+        harmless: Iterable[str],
+        replaced: Iterable[Function],
+        set_order: SetOrder,
+    ) -> None:
+        super().__init__(roots, harmless)
+        self.set_order = set_order
+        self.replaced = frozenset(replaced)
+        self.caveats: set[Notice] = set()  # about what the variant has done so far
+        # Classes and their instances are not copied, so they may lead to the originals.
+        if any(map(is_original, self.shared.scan.visited.values())):
+            self.shared.traits.is_predictable = False
+            self.shared.traits.is_repeatable = False
+
+    def why_not_provable(self) -> str | None:
+        """Return why symbolic execution would not show what the replacements do, or None."""
+        codes = [code for code, _ in self.shared.scan.code.values()]
+        if not self.shared.traits.is_predictable or self.shared.harmless:
+            return "the variant uses code that is not known to be pure"
+        if names := sorted(INSPECTORS.intersection(n for c in codes for n in global_names(c))):
+            return f"the variant uses {names[0]}, which tells symbolic values from real ones"
+        texts = [text for code in codes for text in code.co_consts if isinstance(text, str)]
+        if name := next(filter(NODE_NAME.fullmatch, texts), None):
+            return f"the variant names {name}, but the proof treats all names alike"
+        return None
+
+    def warnings(self) -> Iterator[Notice]:
+        yield from super().warnings()
+        yield from self.set_order.warnings
+        yield from sorted(self.caveats)
+
+    def tolerates(self, name: str) -> bool:
+        return False  # a digest does not cover what a file holds during the search
+
+    def enter(self, frame: FrameType) -> None:
+        module = MODULE_NAMES.get(frame.f_globals.get("__name__", ""), "")
+        name = frame.f_code.co_name
+        if (module, name) in self.replaced and frame.f_globals is vars(MODULES[module]):
+            self.refuse(
+                "the variant",
+                f"reaches the unreplaced {module}.{name} through a class, an object or a late"
+                " import; call the algorithms from plain functions",
+            )
+        super().enter(frame)
+
+
+def is_original(value: object) -> bool:
+    """Return whether a value is one of the protocols' own modules or functions, and not a copy."""
+    if isinstance(value, ModuleType):
+        return value.__name__ in PATHS and not isinstance(value, ModuleView)
+    name = function_name(value)
+    return name is not None and vars(MODULES[name[0]]).get(name[1]) is value
+
+
+class LinkedVariant(VariantModules):
+    """The modules of a variant by name, for one model.
+
+    `base` replaces the original modules, for example by mutated ones. `imports` is the context in
+    which the user's modules are found. With `is_symbolic`, arguments may be a prover's symbolic
+    values, which must not be inspected.
+    """
+
+    owes_by_routes = True  # an event is owed if its first broker has a routing entry for it
+
+    def __init__(
+        self,
+        base: Mapping[str, ModuleType],
+        replacements: Replacements,
+        harmless: Iterable[str],
+        imports: Imports,
+        set_order: SetOrder,
+        is_symbolic: bool = False,
+        definition: Protocol | None = None,
+        classes: Iterable[type] = (),
+    ) -> None:
+        self.definition = definition
+        self.replacements = replacements
+        self.called: set[Function] = set()
+        self.imports = imports
+        self.set_order = set_order
+        self.is_symbolic = is_symbolic
+        substitution = Substitution(base)
+        self.bodies = substitution.bodies
+        self.guarded = {name: self.guard(name) for name in replacements}
+        super().__init__(substitution.link(self.guarded))
+        self[OWN] = ModuleType(OWN)
+        vars(self[OWN]).update(
+            {key: f for (module, key), f in self.guarded.items() if module == OWN}
+        )
+        self.copies = {name: Rebinder(self, name).copy(f) for name, f in replacements.items()}
+        with imports():
+            self.guards = VariantGuards(
+                [*self.copies.values(), *classes], harmless, replacements, set_order
+            )
+
+    def judge_from_outside(self) -> None:
+        """Prepare for `roamcheck.pubsub`, whose judge sees only what the applications receive."""
+        self.owes_by_routes = False
+        for own in self.definition.properties if self.definition else ():
+            self.guards.warn(
+                Notice(
+                    Code.UNSUPPORTED_PROPERTY,
+                    f"the variant's property {own.name} is not checked in a pubsub model; check it"
+                    " with --protocol, and pass a variant without it here",
+                    subject=own.name,
+                )
+            )
+
+    def called_functions(self) -> tuple[str, ...]:
+        """Return the names of the replaced functions that have run, and those of the new ones."""
+        names = {
+            getattr(self.replacements[module, name], "__name__", name) if module == OWN else name
+            for module, name in self.called
+        }
+        return tuple(sorted(names))
+
+    def guard(self, name: Function) -> Callable[..., Any]:
+        """Return the function that stands for `name` in the variant."""
+        if name[0] == OWN:
+            where, (_, returns) = describe_function(name[1]), ROLES[name[1].partition("_")[0]]
+        else:
+            where = f"the replacement of {'.'.join(name)}"
+            returns = vars(MODULES[name[0]])[name[1]].__annotations__.get("return")
+
+        def guarded(*arguments: Any, **keywords: Any) -> Any:
+            self.called.add(name)
+            copy = self.copies[name]
+            result = self.run(where, partial(copy, **keywords) if keywords else copy, arguments)
+            require_result(where, returns, result)
+            return result
+
+        return guarded
+
+    def supervised(self, acts: Behaviour) -> Behaviour:
+        protocol = self.definition
+        if protocol is None or self.is_symbolic:
+            return acts
+        # A hunt of a network collects only the warnings that go through `warn`.
+        warn = self.guards.caveats.add if self.owes_by_routes else self.guards.warn
+        supervisor = Supervisor(
+            protocol, self.run, self.guarded.values(), warn, self.owes_by_routes, self.is_stateless
+        )
+        handler = supervisor.handler
+        without_filters = (*EVENT_MESSAGES, *protocol.returns, Mig, Turn)
+        acts = replace(
+            acts,
+            handlers={
+                cls: handler(f, cls in without_filters, receives=True)
+                for cls, f in acts.handlers.items()
+            },
+            migrate=acts.migrate and handler(acts.migrate, keeps_filters=True),
+            on_link_down=acts.on_link_down and supervisor.link_down_handler(acts.on_link_down),
+            on_return=handler(acts.on_return, keeps_filters=True),
+            returns={cls: handler(f, keeps_filters=True) for cls, f in acts.returns.items()},
+            change=supervisor.change if protocol.has_own_broker else acts.change,
+            held=supervisor.held,
+            properties={
+                own.name: supervisor.property_function(own, self.copies[OWN, own.function])
+                for own in protocol.properties
+            },
+        )
+        replaces_clients = any(module == "clients" for module, _ in self.replacements)
+        if not (replaces_clients or protocol.subscriber or protocol.subscriber_handlers):
+            return acts
+        ledger = Ledger(acts.clients, supervisor)
+        handlers = {cls: partial(ledger.handle, f) for cls, f in acts.subscriber_handlers.items()}
+        return replace(acts, clients=ledger, accept=ledger.accept, subscriber_handlers=handlers)
+
+    def is_stateless(self) -> bool:
+        """Return whether the variant's properties can reach nothing that they could change."""
+        shared = self.guards.shared
+        if shared.deferred or shared.traits.can_unfreeze or not shared.traits.is_predictable:
+            return False
+        # Only handlers get the rules.
+        return all(watch.path == MATCHING for watch in shared.frequent)
+
+    def run(self, where: str, function: Callable[..., Any], arguments: tuple[Any, ...]) -> Any:
+        """Return `function(*arguments)`, under all the guards."""
+        try:
+            # `prove` and `simulate` call a variant without a `System`, which would contain it.
+            is_pure = self.guards.shared.traits.is_predictable
+            if is_pure and not self.is_symbolic:  # the usual case, spared the cost of `with`
+                return self.call(where, function, arguments)
+            harmless = self.guards.shared.harmless
+            with nullcontext() if is_pure else contained(harmless, self.guards.kinds):
+                if not self.is_symbolic:
+                    return self.call(where, function, arguments)
+                result = function(*arguments)
+                self.guards.after_call(where)
+                return result
+        except SystemExit:
+            raise ModelError(f"{where} exits; raise an exception instead") from None
+
+    def call(self, where: str, function: Callable[..., Any], arguments: tuple[Any, ...]) -> Any:
+        """Return `function(*arguments)`. Raises ModelError unless the call is pure."""
+        guards = self.guards
+        for rules in arguments:
+            if type(rules) is Rules:  # the only argument with a mutable part
+                guards.shared.add(MATCHING, rules.matching)
+        mutation = None
+        if guards.can_unfreeze:
+            frozen = (value for value in arguments if not isinstance(value, Rules | list | set))
+            mutation = MutationGuard(None, tuple(frozen))
+        result = guards.call(where, lambda value: value, function, *arguments)
+        if mutation is not None:
+            mutation.verify(where)
+        return result
+
+
+def require_result(where: str, annotation: str | None, result: Any) -> None:
+    """Raise ModelError for a result that no step could use. `annotation` is the original's."""
+    if result is None and "None" not in str(annotation):
+        raise ModelError(f"{where} returns None; return a {annotation}, as the original does")
+    if annotation in STATES:
+        require_no_sends(where, result)
+    if annotation not in REACTIONS:
+        return
+    kind = REACTIONS[annotation]
+    if type(result).__name__ != annotation or not isinstance(result[0], kind):
+        raise ModelError(f"{where} must return {annotation}({kind.__name__.lower()}, sends)")
+    try:
+        hash((result[0], *result[1]))
+    except TypeError as error:
+        raise ModelError(f"{where} returns a mutable value ({error}); use tuples") from None
+
+
+class ModuleView(ModuleType):
+    """One of roamcheck's modules or packages, as a replacement sees it."""
+
+    def __init__(self, module: ModuleType, rebind: Callable[[Any], Any]) -> None:
+        super().__init__(module.__name__)
+        vars(self)["__getattr__"] = lambda name: rebind(getattr(module, name))
+
+
+class Rebinder:
+    """Copies the user's functions that the replacement of `own` reaches."""
+
+    def __init__(self, variant: LinkedVariant, own: Function) -> None:
+        self.variant = variant
+        self.own = own
+        self.copies: dict[int, Any] = {}  # by the address of the user's value
+        self.namespaces: dict[int, ModuleType] = {}  # by the address of the user's globals
+        self.builtins = {**vars(builtins), "__import__": self.import_module}
+
+    def import_module(self, *arguments: Any, **keywords: Any) -> Any:
+        """Serve an import statement inside a function."""
+
+        def load() -> ModuleType:
+            with self.variant.imports():
+                return __import__(*arguments, **keywords)
+
+        module = self.variant.guards.paused(load)
+        return self.rebind(module) if module.__name__ in PATHS else module
+
+    def rebind(self, value: Any) -> Any:
+        """Return what a value that the user's code names stands for in the variant."""
+        variant = self.variant
+        if (name := function_name(value)) in variant.bodies:
+            body = variant.bodies[name]
+            return body if name == self.own else variant.guarded.get(name, body)
+        # Another replacement has its own idea of the original.
+        if value is not variant.replacements[self.own]:
+            for other, replacement in variant.replacements.items():
+                if value is replacement:
+                    return variant.guarded[other]
+        return self.copy(value)
+
+    def copy(self, value: Any) -> Any:
+        """Return the value with its parts rebound. Data without functions keeps its identity."""
+        if id(value) in self.copies:
+            return self.copies[id(value)]
+        kind = type(value)
+        if function_name(value) in self.variant.bodies:
+            return self.rebind(value)
+        if kind is FunctionType and origin_of(value.__globals__) is Origin.USER:
+            return self.copy_function(value)
+        if kind is ModuleType:
+            return self.copy_module(value)
+        self.copies[id(value)] = copy = value  # ends a cycle
+        if kind is partial:
+            parts = value.func, value.args, value.keywords
+            function, arguments, keywords = map(self.rebind, parts)
+            copy = partial(function, *arguments, **keywords)
+        elif kind is CachedFunction:
+            copy = lru_cache(**value.cache_parameters())(self.rebind(value.__wrapped__))
+        elif kind in (tuple, list, dict):
+            old = [*value.values()] if kind is dict else value
+            new = [*map(self.rebind, old)]
+            if any(a is not b for a, b in zip(old, new, strict=True)):
+                copy = dict(zip(value, new, strict=True)) if kind is dict else kind(new)
+        self.copies[id(value)] = copy
+        return copy
+
+    def namespace(self, original: dict[str, Any]) -> ModuleType:
+        if id(original) not in self.namespaces:
+            module = self.namespaces[id(original)] = ModuleType(original.get("__name__", ""))
+            vars(module).update(original, __builtins__=self.builtins)
+        return self.namespaces[id(original)]
+
+    def copy_module(self, module: ModuleType) -> ModuleType:
+        if module.__name__ in PATHS:
+            return ModuleView(module, self.rebind)
+        if origin_of(vars(module)) is not Origin.USER:
+            return module
+        copy = self.copies[id(module)] = self.namespace(vars(module))
+        members = [name for name in vars(module) if not name.endswith("__")]
+        vars(copy).update({name: self.rebind(vars(module)[name]) for name in members})
+        return copy
+
+    def copy_function(self, function: FunctionType) -> FunctionType:
+        original = function.__globals__
+        namespace = vars(self.namespace(original))
+        old_cells = function.__closure__ or ()
+        cells = tuple(CellType() for _ in old_cells)
+        copy = self.copies[id(function)] = copy_function(function, namespace, cells or None)
+        if code := self.variant.set_order.recompiled.get(function.__code__):
+            copy.__code__ = code.replace()  # the guard tells code apart by address
+            namespace[IN_ORDER] = in_order
+        for cell, old in zip(cells, old_cells, strict=True):
+            for contents in read_cell(old):
+                cell.cell_contents = self.rebind(contents)
+        copy.__defaults__ = self.rebind(function.__defaults__)
+        copy.__kwdefaults__ = self.rebind(function.__kwdefaults__)
+        for code in nested_code(function.__code__):
+            for name in original.keys() & code.co_names:
+                namespace[name] = self.rebind(original[name])
+        return copy

@@ -1,0 +1,79 @@
+"""Write the source of a variant that copies one algorithm, for a user to edit."""
+
+from __future__ import annotations
+
+import ast
+from importlib.util import resolve_name
+
+from roamcheck.checker.papers.coverage.instrumentation import source, used_functions
+from roamcheck.nodes.errors import UsageError
+from roamcheck.spec.protocols import ALGORITHMS, PROTOCOLS
+
+# The base of a starter is the first of these that uses the algorithm.
+BASES = ("mft-pubsub", "mft-pubsub-r", "modular", "modular-2016", *PROTOCOLS)
+SCENARIO = "publisher-roams"  # each of those passes it in strict mode
+HEADER = '''\
+"""A variant of {base}, with a copy of {module}. Edit any function below.
+
+Check it with `roamcheck check {scenario} --protocol THIS_FILE.py --strict`, or in any other
+scenario. A comment such as `l.16` gives the line of the pseudocode.
+`{module}.NAME` is the original function.
+"""
+
+from __future__ import annotations
+
+'''
+
+
+def find_algorithm(name: str) -> str:
+    """Return the module that a name such as "alg6" or "alg6_bmig" denotes. Raises UsageError."""
+    short = {module.partition(f"alg{n}")[0] + f"alg{n}": module for module, n in _numbered()}
+    module = short.get(name, name)
+    if module not in ALGORITHMS:
+        choices = [*sorted(short), *sorted(ALGORITHMS.keys() - short.values())]
+        raise UsageError(f"--variant: unknown algorithm {name!r}; choose from {', '.join(choices)}")
+    return module
+
+
+def _numbered() -> list[tuple[str, str]]:
+    """Return each module that transcribes a numbered algorithm, with that number."""
+    return [(module, module.partition("alg")[2][0]) for module in ALGORITHMS if "alg" in module]
+
+
+def starter_base(module: str) -> str:
+    """Return the protocol that a starter of this algorithm varies."""
+    return next(b for b in BASES if any(m == module for m, _ in used_functions(PROTOCOLS[b])))
+
+
+def starter(module: str) -> str:
+    """Return the text of a variant whose replacements are copies of the module's functions."""
+    base = starter_base(module)
+    used = used_functions(PROTOCOLS[base])
+    package = str(ALGORITHMS[module].__package__)
+    text = source(module)
+    lines = text.splitlines()
+    imports = ["from roamcheck import variant", f"from {package} import {module}"]
+    standard = []
+    blocks = []
+    pairs = []
+    for node in ast.parse(text).body:
+        if isinstance(node, ast.ImportFrom):
+            node.module = resolve_name("." * node.level + (node.module or ""), package)
+            node.level = 0
+            if node.module.startswith("roamcheck"):
+                imports.append(ast.unparse(node))
+            elif node.module != "__future__":
+                standard.append(ast.unparse(node) + "\n")
+        elif isinstance(node, ast.FunctionDef):
+            blocks.append("\n".join(lines[node.lineno - 1 : node.end_lineno]))
+            if (module, node.name) in used:
+                pairs.append(f"        {module}.{node.name}: {node.name},\n")
+        # A second definition of a class would be another type, so that is imported.
+        elif isinstance(node, ast.ClassDef):
+            imports.append(f"from {package}.{module} import {node.name}")
+        elif not isinstance(node, ast.Expr) and not lines[node.lineno - 1].startswith("NOT_MOD"):
+            blocks.append("\n".join(lines[node.lineno - 1 : node.end_lineno]))
+    blocks.append(f'protocol = variant(\n    "{base}",\n    replace={{\n{"".join(pairs)}    }},\n)')
+    header = HEADER.format(base=base, module=module, scenario=SCENARIO)
+    preamble = header + "".join(standard) + "\n" * bool(standard)
+    return "\n\n\n".join([preamble + "\n".join(sorted(imports)), *blocks]) + "\n"

@@ -1,0 +1,51 @@
+"""The lines of a variant that no step has run. A pass says nothing about them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any
+
+from roamcheck.checker.core.networks.unreached import missed_lines
+from roamcheck.checker.core.verdicts.unreached import Unreached
+from roamcheck.model.papers.world import World
+from roamcheck.nodes.analysis.origins import is_roamcheck
+from roamcheck.nodes.handler_code import handler_functions
+from roamcheck.nodes.recording import Recorder
+from roamcheck.spec.own import OWN
+
+OUTSIDE_OF_STEPS = ("fresh", "settled", "held")  # for first states and properties
+
+
+class VariantLines(Recorder):
+    """Records the variant of one world. Each world has its own copies of the user's functions."""
+
+    def __init__(self, world: World) -> None:
+        self.functions = handler_functions(
+            [*step_functions(world).values(), *called_methods(world)]
+        )
+        super().__init__(self.functions)
+
+
+def step_functions(world: World) -> dict[tuple[str, str], Callable[..., Any]]:
+    """Return the user's functions that the bundled code calls in a step, by module and name."""
+    properties = {(OWN, each.function) for each in world.protocol.properties}
+    copies = getattr(world.algorithms, "copies", {})
+    return {name: function for name, function in copies.items() if name not in properties}
+
+
+def called_methods(world: World) -> Iterator[object]:
+    """Yield the user's classes, and their methods that the bundled code calls in a step."""
+    protocol = world.protocol
+    for kind in filter(None, (protocol.broker, protocol.subscriber)):
+        yield kind
+        for name in dir(next(filter(is_roamcheck, kind.__mro__))):
+            if not name.startswith("__") and name not in OUTSIDE_OF_STEPS:
+                yield getattr(kind, name)
+
+
+def never_run(recorders: Sequence[VariantLines]) -> tuple[Unreached, ...]:
+    total = Recorder(())
+    for each in recorders:
+        total.lines |= each.lines
+        total.has_gaps |= each.has_gaps
+    return tuple(missed_lines([f for each in recorders for f in each.functions], total))

@@ -1,0 +1,356 @@
+"""`variant` and `Variant`: declare one, load it from a file, and send it to other processes."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import AbstractContextManager, nullcontext
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+from dataclasses import replace as with_fields
+from functools import lru_cache
+from importlib.util import find_spec
+from inspect import isasyncgenfunction, iscoroutinefunction, signature
+from pathlib import Path
+from types import ModuleType
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+from roamcheck.checker.core.loading.projects import FILE_TARGET, Project, model_errors
+from roamcheck.checker.core.system.system import json_digest
+from roamcheck.checker.papers.coverage.instrumentation import used_functions
+from roamcheck.checker.papers.coverage.substitution import Function, function_name
+from roamcheck.nodes.errors import ModelError, UsageError
+from roamcheck.spec.own import OWN
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS, PROTOCOLS, Protocol
+
+from .extension import Extension, extend
+from .fingerprint import Fingerprinted, fingerprint
+from .linking import LinkedVariant
+from .set_orders import SetOrder, fix_set_order
+
+if TYPE_CHECKING:
+    from roamcheck.checker.cluster.pickling import PickledObject
+
+ProtocolChoice: TypeAlias = "str | os.PathLike[str] | Variant"
+LABEL = re.compile(r"[\w.-]+")
+_is_shipping = ContextVar("is_shipping", default=False)
+
+
+@dataclass(frozen=True, eq=False, repr=False)
+class Variant(Fingerprinted):
+    """A bundled protocol with functions replaced or added. Create one with `variant`.
+
+    Attributes:
+        base: The name of the bundled protocol.
+    """
+
+    base: str
+    replacements: Mapping[Function, Callable[..., Any]]
+    label: str | None = None  # as the user chose it
+    harmless: tuple[str, ...] = ()
+    extension: Extension = field(default_factory=Extension)
+    file: str | None = None  # "FILE.py[:NAME]", if it was loaded from there
+    sources: str | None = None  # the hash of that file and of the user's files that it imports
+    project: Project | None = None  # in which its imports are found
+    shipped_code: str | None = None  # `code` in the process that sent it
+    shipped_set_order: SetOrder | None = None  # likewise
+    # What was last sent to another process, by the digest that it had.
+    pickles: dict[str, PickledObject] = field(default_factory=dict, init=False)
+
+    def __post_init__(self) -> None:
+        self.extension.register()
+
+    @property
+    def definition(self) -> Protocol:
+        """The base's entry in the registry, with all that the variant adds."""
+        return self.extension.applied_to(PROTOCOLS[self.base])
+
+    @property
+    def is_open(self) -> bool:
+        """Whether it adds handlers, classes or properties, and does not only replace functions."""
+        return self.extension != Extension()
+
+    def require_bundled_types(self, what: str) -> None:
+        if self.is_open:
+            raise UsageError(
+                f"{what} takes only variants that replace functions, and {self.name} adds handlers,"
+                " classes or properties; use check, hunt, search or simulate"
+            )
+
+    @property
+    def name(self) -> str:
+        """The name in results, such as "mft-pubsub+mine". No bundled protocol has a "+"."""
+        names = [name for module, name in self.replacements if module != OWN]
+        first, *others = names + self.extension.summary() or [OWN]
+        return f"{self.base}+{self.label or first + '-etc' * bool(others)}"
+
+    def __repr__(self) -> str:
+        return f"<Variant {self.name}>"
+
+    def summary(self) -> str:
+        replaced = ", ".join(name for module, name in self.replacements if module != OWN)
+        added = ", ".join(self.extension.summary())
+        parts = [f"{replaced} replaced"] * bool(replaced) + [f"{added} added"] * bool(added)
+        return f"{self.base} with {' and '.join(parts) or 'handlers of its own'}"
+
+    def code(self) -> str:
+        """Return a hash of the replacements, and of the values that they use at present."""
+        return self.shipped_code or fingerprint(self._hashed_parts())
+
+    def _hashed_parts(self) -> list[Any]:
+        added = [self.extension, self.extension.annotations()] if self.is_open else []
+        return [self.base, [*self.replacements.items()], *added]
+
+    def digest(self) -> str:
+        return json_digest([self.name, self.code(), self.sources, self.harmless])
+
+    def imports(self) -> AbstractContextManager[object]:
+        return nullcontext() if self.project is None else self.project.imports()
+
+    def set_order(self) -> SetOrder:
+        with self.imports():
+            functions = self.replacements.values()
+            return self.shipped_set_order or fix_set_order(functions, self.extension.classes)
+
+    def link(
+        self, algorithms: Mapping[str, ModuleType] | None = None, is_symbolic: bool = False
+    ) -> LinkedVariant:
+        """Return the variant's modules. `algorithms` are mutated or instrumented originals."""
+        set_order = SetOrder() if is_symbolic else self.set_order()  # symbols cannot be sorted
+        return LinkedVariant(
+            algorithms or {},
+            self.replacements,
+            self.harmless,
+            self.imports,
+            set_order,
+            is_symbolic,
+            self.definition,
+            self.extension.classes,
+        )
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Carry the user's code along, because an executor may be unable to import it."""
+        if _is_shipping.get():  # the code being shipped names a variant, perhaps its own
+            return object.__new__, (Variant,), vars(self) | {"project": None, "pickles": {}}
+        digest = self.digest()
+        if find_spec("pyspark") is None:  # then the other process is on this machine
+            if self.file is None:
+                raise UsageError(f"sending {self.name} to a worker needs pyspark; pass its file")
+            return reload_variant, (self.file, digest)
+        from roamcheck.checker.cluster.pickling import pickle_object
+
+        if digest not in self.pickles:
+            fields = {key: value for key, value in vars(self).items() if key != "pickles"}
+            fields |= {"project": None, "shipped_code": self.code()}
+            fields["shipped_set_order"] = self.set_order()
+            self.pickles.clear()
+            token = _is_shipping.set(True)
+            try:
+                with self.imports():
+                    self.pickles[digest] = pickle_object(fields)
+            finally:
+                _is_shipping.reset(token)
+        return restore_variant, (digest, self.pickles[digest])
+
+
+_restored: dict[str, Variant] = {}  # the last few, since every job of a sweep brings its variant
+MAX_RESTORED = 16
+
+
+def restore_variant(digest: str, pickled: PickledObject) -> Variant:
+    key = digest + pickled.digest
+    if key not in _restored:
+        if len(_restored) >= MAX_RESTORED:
+            del _restored[next(iter(_restored))]
+        fields, project = pickled.restore()
+        _restored[key] = Variant(**fields | {"project": project})
+        _restored[key].pickles[digest] = pickled
+    return _restored[key]
+
+
+@lru_cache(MAX_RESTORED)
+def reload_variant(file: str, digest: str) -> Variant:
+    loaded = load_variant(file)
+    if loaded.digest() != digest:
+        raise ModelError(f"{file} has changed during the run; start it again")
+    return loaded
+
+
+def variant(
+    base: str | Variant,
+    replace: Mapping[Callable[..., Any], Callable[..., Any]] = {},
+    *,
+    handlers: Mapping[type, Callable[..., Any]] = {},
+    returned: Mapping[type, Callable[..., Any] | None] = {},
+    on_link_down: Callable[..., Any] | None = None,
+    broker: type | None = None,
+    subscriber: type | None = None,
+    subscriber_handlers: Mapping[type, Callable[..., Any]] = {},
+    reroot_migrates: bool | None = None,
+    hops: bool | None = None,
+    always: Iterable[Callable[..., Any]] = (),
+    when_quiescent: Iterable[Callable[..., Any]] = (),
+    name: str | None = None,
+    harmless: Iterable[str] = (),
+) -> Variant:
+    """Return a protocol that differs from `base` in some functions, messages or fields.
+
+    Pass the result as `protocol=`, or assign it to `protocol` in a file and pass `--protocol
+    FILE.py`. In the signatures below, `i` is a broker, `s` a subscriber and `m` a message.
+
+    Args:
+        base: The name of a bundled protocol, or another variant.
+        replace: For a function of the algorithms, one with the same parameters to call instead.
+        handlers: For a new or bundled message class, `(i, z, m, rules) -> Reaction`, where `z` is
+            the sender.
+        returned: For a message class that carries an event, `(i, y, m, rules) -> Reaction`, which
+            is called if `m` did not reach `y`. None for a class that only names an event.
+        on_link_down: `(i, z, rules) -> Broker`, to call instead of the base's when the link to `z`
+            goes down.
+        broker: A subclass of the base's broker, with new fields.
+        subscriber: A subclass of the base's subscriber, with new fields.
+        subscriber_handlers: For a message class, `(s, m, rules) -> ClientReaction`.
+        reroot_migrates: Whether a broker migrates when a merge only reverses its next hop to the
+            leader.
+        hops: Whether timestamps count hops.
+        always: Further invariants.
+        when_quiescent: Further properties of quiescent states.
+        name: What distinguishes the variant in results. The default is the name of its file.
+        harmless: As in `Network`.
+
+    Raises:
+        UsageError: `base` never calls a replaced function, a function has other parameters, or a
+            trace could not store a class.
+    """
+    harmless = (harmless,) if isinstance(harmless, str) else tuple(harmless)
+    replacements: dict[Function, Callable[..., Any]] = {}
+    extension = Extension()
+    if isinstance(base, Variant):
+        extension = base.extension
+        replacements |= base.replacements
+        harmless += base.harmless
+        base = base.base
+    if not isinstance(base, str) or base not in PROTOCOLS:
+        raise UsageError(f"variant: unknown base {base!r}; choose from {', '.join(PROTOCOLS)}")
+    extension = extend(
+        PROTOCOLS[base],
+        extension,
+        replacements,
+        handlers=handlers,
+        returned=returned,
+        subscriber_handlers=subscriber_handlers,
+        on_link_down=on_link_down,
+        broker=broker,
+        subscriber=subscriber,
+        reroot_migrates=reroot_migrates,
+        hops=hops,
+        always=always,
+        when_quiescent=when_quiescent,
+    )
+    if not isinstance(replace, Mapping) or (not replace and extension == Extension()):
+        raise UsageError("variant: expected replace={function of the algorithms: your function}")
+    if name is not None and not (isinstance(name, str) and LABEL.fullmatch(name)):
+        raise UsageError(f"variant: name {name!r} must consist of letters, digits, '-', '_' or '.'")
+    for original, replacement in replace.items():
+        key = replaced_name(base, original)
+        require_same_parameters(".".join(key), original, replacement)
+        replacements[key] = replacement
+    return Variant(base, dict(sorted(replacements.items())), name, harmless, extension)
+
+
+def replaced_name(base: str, function: object) -> Function:
+    """Return the name of a key of `replace`. Raises UsageError unless `base` can call it."""
+    name = function_name(function)
+    if name is None:
+        raise UsageError(
+            f"variant: {getattr(function, '__qualname__', repr(function))} is not a function of the"
+            " algorithms; use one such as roamcheck.spec.algorithms.alg6_bmig.is_closer as the key"
+        )
+    used = used_functions(PROTOCOLS[base])
+    if name not in used:
+        namesakes = sorted(".".join(other) for other in used if other[1] == name[1])
+        users = [p.name for p in PROTOCOLS.values() if name in used_functions(p)]
+        hint = f"replace {' or '.join(namesakes)}" if namesakes else f"vary {' or '.join(users)}"
+        raise UsageError(f"variant: {base} never calls {'.'.join(name)}; {hint}")
+    return name
+
+
+def require_same_parameters(name: str, original: Callable[..., Any], replacement: Any) -> None:
+    """Raise UsageError unless `replacement` accepts every call that `original` gets."""
+    parameters = signature(original).parameters
+    required = [key for key, value in parameters.items() if value.default is value.empty]
+    optional = dict.fromkeys(parameters.keys() - required)
+    try:
+        actual = signature(replacement, follow_wrapped=False)
+    except ValueError:  # a wrapper that is written in C, such as a cache
+        actual = signature(getattr(replacement, "__wrapped__", original))
+    except TypeError:
+        raise UsageError(f"variant: {name} needs a function, got {replacement!r}") from None
+    try:
+        actual.bind(*required)
+        actual.bind(*required, **optional)
+        # Each parameter is bound to the name of the original's parameter in the same position.
+        bound = actual.bind(*parameters).arguments
+        fits = all(key == value or key not in parameters for key, value in bound.items())
+    except TypeError:
+        fits = False
+    if not fits or iscoroutinefunction(replacement) or isasyncgenfunction(replacement):
+        expected = ", ".join([*required, *(f"{k}={parameters[k].default!r}" for k in optional)])
+        raise UsageError(f"variant: the replacement of {name} must be a plain def of ({expected})")
+
+
+def is_variant_file(protocol: object) -> bool:
+    return isinstance(protocol, str) and FILE_TARGET.fullmatch(protocol) is not None
+
+
+def load_variant(target: str) -> Variant:
+    """Import "FILE.py[:NAME]", and return its variant. Raises RoamcheckError."""
+    match = FILE_TARGET.fullmatch(target)
+    assert match is not None
+    file = match[1]
+    project = Project.from_file(file)
+    try:
+        with model_errors(file):
+            members = vars(project.import_model())
+    except UsageError as error:
+        raise UsageError(f"{file}: {error}") from None
+    project.add_dynamic_sources()
+    names = [name for name, value in members.items() if isinstance(value, Variant)]
+    if not names:
+        raise ModelError(
+            f"{file} has no variant: add `protocol = roamcheck.variant(...)`, or start from"
+            " `roamcheck init --variant alg6 FILE.py`"
+        )
+    chosen = match[2] or (names[0] if len(names) == 1 else "protocol")
+    if chosen not in names:
+        raise ModelError(f"{file} has the variants {', '.join(names)}: name one, {file}:NAME")
+    found: Variant = members[chosen]
+    stem = re.sub(r"[^\w.-]", "_", Path(file).stem)
+    is_only = len(names) == 1 or chosen == "protocol"
+    return with_fields(
+        found,
+        label=found.label or (stem if is_only else f"{stem}.{chosen}"),
+        file=target,
+        sources=json_digest(sorted(project.sources.values())),
+        project=project,
+    )
+
+
+def resolve(protocol: ProtocolChoice) -> str | Variant:
+    """Return the name of a bundled protocol, or a variant. Raises RoamcheckError."""
+    protocol = os.fspath(protocol) if isinstance(protocol, os.PathLike) else protocol
+    if isinstance(protocol, str) and is_variant_file(protocol):
+        return load_variant(protocol)
+    if isinstance(protocol, Variant) or (isinstance(protocol, str) and protocol in KNOWN_PROTOCOLS):
+        return protocol
+    raise UsageError(
+        f"unknown protocol {protocol!r}; choose from {', '.join(KNOWN_PROTOCOLS)}, or name the"
+        " FILE.py of a variant"
+    )
+
+
+def split(protocol: ProtocolChoice) -> tuple[str, Variant | None]:
+    """Return the bundled protocol, and the variant of it if there is one."""
+    resolved = resolve(protocol)
+    return (resolved.base, resolved) if isinstance(resolved, Variant) else (resolved, None)

@@ -1,0 +1,389 @@
+"""Assemble a scenario's `Model` from its message, link, move and fault steps."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from roamcheck.model.compiler.execution import Outcome, StepExecution
+from roamcheck.model.compiler.faults.changes import change_steps
+from roamcheck.model.compiler.layout import BUDGET, GROUND, HALF_OPEN, Channel, SlotName
+from roamcheck.model.compiler.steps import Cost, SlotValues
+from roamcheck.model.interface import (
+    Disabled,
+    Footprint,
+    Layout,
+    Model,
+    ReductionHints,
+    Slot,
+    SlotSpec,
+    Step,
+    StepContext,
+    StepKind,
+    Value,
+    extend,
+)
+from roamcheck.model.papers.scenario import MESSAGE_KINDS, Scenario
+from roamcheck.spec.messages import Earlier, Frame, kind
+from roamcheck.spec.properties import PROPERTIES
+from roamcheck.spec.pubsub import Due
+
+from .action import ScenarioAction
+from .budget import MoveCost, ScenarioBudget
+from .commutativity import append_bounds, commute
+from .initial import initial_state
+from .moves import moves, turn
+from .overlay import Overlay
+from .own_properties import bind_own
+from .properties import bind_properties
+from .rounds import HeartbeatRounds, OverlayStep
+from .world import World
+
+# ---- steps -----------------------------------------------------------------------------------
+
+
+def steps(world: World) -> Iterator[Step]:
+    """Yield all steps of the scenario, in a fixed order.
+
+    `return_channels` queue undelivered messages for their sender. On `doubtful_channels` a sender
+    may not know whether its last message arrived. `half_open_ends` can notice a disconnect late. A
+    `framed` protocol acknowledges and retransmits its messages.
+    """
+    for channel in world.channels:
+        yield from world.factory.deliver(channel)
+    for channel in world.return_channels:
+        yield from world.factory.return_message(channel)
+    for channel in world.doubtful_channels:
+        yield from acknowledge(world, channel)
+        yield from doubt(world, channel)
+    for u, v in world.half_open_ends:
+        role = "broker" if u in world.broker else world.client_role(u)
+        yield from world.factory.detect_disconnect((u, v), ((role, u), ("to", v)))
+    for step in overlay_steps(world):
+        yield from action_steps(world, step.action, step.cost, step.only_when_quiescent, step.kind)
+    for channel in world.channels if world.framed else ():
+        yield from retransmit(world, channel)
+    for move, cost, when_quiescent in moves(world):
+        yield from action_steps(world, move, cost, when_quiescent)
+    for channel in world.channels if world.assume.radio != "reliable" else ():
+        yield from lose(world, channel)
+    for channel in world.channels if world.framed and world.scenario.free.repeats else ():
+        yield from retransmit(world, channel, early=True)
+
+
+def overlay_steps(world: World) -> Iterator[OverlayStep]:
+    """Yield the overlay's own steps: heartbeat rounds, or re-rooting after a merge."""
+    if world.scenario.overlay is not None:
+        yield from HeartbeatRounds(world).steps()
+    elif world.protocol.migrate is not None:
+        yield from (OverlayStep(turn(world, b), StepKind.PROTOCOL) for b in world.broker)
+
+
+def action_steps(
+    world: World,
+    move: ScenarioAction,
+    cost: Cost | None,
+    when_quiescent: bool = False,
+    kind: StepKind = StepKind.ENVIRONMENT,
+) -> Iterator[Step]:
+    """Compile a scenario action, such as a crash or a heartbeat, into model steps.
+
+    `cost` charges the scenario's budget. With `when_quiescent`, the steps wait until no node has
+    pending work. `move.max_change` bounds all its effects, and is None if it is never enabled. A
+    world without brokers models only the overlay (the broker topology, in the slot GROUND).
+    """
+    if move.max_change is None:
+        # The action is never enabled, so its effect in any state is the reason why.
+        disabled = Disabled(str(move.effect(world.initial_overlay)), permanent=True)
+        return iter([Step(move.action, move.arguments, kind, lambda slots: disabled)])
+    if not world.broker:
+        return iter([overlay_only_step(world, move, cost, when_quiescent, kind)])
+    # A protocol step `serves` the overlay: it is fair and works off the overlay's pending work. A
+    # client's move may involve any broker to which that client can attach.
+    branches = change_steps(
+        world.factory,
+        move.action,
+        move.arguments,
+        kind,
+        input_slot=move.input_slot,
+        effect=move.effect,
+        cost=cost,
+        serves=GROUND if kind is StepKind.PROTOCOL else None,
+        awaited_ends=move.awaited_ends,
+        deferred_reason=move.deferred_reason,
+        max_accesses=world.change_accesses(
+            move.max_change,
+            () if move.input_slot == GROUND else world.possible_brokers(str(move.input_slot)),
+        ),
+    )
+    return (replace(step, only_when_quiescent=when_quiescent) for step in branches)
+
+
+def overlay_only_step(
+    world: World, move: ScenarioAction, cost: Cost | None, when_quiescent: bool, kind: StepKind
+) -> Step:
+    """Return an action's step in a model that has an overlay but no pub/sub nodes.
+
+    The overlay is the broker topology, held in the slot GROUND. `cost` charges the scenario's
+    budget. With `when_quiescent`, the step waits until nothing else is pending.
+    """
+    ground = world.slot[GROUND]
+
+    def act(slots: StepContext) -> Disabled | None:
+        change = move.effect(slots[ground])
+        if isinstance(change, str):
+            return Disabled(change)
+        slots[ground] = change.environment
+        return None
+
+    slot_cost = None if cost is None else (world.slot[BUDGET], cost)
+    # `serves` names the slot whose pending work a protocol step performs.
+    serves = ground if kind is StepKind.PROTOCOL else None
+    footprint = Footprint(reads=(ground,))
+    return Step(
+        move.action,
+        move.arguments,
+        kind,
+        act=act,
+        footprint=footprint,
+        cost=slot_cost,
+        serves=serves,
+        only_when_quiescent=when_quiescent,
+    )
+
+
+def acknowledge(world: World, channel: Channel) -> Iterator[Step]:
+    """Yield the step in which a channel's sender learns that its last message was handled.
+
+    It exists only under the assumption in-flight = doubtful.
+    """
+    u, z = channel
+    slot = ("in doubt", *channel)
+    ends = (("from", z), ("to", u))
+    # Dequeuing the message from the "in doubt" slot is the whole effect.
+    learn = lambda slots, _: iter([Outcome({}, {})])  # noqa: E731
+    yield from world.factory.make_steps(
+        "acknowledge", ends, StepKind.PROTOCOL, learn, takes=slot, serves=slot
+    )
+
+
+def doubt(world: World, channel: Channel) -> Iterator[Step]:
+    """Yield the step in which a sender treats an already handled message as undelivered.
+
+    Under the assumption in-flight = doubtful, this happens if the link fails before the
+    acknowledgement.
+    """
+    u, z = channel
+
+    def act(slots: SlotValues, head: Any) -> Iterator[Outcome | Disabled]:
+        if slots[u].linked(z):
+            yield Disabled(f"{u} has lost its link to {z}")
+            return
+        # `head` is the message in doubt. u's handler gets it back as if z had never seen it.
+        execution = StepExecution(world, slots)
+        execution.call(u, "returned", z, head)
+        yield from (after.outcome() for after in execution.deliver_synchronous())
+
+    ends = (("from", z), ("to", u))
+    slot = ("in doubt", *channel)
+    yield from world.factory.make_steps(
+        "doubt",
+        ends,
+        StepKind.PROTOCOL,
+        act,
+        accesses=world.handler_accesses(u),
+        takes=slot,
+        serves=slot,
+    )
+
+
+def retransmit(world: World, channel: Channel, early: bool = False) -> Iterator[Step]:
+    """Yield the step in which u resends the frames that v has not acknowledged.
+
+    `timeout` needs a loss and an empty link. The `early` variant, `repeat`, is a premature timeout.
+    """
+    u, v = channel
+    reverse = channel[::-1]
+
+    def act(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
+        execution = StepExecution(world, slots)
+        # `line` is u's link-layer state for v. A loss sets its `due` flag, and `Due` below clears
+        # it.
+        line = slots[u].line(v)
+        is_pending = line.unacknowledged if early else line.due
+        if not is_pending or (u not in world.broker and not slots[u].linked(v)):
+            reason = f"{u} waits for {v} to acknowledge something"
+            yield Disabled(reason if early else f"something on the link from {u} to {v} was lost")
+        # HALF_OPEN flags a link failure that u has not noticed. Reasons state the unmet condition.
+        elif slots.get((HALF_OPEN, *channel)):
+            yield Disabled(f"the link between {u} and {v} is up")
+        elif not early and (slots[channel] or slots[reverse]):
+            yield Disabled(f"no message is in flight between {u} and {v}")
+        else:
+            execution.call(u, "timeout", v)
+            if not early:
+                execution.call(u, "noted", Due(v, False))
+            yield execution.outcome()
+
+    action = "repeat" if early else "timeout"
+    ends = (("from", u), ("to", v))
+    kind, cost = (
+        (StepKind.LOSS, MoveCost(free_budget="repeats")) if early else (StepKind.PROTOCOL, None)
+    )
+    reads: list[SlotName] = [u, (HALF_OPEN, *channel)] if early else [u, channel, (v, u)]
+    serves = None if early else u
+    yield from world.factory.make_steps(
+        action, ends, kind, act, accesses=(reads, [channel]), serves=serves, cost=cost
+    )
+
+
+def lose(world: World, channel: Channel) -> Iterator[Step]:
+    """Yield the step that loses the head of a channel.
+
+    Under radio = detected, a sending broker learns of the loss. On an acknowledged link, the loss
+    arms the retransmission timer.
+    """
+    u, v = channel
+    # The kinds of message that may be lost; empty means all. A `framed` protocol acknowledges and
+    # retransmits, so it needs no report of a loss.
+    lossy = world.assume.lossy
+    is_reported = world.assume.radio == "detected" and u in world.broker and world.protocol.queues
+    is_reported = is_reported and not world.framed
+
+    def act(slots: SlotValues, head: Any) -> Iterator[Outcome | Disabled]:
+        # Frame and Earlier are wrappers; `lossy` refers to the message inside.
+        inner = head.message if isinstance(head, Frame | Earlier) else head
+        message_kind = kind(inner)
+        if message_kind not in MESSAGE_KINDS and world.protocol.carries_event(inner):
+            message_kind = "PUB"  # or else a scenario that loses events would lose none
+        # HALF_OPEN flags a link failure that u has not noticed. Reasons state the unmet condition.
+        if slots.get((HALF_OPEN, *channel)):
+            yield Disabled(f"the link between {u} and {v} is up")
+        elif lossy and message_kind not in lossy:
+            yield Disabled(f"{message_kind} may be lost")
+        else:
+            execution = StepExecution(world, slots)
+            if world.framed:
+                # If an acknowledgement is lost, its receiver is the one that must resend.
+                sender, other = channel if isinstance(head, Frame) else channel[::-1]
+                execution.call(sender, "noted", Due(other, True))
+            elif is_reported:
+                execution.return_to_sender(u, v, head)
+            yield from (after.outcome() for after in execution.deliver_synchronous())
+
+    reads: list[SlotName] = [u, v] if world.framed else []  # either end's timer may be armed
+    appends: list[SlotName] = []
+    if is_reported:
+        reads, appends = world.handler_accesses(u)
+    # The slots read, and those appended to. "back" queues messages that return to u.
+    accesses = [(HALF_OPEN, *channel), *reads], [("back", *channel), *appends]
+    ends = (("from", u), ("to", v))
+    cost = MoveCost(free_budget="losses")
+    yield from world.factory.make_steps(
+        "lose", ends, StepKind.LOSS, act, accesses=accesses, takes=channel, cost=cost
+    )
+
+
+# ---- the model -----------------------------------------------------------------------------------
+
+
+def slot_label(world: World, name: SlotName) -> str:
+    """Return a slot's name as traces store it.
+
+    A name is a node, a channel (sender, receiver), a triple (tag, node, peer), GROUND for the
+    overlay, or the budget. HALF_OPEN tags a link failure that the node has not noticed, and "back"
+    its undelivered messages.
+    """
+    match name:
+        case str():
+            return name
+        case (u, v):
+            return f"{u}→{v}"
+        case (tag, u, v) if tag == HALF_OPEN:
+            return f"fallen {u}–{v}"
+        case (tag, u, v):
+            return f"{'returned' if tag == 'back' else tag} {u}→{v}"
+    return "(overlay)" if name == GROUND else "(environment)"
+
+
+def append_function(world: World, name: SlotName) -> Callable[..., Value]:
+    """Return the function that appends to a slot.
+
+    Appending to a node, whose name is a string, calls its handlers. An "in doubt" slot keeps only
+    the last delivered message, until its sender learns that it arrived. The rest are FIFO queues.
+    """
+    if isinstance(name, str):
+        return partial(world.append_to_node, name)
+    return partial(keep_latest_event, world) if name[0] == "in doubt" else extend
+
+
+def is_idle(world: World, slot: Slot, value: Value) -> bool:
+    """Return whether a slot holds no pending work.
+
+    A queue (tuple) must be empty, and a disconnect flag (bool) clear. A node is busy only if its
+    protocol retransmits (`framed`) and a retransmission is due.
+    """
+    if isinstance(value, Overlay):
+        return value.idle
+    if isinstance(value, tuple | bool):
+        return not value
+    return not (world.framed and world.names[slot] in world.nodes and has_armed_timer(value))
+
+
+def is_budget_spent(world: World, values: tuple[Value, ...]) -> bool:
+    """Return whether every listed move has fired and every mandatory budget is used up."""
+    (budget,) = values
+    assert isinstance(budget, ScenarioBudget)
+    fired = len(budget.fired) == len(world.scenario.moves)
+    return fired and budget.spent(world.rules.readings.losses_left)
+
+
+def build(world: World, properties: Collection[str] | None = None) -> Model:
+    """Return the transition system with the named properties (default: all that apply)."""
+    all_steps = tuple(steps(world))
+    own = (each.name for each in world.protocol.properties)
+    names = (*PROPERTIES, *own) if properties is None else tuple(properties)
+    return Model(
+        name=world.scenario.name,
+        layout=Layout(
+            tuple(
+                SlotSpec(slot_label(world, name), append_function(world, name))
+                for name in world.names
+            )
+        ),
+        initial_states=(initial_state(world),),
+        steps=all_steps,
+        properties=(*bind_properties(world, names), *bind_own(world, names)),
+        idle=partial(is_idle, world),
+        budget=(world.budget,),
+        spent=partial(is_budget_spent, world),
+        hints=ReductionHints(
+            dynamic_footprints=world.factory.dynamic_footprints,
+            append_bounds=append_bounds(world, all_steps),
+            commute=partial(commute, world),
+        ),
+        # Fairness does not force a node to notice a failed link, which these slots flag.
+        unfair_slots=frozenset(world.slot[HALF_OPEN, *channel] for channel in world.half_open_ends),
+        bound=period_bound(world.scenario),
+    )
+
+
+def period_bound(scenario: Scenario) -> str | None:
+    """Describe the scenario's limit on heartbeat periods, if it has one."""
+    periods = 0 if scenario.overlay is None else scenario.overlay.periods
+    return f"the first {periods} periods" if periods else None
+
+
+def has_armed_timer(value: Any) -> bool:
+    """Return whether a node's local state has a retransmission pending."""
+    # A broker has a link-layer state (a "line") for each peer, and a client has only one.
+    if hasattr(value, "lines"):
+        return any(line.due for _, line in value.lines)
+    return hasattr(value, "line") and value.line.due
+
+
+def keep_latest_event(world: World, value: Value, messages: tuple[Any, ...]) -> Value:
+    """Return the message that awaits acknowledgement: the last one, if it carries an event."""
+    return messages[-1:] if world.protocol.carries_event(messages[-1]) else ()

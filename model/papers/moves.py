@@ -1,0 +1,387 @@
+"""The moves of a scenario: client actions, link failures, migrations, merges and crashes.
+
+Each move reads one slot, the overlay or a client, and returns a `Change`. The nodes' handlers do
+the rest.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import combinations, permutations
+
+from roamcheck.model.compiler.layout import GROUND
+from roamcheck.model.network import Change, PermanentReason
+from roamcheck.model.papers.scenario import ScenarioMove
+from roamcheck.spec.messages import BrokerId, FilterId
+from roamcheck.spec.pubsub import ANEW, Wish
+
+from .action import ScenarioAction, ends_to_await
+from .bounds import may_attach, may_come_up, may_lose_link, may_merge, possible_parents
+from .budget import MoveCost
+from .overlay import Overlay
+from .rounds import HeartbeatRounds
+from .world import World
+
+
+def moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost, bool]]:
+    """Yield scripted, then unscripted environment actions: (action, cost, needs quiescence)."""
+    for move in world.scenario.moves:
+        # A listed attach also ends the subscriber's free client move, if it is on one.
+        attaching = (move.subscriber or "") if move.do == "attach" else ""
+        action = listed_action(world, move)
+        arguments = (*action.arguments, ("move", move.id))
+        cost = MoveCost(move.id, move.after, stops_roaming=attaching)
+        yield replace(action, arguments=arguments), cost, move.when == "quiescent"
+    for action, cost in free_moves(world):
+        yield action, cost, False
+
+
+def listed_action(world: World, move: ScenarioMove) -> ScenarioAction:
+    """Return the action of a move that the scenario lists."""
+    client = move.subscriber or move.publisher
+    broker = move.broker
+    to = move.to
+    match move.do:
+        case "publish":
+            return publish(world, str(move.event))
+        case "subscribe" | "unsubscribe":
+            return change_filter(move.do, str(client), str(move.filter))
+        case "attach":
+            return attach(world, str(client), BrokerId(str(to)), move.replay)
+        case "detach":
+            return detach(world, str(client))
+        case "link-up" | "link-down":
+            assert move.link is not None
+            u, v = map(BrokerId, move.link)
+            has_heartbeats = world.scenario.overlay is not None
+            # With heartbeats, the move changes radio range. Otherwise it can only be a link-down.
+            return (
+                HeartbeatRounds(world).link_move(move.do, u, v)
+                if has_heartbeats
+                else link_down(world, u, v)
+            )
+        case "migrate":
+            return migrate(world, BrokerId(str(broker)), BrokerId(str(to)))
+        case "merge":
+            return merge(world, BrokerId(str(broker)), BrokerId(str(to)))
+    # The only remaining kind of move.
+    return crash(world, BrokerId(str(broker)), volatile=move.state == "volatile")
+
+
+def free_moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost]]:
+    """Yield each unscripted environment action that the `[free]` table allows, with its cost.
+
+    Events that a listed move publishes are left out.
+    """
+    budgets = world.scenario.free
+    pairs = list(permutations(world.broker, 2))
+    reserved = {move.event for move in world.scenario.moves}
+    if budgets.publish:
+        for event in world.scenario.events:
+            if event.name not in reserved:
+                yield publish(world, event.name), MoveCost(free_budget="publish")
+    yield from free_subscriber_moves(world)
+    if budgets.link_failures:
+        for u, v in combinations(world.broker, 2):
+            if v in world.linkable[u]:
+                yield link_down(world, u, v), MoveCost(free_budget="link-failures")
+    if budgets.broker_moves:
+        yield from (
+            (migrate(world, b, to), MoveCost(free_budget="broker-moves")) for b, to in pairs
+        )
+    if budgets.link_changes:
+        yield from HeartbeatRounds(world).free_link_moves()
+    if budgets.merges:
+        yield from ((merge(world, b, to), MoveCost(free_budget="merges")) for b, to in pairs)
+    brokers = [BrokerId(b) for b in world.scenario.brokers]
+    if budgets.crashes:
+        yield from (
+            (crash(world, b, volatile=False), MoveCost(free_budget="crashes")) for b in brokers
+        )
+    if budgets.volatile_crashes:
+        yield from (
+            (crash(world, b, volatile=True), MoveCost(free_budget="volatile-crashes"))
+            for b in brokers
+        )
+
+
+def free_subscriber_moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost]]:
+    """Yield the unscripted actions of subscribers, with their costs.
+
+    A client move is charged when the subscriber detaches, and the attach that follows is free.
+    """
+    budgets = world.scenario.usable_budgets()
+    late = world.scenario.late_subscribers()
+    for s in world.subscriber:
+        if budgets.client_moves:
+            yield detach(world, s), MoveCost(free_budget="client-moves", starts_roaming=s)
+        if budgets.client_moves or s in late:
+            for b in world.broker:
+                yield attach(world, s, b), MoveCost(stops_roaming=s, is_late=s in late)
+        for do in ("subscribe", "unsubscribe"):
+            if getattr(budgets, do):
+                for f, _ in world.scenario.filters:
+                    yield change_filter(do, s, f), MoveCost(free_budget=do)
+
+
+# ---- clients -------------------------------------------------------------------------------------
+
+
+def detached_reason(world: World, client: str) -> str:
+    """Return the unmet condition of a move that needs the client to be attached.
+
+    It is permanent if the client can never attach again.
+    """
+    reason = f"{client} is attached"
+    return reason if may_attach(world.scenario, client) else PermanentReason(reason)
+
+
+def publish(world: World, event: str, by: str | None = None) -> ScenarioAction:
+    """Return the action in which the event's publisher, or client `by`, hands it to its broker.
+
+    `effect` receives the publisher's current links. `max_change` bounds all possible effects. The
+    publisher defers an event that it has already published.
+    """
+    p = by or next(e.publisher for e in world.scenario.events if e.name == event)
+    change = Change(tells=((p, event),))
+    return ScenarioAction(
+        action="publish",
+        arguments=(("publisher", p), ("event", event)),
+        input_slot=p,
+        effect=lambda links: change if links else detached_reason(world, p),
+        max_change=change,
+        deferred_reason=PermanentReason(f"{event} has not been published yet"),
+    )
+
+
+def change_filter(do: str, s: str, f: str) -> ScenarioAction:
+    """Return the action in which subscriber s adds or drops filter f.
+
+    `do` is "subscribe" or "unsubscribe". A detached subscriber changes only its own state.
+    """
+    change = Change(tells=((s, Wish(do, FilterId(f))),))
+    reason = f"{s} {'does not want' if do == 'subscribe' else 'wants'} {f}"
+    arguments = (("subscriber", s), ("filter", f))
+    return ScenarioAction(
+        action=do,
+        arguments=arguments,
+        input_slot=s,
+        effect=lambda links: change,
+        max_change=change,
+        deferred_reason=reason,
+    )
+
+
+def attach(world: World, c: str, b: BrokerId, replay: bool | None = None) -> ScenarioAction:
+    """Return the action in which client c connects to broker b and reacts, in one step.
+
+    `replay` says whether a subscriber wants its missed events; None uses the configured default.
+    """
+    wanted = world.rules.readings.replay != "unwanted" if replay is None else replay
+    # The third item reaches the client's `opened` handler, where ANEW declines the replay.
+    change = Change(opens=((c, b, None if wanted else ANEW),))
+    return ScenarioAction(
+        action="attach",
+        arguments=((world.client_role(c), c), ("to", b)),
+        input_slot=c,
+        effect=lambda links: f"{c} is detached" if links else change,
+        max_change=change,
+        awaited_ends=((b, c),),
+    )
+
+
+def detach(world: World, c: str) -> ScenarioAction:
+    """detach(c): the client's link goes down.
+
+    `effect` receives the brokers to which the client is linked. `falls` lists the links that go
+    down, and `max_change` bounds all possible effects.
+    """
+    return ScenarioAction(
+        action="detach",
+        arguments=((world.client_role(c), c),),
+        input_slot=c,
+        effect=lambda links: (
+            Change(falls=tuple((c, b) for b in links)) if links else detached_reason(world, c)
+        ),
+        max_change=Change(falls=tuple((c, b) for b in world.possible_brokers(c))),
+    )
+
+
+# ---- the overlay ---------------------------------------------------------------------------------
+
+
+def link_down(world: World, u: BrokerId, v: BrokerId) -> ScenarioAction:
+    """Return the action in which the overlay link between brokers u and v fails.
+
+    Either end may notice first. If the two can never be linked, `max_change` is None and the action
+    is never enabled.
+    """
+    down = f"the link {u}–{v} is up"
+    down = down if may_come_up(world.scenario, u, v) else PermanentReason(down)
+
+    def effect(overlay: Overlay) -> Change | str:
+        return (
+            Change(cuts=((u, v),), environment=overlay.without_link(u, v))
+            if overlay.is_up(u, v)
+            else down
+        )
+
+    max_change = Change(cuts=((u, v),)) if v in world.linkable[u] else None
+    return ScenarioAction(
+        action="link-down",
+        arguments=(("link", f"{u}–{v}"),),
+        input_slot=GROUND,
+        effect=effect,
+        max_change=max_change,
+    )
+
+
+def migrate(world: World, b: BrokerId, to: BrokerId) -> ScenarioAction:
+    """Return the action in which broker b leaves its parent, if linked, and joins `to`.
+
+    b cannot join its own subtree ("branch"). Under the reading merges = wait, it also waits while
+    moving would make two unfinished merges overlap. `max_change` bounds all possible effects.
+    """
+
+    def effect(overlay: Overlay) -> Change | str:
+        # `old` is None if b has lost its parent link, whereas `parent` remembers that broker.
+        old = overlay.follows(b)
+        parent = overlay.parent(b)
+        if old == to:
+            return f"{to} is not the parent of {b} already"
+        if to in overlay.branch(b):
+            return f"{to} is not in the branch of {b}"
+        if world.rules.readings.merges == "wait" and overlay.would_cross(b, to):
+            return f"no other merge is still turning next hops where {to} is"
+        # An opened link is (the broker that moves, its new parent, its former parent).
+        opens = ((b, to, parent),)
+        detached = overlay if old is None else overlay.without_link(b, old)
+        return Change(
+            falls=() if old is None else ((b, old),),
+            opens=opens,
+            environment=detached.after_migration(b, to),
+        )
+
+    parents = (
+        other for other in possible_parents(world.scenario, b, world.linkable[b]) if other != to
+    )
+    max_change = Change(falls=tuple((b, old) for old in parents), opens=((b, to, None),))
+    awaited_ends = ends_to_await(world, b, to)
+    return ScenarioAction(
+        action="migrate",
+        arguments=(("broker", b), ("to", to)),
+        input_slot=GROUND,
+        effect=effect,
+        max_change=max_change,
+        awaited_ends=awaited_ends,
+    )
+
+
+def merge(world: World, u: BrokerId, v: BrokerId) -> ScenarioAction:
+    """merge(u, v): a link joins two components.
+
+    u, on the side whose leader yields, migrates to v. Later `turn` steps reverse the next hops on
+    the path to its old leader.
+    """
+    # The unmet condition. If no link can go down, components never split again.
+    joined = f"{u} and {v} are in different components"
+    joined = joined if may_lose_link(world.scenario) else PermanentReason(joined)
+
+    def effect(overlay: Overlay) -> Change | str:
+        if v in overlay.component(u):
+            return joined
+        both = {*overlay.component(u), *overlay.component(v)}
+        # Under merges = wait, an unfinished merge in either component blocks this one.
+        if world.rules.readings.merges == "wait" and any(
+            path[0] in both for path in overlay.turning
+        ):
+            return "no earlier merge is still turning next hops there"
+        # `turning` holds, for each unfinished merge, the path whose next hops must be reversed.
+        path = overlay.path_to_leader(u)
+        after = overlay.with_link(u, v).with_parent(u, v)
+        after = replace(after, turning=(*overlay.turning, *((path,) if len(path) > 1 else ())))
+        # An opened link is (the broker that moves, its new parent, its former parent).
+        return Change(opens=((u, v, overlay.parent(u)),), environment=after)
+
+    max_change = Change(opens=((u, v, None),))
+    awaited_ends = ends_to_await(world, u, v)
+    return ScenarioAction(
+        action="merge",
+        arguments=(("broker", u), ("to", v)),
+        input_slot=GROUND,
+        effect=effect,
+        max_change=max_change,
+        awaited_ends=awaited_ends,
+    )
+
+
+def crash(world: World, b: BrokerId, volatile: bool) -> ScenarioAction:
+    """crash(b): all its links go down at once.
+
+    A durable crash keeps its state. A volatile one clears it, along with its undelivered messages.
+
+    `falls` lists the links that go down, and `forgets` the nodes that lose their state.
+    `max_change` bounds all possible effects.
+    """
+    # An overlay that is maintained by heartbeats must also drop its radio links.
+    if world.scenario.overlay is not None:
+        return HeartbeatRounds(world).crash(b, volatile)
+    forgets = (b,) if volatile else ()
+    clients = world.visitors[b]
+
+    def effect(overlay: Overlay) -> Change:
+        neighbours = overlay.neighbours(b)
+        after = overlay
+        for n in neighbours:
+            after = after.without_link(b, n)
+        after = after.with_parent(b, None) if volatile else after
+        falls = tuple((b, z) for z in (*clients, *neighbours))
+        return Change(falls=falls, environment=after, forgets=forgets)
+
+    max_change = Change(
+        falls=tuple((b, z) for z in (*clients, *world.linkable[b])), forgets=forgets
+    )
+    arguments = (("broker", b), ("state", "volatile" if volatile else "durable"))
+    return ScenarioAction(
+        action="crash",
+        arguments=arguments,
+        input_slot=GROUND,
+        effect=effect,
+        max_change=max_change,
+        awaited_ends=ends_to_await(world, b),
+    )
+
+
+def turn(world: World, b: BrokerId) -> ScenarioAction:
+    """Return the action that points broker b's next hop at the new leader after two trees merge.
+
+    Depending on the `reroot` option, b also runs the migration algorithm.
+    """
+    # The ablation "reroot-is-nothing" drops the rule that reversing a link is not a migration.
+    migrates = world.protocol.reroot_migrates and world.rules.readings.reroot == "every-changed-hop"
+    migrates |= "reroot-is-nothing" in world.rules.readings.removed
+    reason = "the heartbeat of a new leader has reached its neighbour"
+    reason = reason if may_merge(world.scenario) else PermanentReason(reason)
+
+    def effect(overlay: Overlay) -> Change | str:
+        turns = overlay.next_turns()
+        if b not in turns:
+            return reason
+        # `follows` runs the migration over an existing link: (broker, new parent, old parent).
+        return Change(
+            follows=((b, turns[b], overlay.parent(b)),) if migrates else (),
+            environment=overlay.after_turn(b),
+        )
+
+    # `max_change` only bounds the slots accessed, which depend on b alone. The two parents are
+    # placeholders. Without merges it is None: the action is never enabled.
+    follows = ((b, b, None),) if migrates else ()
+    max_change = Change(follows=follows) if may_merge(world.scenario) else None
+    return ScenarioAction(
+        action="turn",
+        arguments=(("broker", b),),
+        input_slot=GROUND,
+        effect=effect,
+        max_change=max_change,
+    )

@@ -1,0 +1,335 @@
+"""A scenario as a network: brokers and clients are the nodes, the overlay is the environment.
+
+The slots hold the papers' local states, which a step wraps as nodes (`spec/pubsub.py`). Steps
+execute as they do for user-defined networks. This module supplies the slot layout, the papers'
+assumptions about links, and tight footprints.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from types import ModuleType
+from typing import Any
+
+from roamcheck.model.compiler.execution import StepExecution
+from roamcheck.model.compiler.layout import (
+    BUDGET,
+    GROUND,
+    HALF_OPEN,
+    Accesses,
+    Channel,
+    Inputs,
+    LinkPolicy,
+    NodeLayout,
+    SlotName,
+    has_tag,
+)
+from roamcheck.model.compiler.steps import StepFactory
+from roamcheck.model.network import Change
+from roamcheck.model.papers.scenario import Assumptions, Scenario
+from roamcheck.model.papers.scenario.data import BROKERS_APART
+from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.interface import LATER
+from roamcheck.spec.filters import matches
+from roamcheck.spec.messages import (
+    BrokerId,
+    Earlier,
+    EventId,
+    FilterId,
+    PublisherId,
+    SubscriberId,
+)
+from roamcheck.spec.own import OwnProperty
+from roamcheck.spec.protocols import OVERLAY, Protocol
+from roamcheck.spec.pubsub import Gone, Party, family, party
+from roamcheck.spec.readings import Readings
+
+from .bounds import may_crash, possible_links, possible_visitors
+from .heartbeats import initial_ground
+
+
+def effective_assumptions(assume: Assumptions, protocol: Protocol) -> Assumptions:
+    """Return the assumptions with defaults resolved.
+
+    A protocol without queues cannot keep returned messages, so it loses everything in flight.
+    """
+    in_flight = (assume.in_flight or "returned") if protocol.queues else "lost"
+    return replace(assume.with_world_defaults(), in_flight=in_flight)
+
+
+class World(NodeLayout):
+    """A scenario under a protocol, readings and assumptions.
+
+    `algorithms` replaces the published ones by a changed copy. With `is_variant` it has a user's
+    code, to which nothing applies that is known about the published handlers.
+    """
+
+    calls_start = False
+
+    def __init__(
+        self,
+        scenario: Scenario,
+        protocol: Protocol,
+        readings: Readings,
+        assume: Assumptions | None = None,
+        algorithms: Mapping[str, ModuleType] | None = None,
+        is_variant: bool = False,
+    ) -> None:
+        self.scenario = scenario
+        self.algorithms = algorithms
+        self.is_variant = is_variant
+        self.protocol = protocol
+        self.assume = assume = effective_assumptions(assume or scenario.assume, protocol)
+        # A model of only the overlay has no pub/sub brokers.
+        brokers = [BrokerId(b) for b in scenario.brokers if protocol.name != OVERLAY]
+        subscribers = [SubscriberId(s.name) for s in scenario.subscribers]
+        publishers = [PublisherId(p.name) for p in scenario.publishers]
+        # By event, the filters that it matches.
+        matching = {
+            EventId(event.name): frozenset(
+                FilterId(name) for name, f in scenario.filters if matches(f, event.attributes)
+            )
+            for event in scenario.events
+        }
+        lost = assume.in_flight == "lost"
+        # What all nodes of the protocol share, including its rules and algorithms.
+        self.family = family(
+            protocol.name,
+            matching,
+            subscribers,
+            publishers,
+            readings,
+            algorithms,
+            returns=not lost,
+            at_once=assume.client_links == "instant",
+        )
+        self.rules = self.family.rules
+        self.acts = self.family.acts
+        # `instant`: client links deliver within the sending step. `detects_separately`: each end of
+        # a link notices a failure in its own step.
+        self.instant = assume.client_links == "instant"
+        self.detects_separately = assume.notice != "together"
+        # Two kinds of link layer: `framed` links acknowledge and retransmit messages, and with
+        # `in_custody` a subscriber returns a receipt for each event.
+        self.framed = self.family.framed
+        self.in_custody = self.family.in_custody
+        self.layered = self.framed or self.in_custody
+        if self.layered and (protocol.subscriber or protocol.subscriber_handlers):
+            raise UsageError("a subscriber of your own cannot have acknowledged links or custody")
+        # By broker, the brokers that it may ever link to, and the clients that may ever attach.
+        self.linkable = possible_links(scenario)
+        self.visitors = possible_visitors(scenario)
+
+        self.initial_overlay = initial_ground(scenario)
+
+        nodes: dict[str, None] = dict.fromkeys([*brokers, *subscribers, *publishers])
+        client_channels: list[Channel] = [
+            end for b in brokers for c in self.visitors[b] for end in ((c, b), (b, c))
+        ]
+        policy = LinkPolicy(
+            is_fifo=True,
+            synchronous=frozenset(client_channels if self.instant else ()),
+            returns_in_flight=not lost and not self.layered,  # a link layer tracks them itself
+        )
+        link_slots = self.link_slots(brokers, subscribers, client_channels)
+        super().__init__(nodes, [GROUND, BUDGET, *nodes, *link_slots], policy)
+        # Without branching it caches nothing, so it never compares the symbolic values of a proof.
+        self.factory = StepFactory(self)
+
+        self.outgoing_channels: dict[str, list[Channel]] = {
+            b: [channel for channel in self.channels if channel[0] == b] for b in brokers
+        }
+        self.doubtful_channels = [c for c in self.channels if ("in doubt", *c) in self.slot]
+        self.return_slots = [name for name in link_slots if has_tag(name, "back", "in doubt")]
+
+        # Slot indices, by role.
+        self.overlay = self.slot[GROUND]
+        self.budget = self.slot[BUDGET]
+        self.broker = {b: self.slot[b] for b in brokers}
+        self.subscriber = {s: self.slot[s] for s in subscribers}
+        self.publisher = {p: self.slot[p] for p in publishers}
+        self.event_source: dict[str, int] = {
+            c: self.slot[c] for c in (*publishers, *scenario.publishing_subscribers())
+        }
+        self.channel = {channel: self.slot[channel] for channel in self.channels}
+        self.returned = {channel: self.slot["back", *channel] for channel in self.return_channels}
+
+    def link_slots(
+        self,
+        brokers: Sequence[BrokerId],
+        subscribers: Sequence[SubscriberId],
+        client_channels: Sequence[Channel],
+    ) -> list[tuple[str, ...]]:
+        """Return the channels and their bookkeeping slots, in the order of the state vector.
+
+        A channel is (sender, receiver). A "back" slot queues undelivered messages for their sender.
+        A HALF_OPEN slot flags a link failure that this end has not noticed. `client_channels` lists
+        both directions of every possible client link. With `instant`, those are synchronous and
+        need no slot.
+        """
+        assume = self.assume
+        visits = [(c, b) for b in brokers for c in self.visitors[b]]
+        broker_channels: list[Channel] = [(u, v) for u in brokers for v in self.linkable[u]]
+        channels = [*broker_channels]
+        receivers = (*brokers, *subscribers)
+        if not self.instant:  # a publisher receives only acknowledgements of frames
+            channels += [c for c in client_channels if self.framed or c[1] in receivers]
+        from_brokers = [channel for channel in channels if channel[0] in brokers]
+        returnable = [*from_brokers]
+        # The link ends (node, peer) that can notice a failure late. BROKERS_APART limits them to
+        # links between brokers. A client's end is late only if its broker crashes.
+        half_open = broker_channels if self.detects_separately else []
+        if self.detects_separately and assume.notice != BROKERS_APART:
+            half_open = [(u, v) for u in brokers for v in (*self.linkable[u], *self.visitors[u])]
+            half_open += [(c, b) for c, b in visits if may_crash(self.scenario, b)]
+            returnable += [(b, c) for c, b in visits if c in subscribers and self.instant]
+        returns_later = assume.bounce == "later" and self.protocol.queues
+        # An "in doubt" slot keeps the last handled message until its sender learns that it arrived.
+        # A link layer tracks that itself.
+        is_doubtful = assume.in_flight == "doubtful" and not self.layered
+        return [
+            *channels,
+            *(("back", *channel) for channel in returnable if returns_later),
+            *(("in doubt", *channel) for channel in from_brokers if is_doubtful),
+            *((HALF_OPEN, *end) for end in half_open),
+        ]
+
+    def broker_names(self) -> frozenset[BrokerId]:
+        """Return what a well-formed state or message may call a broker."""
+        return frozenset(self.broker)
+
+    def possible_brokers(self, client: str) -> tuple[BrokerId, ...]:
+        """Return the brokers to which a client may ever attach."""
+        return tuple(b for b, visitors in self.visitors.items() if client in visitors)
+
+    def client_role(self, client: str) -> str:
+        return "subscriber" if client in self.subscriber else "publisher"
+
+    # ---- nodes -----------------------------------------------------------------------------------
+
+    def wrap_node(self, name: SlotName, value: Any) -> Any:
+        """Wrap a broker's or client's local state as a node; other slots are unchanged."""
+        return party(value, self.family) if name in self.nodes else value
+
+    def unwrap_node(self, value: Any) -> Any:
+        """Return the local state inside a node wrapper (`Party`); other values are unchanged."""
+        return value.own if isinstance(value, Party) else value
+
+    def has_handler(self, name: str, method: str) -> bool:
+        """Every node handles every message, except that publishers receive only on framed links."""
+        return name not in self.publisher or self.framed
+
+    def begin_step(self, values: Mapping[SlotName, Any]) -> StepExecution:
+        return StepExecution(self, values)
+
+    def react(
+        self, node_name: str, state: Any, event: str, arguments: Inputs, connection: int = 0
+    ) -> tuple[tuple[Any, Any], ...]:
+        """Call a handler directly: the bundled nodes are deterministic and need no validation.
+
+        `event` names the handler. The result has one (new state, sends) pair, or none if the
+        handler defers the event by returning LATER. A handler that sends nothing may return the
+        state alone.
+        """
+        result = getattr(state, event)(*arguments)
+        if result is LATER:
+            return ()
+        return (result if type(result) is tuple else (result, ()),)
+
+    def decide(self, own: OwnProperty, arguments: tuple[Any, ...]) -> bool | str:
+        """Call a variant's property. Only True means that it holds."""
+        return self.acts.properties[own.name](arguments)[0]
+
+    def timers(self, state: Any) -> Mapping[str, float]:
+        return state.timers()  # type: ignore[no-any-return]
+
+    def restarted_state(self, name: str, state: Any, origin: object = None) -> Any:
+        return state.restart()
+
+    def is_returnable(self, message: Any) -> bool:
+        """Return whether an undelivered message goes back to its broker; only events can."""
+        return self.protocol.queues and self.protocol.carries_event(message)
+
+    def after_graceful_close(self, message: Any) -> Any:
+        """Return a message in flight as it will arrive after its link was closed.
+
+        With the option old-link = numbered, control messages are marked for the receiver to
+        discard.
+        """
+        numbered = self.rules.readings.old_link == "numbered"
+        kept = not numbered or self.protocol.carries_event(message) or isinstance(message, Earlier)
+        # `Earlier` is that mark. Events and messages that already have it stay as they are.
+        return message if kept else Earlier(message)
+
+    def volatile_slots(self, name: str) -> list[SlotName]:
+        """Return the slots of the messages that were due to return to a crashed broker."""
+        # Each slot is (tag, sender, receiver).
+        return [(tag, u, v) for tag, u, v in self.return_slots if u == name]
+
+    def half_open_notes(self, node_name: str, other: str) -> list[Any]:
+        """Return the ghost update of a broker whose synchronous subscriber has left unnoticed."""
+        is_unreachable = self.instant and other in self.subscriber
+        return [("noted", Gone(SubscriberId(other)))] if is_unreachable else []
+
+    # ---- footprints ------------------------------------------------------------------------------
+
+    def broker_accesses(self, b: str, may_query: bool = False) -> Accesses:
+        """Return the slots that broker b's handlers access. `may_query`: subscribers may reply.
+
+        A subscriber on a synchronous link is read only if it can reply; otherwise it is appended
+        to.
+        """
+        subscribers = [c for c in self.visitors[BrokerId(b)] if c in self.subscriber]
+        may_reply = may_query or self.in_custody or self.is_variant
+        answering = subscribers if self.instant and may_reply else []
+        recipients = subscribers if self.instant else []
+        return [b, *answering], [*self.outgoing_channels[b], *recipients]
+
+    def handler_accesses(self, node_name: str, sender: str | None = None) -> Accesses:
+        """Return the slots that a node may read and append to for a message from `sender`.
+
+        A client can only reply to the sender. A broker can send on all its channels. If the sender
+        publishes events, the broker also records at each subscriber which events it is owed.
+        """
+        if node_name not in self.broker:
+            return [node_name], [(node_name, sender)] if sender is not None else []
+        reads, appends = self.broker_accesses(
+            node_name, may_query=self.protocol.sends_unsolicited_filters and sender in self.broker
+        )
+        return reads, [*appends, *(self.subscriber if sender in self.event_source else ())]
+
+    def change_accesses(self, change: Change, move_input: Any = None) -> Accesses:
+        """Return the slots that a change may access. `move_input` holds a moving client's links."""
+        # The link ends (node, peer) that notice a failure in this step, and in a later one.
+        # HALF_OPEN flags an unnoticed failure, and "back" queues messages that return to their
+        # sender.
+        now, later = self.split_by_detection(change.falls, change.cuts)
+        reads: list[SlotName] = [(HALF_OPEN, *channel) for channel in (*now, *later)]
+        reads += [end for pair in change.meets for end in pair]
+        now += [end for u, v in change.parts for end in ((u, v), (v, u))]
+        appends: list[SlotName] = [("back", *channel) for channel in now]
+        appends += [
+            node_name for node_name, other in later if self.half_open_notes(node_name, other)
+        ]
+        reads += [name for channel in now for name in (channel[0], channel)]
+        reads += [name for actor in change.forgets for name in (actor, *self.volatile_slots(actor))]
+        reads += [to for _, to, _ in change.opens]
+        # The nodes whose handlers may send, each with the brokers that it reaches if it is a
+        # client. Over a synchronous (`instant`) link, that broker's handler runs in this step too.
+        senders: list[tuple[str, Any]] = [
+            (node_name, ()) for node_name, _ in now if node_name in self.broker
+        ]
+        senders += [(actor, (to,)) for actor, to, _ in (*change.opens, *change.follows)]
+        senders += [(to, move_input) for to, _ in change.tells]
+        for actor, others in senders:
+            if actor in self.broker:
+                accesses = [self.broker_accesses(actor)]
+            elif self.instant:
+                reads += [(HALF_OPEN, actor, b) for b in others]
+                accesses = [self.handler_accesses(b, actor) for b in others]
+            else:
+                accesses = [([], [(actor, b) for b in others])]
+            reads += [actor, *(name for read_slots, _ in accesses for name in read_slots)]
+            appends += [name for _, other in accesses for name in other]
+        return reads, appends

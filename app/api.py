@@ -13,7 +13,7 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Never, TypedDict, Unpack, cast, overload
 
-from roamcheck.checker import loader, recordings
+from roamcheck.checker import recordings
 from roamcheck.checker.core.results.result import PropertyName, Result
 from roamcheck.checker.core.support.extras import install_hint
 from roamcheck.checker.core.support.options import (
@@ -35,6 +35,7 @@ from roamcheck.checker.questions.question import (
     property_names,
 )
 from roamcheck.checker.questions.question import Sizes as Sizes
+from roamcheck.checker.targets import LOAD_OPTIONS
 from roamcheck.nodes.errors import EngineSetupError, UsageError
 
 from .keywords import CheckCall, HuntCall, SearchCall, SweepCall, takes_options
@@ -430,7 +431,7 @@ def reject_keywords(function: str, names: Sequence[str]) -> None:
         return
     name = names[0]
     # Parameters and assumptions are keywords of `load`, so point the caller there.
-    if name in loader.LOAD_OPTIONS:
+    if name in LOAD_OPTIONS:
         hint = f"write {function}(load(target, {name}=...))"
     else:
         hint = f"see help(roamcheck.{function})"

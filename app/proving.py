@@ -18,8 +18,9 @@ from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.gate import NOT_STRICT, Gate, warnings_json
 from roamcheck.checker.core.wording.closing import closing_text
-from roamcheck.checker.loader import Target, split_options, takes_params
+from roamcheck.checker.loader import Target
 from roamcheck.checker.proofs.acyclic.answers import BOUNDED, PROVED, VIOLATED, ModelProof, Verdict
+from roamcheck.checker.targets import split_options, takes_params
 from roamcheck.model.acyclic import no_hop_warning
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.notices import Code, Notice

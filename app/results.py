@@ -21,8 +21,8 @@ from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.core.verdicts.verdict import Unconfirmed
 from roamcheck.checker.core.wording.closing import outcome_lines
-from roamcheck.checker.loader import takes_params
 from roamcheck.checker.questions.question import Question
+from roamcheck.checker.targets import takes_params
 from roamcheck.nodes.errors import RoamcheckError
 
 from . import report

@@ -22,7 +22,7 @@ ROOT = Path(__file__).parent.parent
 sys.path.insert(0, str(ROOT / "tests"))
 
 from roamcheck.checker.papers.enumeration.generator import enumerate_scenarios  # noqa: E402
-from roamcheck.checker.papers.enumeration.space import (
+from roamcheck.checker.papers.enumeration.space import (  # noqa: E402
     DEFAULT_KINDS,
     EnumerationBounds,
     ScenarioSize,

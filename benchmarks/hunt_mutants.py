@@ -23,7 +23,7 @@ from roamcheck.checker.papers.mutants import MUTANTS, Kill, Mutant, apply, proto
 from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.spec.readings import NAMED_SETS, PHOENIX
 
-FILE = Path(__file__).parent.parent / "checker" / "pubsub" / "kills.toml"
+FILE = Path(__file__).parent.parent / "checker" / "papers" / "kills.toml"
 STEP_FAILED = "step-failed"
 # readings that some mutants need and no named set contains
 EXTRA_READINGS = ("printed matching=first-broker", "printed replay=unwanted")

@@ -11,9 +11,9 @@ from typing import Any
 
 from roamcheck import check
 from roamcheck.checker.core.verdicts.verdict import Violated
-from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.papers.config import ScenarioConfig, make_config
 from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.model.papers.scenario import Scenario
 from roamcheck.spec.readings import PHOENIX
 
@@ -37,7 +37,7 @@ def row_config(key: str) -> ScenarioConfig:
 
 def row_of(key: str) -> dict[str, Any]:
     """Return the state count and the lengths of the shortest counterexamples."""
-    result = check(scenario_system(row_config(key)), reduce=False)
+    result = check(ScenarioSystem(row_config(key)), reduce=False)
     assert result.stats.complete
     return {
         "states": result.stats.states,

@@ -9,31 +9,24 @@ The code for scenarios is imported on demand, which shortens the start-up.
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, TypeAlias, TypedDict, Unpack
 
-from roamcheck.model.network import ALL, Network
-from roamcheck.model.worlds import WORLDS
+from roamcheck.model.network import Network
 from roamcheck.nodes.class_caches import forget_classes
 from roamcheck.nodes.errors import UsageError
 
-from .core.loading.projects import FILE_TARGET
-from .core.networks.loading import LocatedTarget, load_network, without_unset
-from .core.storage.files import exists
-from .core.support.options import require_integer, require_known
+from .core.networks.loading import load_network
 from .core.system.system import System
+from .targets import is_python, network_overrides, split_options
 
 if TYPE_CHECKING:
     from roamcheck.model.papers.scenario import Scenario
 
-    from .papers.config import ScenarioConfig
     from .papers.variants.variant import ProtocolChoice
 
 Target: TypeAlias = "Network | Callable[..., Network] | Scenario | System | str | os.PathLike[str]"
 """What names a model. `load` lists the forms of the string."""
-
-MODULE_TARGET = re.compile(r"(?=.*[.:])([^\W\d]\w*(?:\.[^\W\d]\w*)*)(?::(\w+))?")
 
 
 class ScenarioOptions(TypedDict, total=False):
@@ -46,9 +39,6 @@ class ScenarioOptions(TypedDict, total=False):
     repeats: int | None
     periods: int | None
     mutant: str | None
-
-
-LOAD_OPTIONS = ("params", "world", "losses", *ScenarioOptions.__annotations__)
 
 
 def load(
@@ -105,56 +95,6 @@ def load(
     return configure_scenario(read_scenario(target), file, params, split_radio(overrides | options))
 
 
-def split_options(
-    params: object, world: str | None, losses: object, scenario: Mapping[str, Any]
-) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Return the options of `load` that are set: those for any model, and those for scenarios."""
-    require_known("load", scenario, LOAD_OPTIONS)
-    if world not in (None, *WORLDS):
-        raise UsageError(f"unknown world {world!r}; choose from {', '.join(WORLDS)}")
-    if params is not None and not isinstance(params, Mapping):
-        raise UsageError(f"params must be a mapping from names to values, got {params!r}")
-    return without_unset({"world": world, "losses": losses}), without_unset(scenario)
-
-
-def network_overrides(
-    params: object = None, world: str | None = None, losses: Any = None, **scenario: Any
-) -> dict[str, Any]:
-    """Return the keywords of `Network` that the options of `load` replace. Raises UsageError."""
-    overrides, options = split_options(params, world, losses, scenario)
-    # Every remaining option is for scenarios. An assumption is reported by its own name.
-    if rejected := [*(options.pop("assumptions", None) or ()), *options]:
-        raise UsageError(
-            f"--{rejected[0]} applies only to TOML scenarios; configure a network with"
-            " Network(...) or --set"
-        )
-    # ALL (unlimited losses) is infinity, the only non-integer allowed.
-    if isinstance(losses, Mapping):
-        overrides["losses"] = dict(losses)  # an empty one counts too
-    elif losses != ALL:
-        require_integer("losses", losses, 0)
-    return overrides
-
-
-def is_python(target: object) -> bool:
-    """Return whether a target denotes a Python network, and not a TOML scenario or data file.
-
-    A `LocatedTarget` is one whose Python project is already known.
-    """
-    if not isinstance(target, str):
-        return isinstance(target, Network) or callable(target)
-    if isinstance(target, LocatedTarget):
-        return True
-    # A file name such as "ring.toml" also has the form of a dotted module name.
-    is_data = target.endswith((".toml", ".jsonl", ".json")) or exists(target)
-    return bool(FILE_TARGET.fullmatch(target) or (MODULE_TARGET.fullmatch(target) and not is_data))
-
-
-def takes_params(target: object) -> bool:
-    """Return whether `--set` applies to the target."""
-    return is_python(target)
-
-
 def require_scenario(target: str, feature: str) -> None:
     """Raise UsageError unless `feature`, which is specific to the papers, applies to `target`."""
     if is_python(target):
@@ -162,13 +102,6 @@ def require_scenario(target: str, feature: str) -> None:
             f"{feature} applies only to the published protocols and their TOML scenarios, not to"
             f" {target}"
         )
-
-
-def scenario_system(config: ScenarioConfig, **fields: Any) -> System:
-    """Return the system of a scenario that is already configured."""
-    from .papers.system import ScenarioSystem
-
-    return ScenarioSystem(config, **fields)
 
 
 def read_scenario(target: object) -> Scenario:

@@ -22,7 +22,8 @@ from .core.system.system import System
 from .core.traces.stored.folder import read_header
 from .core.traces.trace import Trace, TraceStep
 from .core.verdicts.failures import NO_EXCEPTION
-from .loader import Target, is_python, load
+from .loader import Target, load
+from .targets import is_python
 
 if TYPE_CHECKING:
     from .core.traces.stored.network_reader import NetworkRecording

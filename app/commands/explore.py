@@ -19,10 +19,11 @@ from roamcheck.app.options import (
     warn_of_params,
 )
 from roamcheck.app.restart import restart_for_trace
-from roamcheck.checker import loader, recordings
+from roamcheck.checker import recordings
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.papers.scenario_files import bundled_scenarios
+from roamcheck.checker.targets import takes_params
 from roamcheck.nodes.errors import UsageError
 
 # How many states are searched for counterexamples to link to.
@@ -64,7 +65,7 @@ def explore(
     from roamcheck.app.pages.explorer import file_digests
     from roamcheck.app.pages.server import serve
 
-    if loader.takes_params(subject) or subject.endswith(".toml") or subject in bundled_scenarios():
+    if takes_params(subject) or subject.endswith(".toml") or subject in bundled_scenarios():
         reject_options(["model"], f"applies only to a trace, and {subject} is a model")
     trace = None
     is_trace = model is not None or recordings.is_trace(subject)

@@ -26,12 +26,12 @@ from roamcheck.checker.core.support.facts import Fact, as_fact
 from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.verdicts.ending import Command, Ending
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.loader import takes_params
 from roamcheck.checker.probability.analysis import probability_of
 from roamcheck.checker.probability.rates import parse_losses, rates_by_label
 from roamcheck.checker.probability.result import ProbabilityTable
 from roamcheck.checker.questions.checks import Check
 from roamcheck.checker.questions.question import BOTH_WORLDS
+from roamcheck.checker.targets import takes_params
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import UsageError
 

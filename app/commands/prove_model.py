@@ -22,8 +22,8 @@ from roamcheck.checker.core.verdicts.ending import Command
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.gate import Gate
 from roamcheck.checker.hunts.networks.search import GraphResult
-from roamcheck.checker.loader import takes_params
 from roamcheck.checker.papers.variants.variant import Variant
+from roamcheck.checker.targets import takes_params
 
 
 def is_model(target: str) -> bool:

@@ -33,7 +33,7 @@ from roamcheck.checker.core.traces.stored.recording import Recording
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.core.wording.display import display_heading, display_violation
-from roamcheck.checker.loader import takes_params
+from roamcheck.checker.targets import takes_params
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 from roamcheck.nodes.quoting import printable

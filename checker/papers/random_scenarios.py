@@ -1,7 +1,7 @@
 """Generate small random scenarios: a broker tree, client placements and budgets of free moves.
 
 This is `--generate` as released in 0.2.0. Command lines with a seed rely on its exact sequence of
-choices. `explorer/enumeration/drawing.py` draws the scenarios of all others.
+choices. `enumeration/drawing.py` draws the scenarios of all others.
 """
 
 from __future__ import annotations

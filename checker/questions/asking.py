@@ -16,6 +16,7 @@ from roamcheck.checker.core.support.options import (
     require_choice,
 )
 from roamcheck.checker.core.system.system import System
+from roamcheck.checker.targets import takes_params
 from roamcheck.nodes.errors import UsageError
 
 from .entries import KINDS, Entry
@@ -189,7 +190,7 @@ def sweep_kind(targets: Sequence[Any], given: Mapping[str, Any]) -> str:
             raise UsageError(f"{ONE_MODEL}; name one Python model that has a Program")
         return "DeviationSweep"
     if is_python_model:
-        if len(targets) > 1 and not all(map(loader.takes_params, targets)):
+        if len(targets) > 1 and not all(map(takes_params, targets)):
             raise UsageError(
                 "a Python model can be swept only with other Python files or functions"
             )
@@ -207,4 +208,4 @@ def sweep_kind(targets: Sequence[Any], given: Mapping[str, Any]) -> str:
 
 def is_python_or_loaded(target: object) -> bool:
     path = os.fspath(target) if isinstance(target, os.PathLike) else target
-    return isinstance(target, System) or loader.takes_params(path)
+    return isinstance(target, System) or takes_params(path)

@@ -21,13 +21,14 @@ from .world import World
 Values = tuple[Any, ...]
 SubscriberPredicate = Callable[[p.View, Subscriber], Violation | None]
 
+# Where several fail at once in a hunt, the first leads: a lost event matters more than its cause.
 SUBSCRIBER_PREDICATES: dict[str, SubscriberPredicate] = {
-    "routing-converged": p.routing_converged,
-    "no-routing-loop": p.no_routing_loop,
-    "no-stranded-event": p.no_stranded_event,
     "delivered": p.delivered,
-    "hop-count-exact": p.hop_count_exact,
     "eventual-delivery": p.delivered,
+    "no-stranded-event": p.no_stranded_event,
+    "no-routing-loop": p.no_routing_loop,
+    "routing-converged": p.routing_converged,
+    "hop-count-exact": p.hop_count_exact,
 }
 NOTHING_DUE = "no event was due to an attached subscriber"
 PROPERTY_KINDS = {

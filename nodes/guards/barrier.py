@@ -64,9 +64,11 @@ T = TypeVar("T")
 #
 # Only these parts of the checker use files, threads or processes themselves.
 IO_MODULES = (
-    *("roamcheck.app", "roamcheck.checker.loader", "roamcheck.checker.recordings"),
+    "roamcheck.app",
+    *(f"roamcheck.checker.{name}" for name in ("loader", "recordings", "targets")),
     *(f"roamcheck.checker.{name}" for name in ("cluster", "explorer", "logs", "sweeps")),
     "roamcheck.checker.distributed_search",
+    *(f"roamcheck.checker.papers.{name}" for name in ("enumeration", "reach")),
     *(f"roamcheck.checker.core.{name}" for name in ("check", "dispatch", "engines", "loading")),
     *(f"roamcheck.checker.core.{name}" for name in ("storage", "support", "traces")),
 )

@@ -50,7 +50,7 @@ BOUNDS = "brokers components subscribers publishers filters events moves overlay
 BOUNDS += " unordered where overlapping-filters"
 COMMAND, CHECKER = "roamcheck.app.commands", "roamcheck.checker"
 SESSION = f"{CHECKER}.cluster.session.spark_session"
-ENUMERATOR = {f"{CHECKER}.explorer.enumeration.generator.estimate": f"{BOUNDS} yes"}
+ENUMERATOR = {f"{CHECKER}.papers.enumeration.generator.estimate": f"{BOUNDS} yes"}
 ENUMERATE = "--enumerate --brokers 2 --moves 0"
 SHORT = "--set lasts=10 --set publishes=8"
 
@@ -89,7 +89,7 @@ LOSSY = {
 }
 CONSISTENT = {"--events 2": "publishers", "--kinds client-move": "leaders"}
 CONSISTENT["--filters 2"] = "overlapping-filters"
-NODES = f"{CHECKER}.pubsub.system.ScenarioDeployment.node_configs"
+NODES = f"{CHECKER}.papers.system.ScenarioDeployment.node_configs"
 SERVER = "roamcheck.app.pages.server.serve"
 FORMS = [
     *forms_for_both_inputs(
@@ -191,7 +191,9 @@ FORMS = [
         values="--property one-next-hop --filters MODEL --mutant rp16-1-l2-not-stored --peers 2",
         refused="set peers graph strict accept traces",
         warned="all-scenarios",
-        reaches={f"{CHECKER}.proofs.prover.Prover.prove": "reading readings property mutant"},
+        reaches={
+            f"{CHECKER}.papers.proofs.prover.Prover.prove": "reading readings property mutant"
+        },
     ),
     Form(
         "prove --filters hot-and-cold",

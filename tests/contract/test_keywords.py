@@ -12,7 +12,8 @@ import pytest
 
 from roamcheck.app import api
 from roamcheck.app.testing import engines, fixture, pytest_plugin
-from roamcheck.checker.loader import LOAD_OPTIONS, ScenarioOptions
+from roamcheck.checker.loader import ScenarioOptions
+from roamcheck.checker.targets import LOAD_OPTIONS
 from roamcheck.nodes.errors import UsageError
 from roamcheck.simulator.timing import Timing
 from support.contract import ENGINE, MODELS, MUTANT, SAMPLER, observe
@@ -181,3 +182,7 @@ def test_roamcheck_flag_collects_scenarios_without_expectations(request, monkeyp
     for flag in (False, True):
         monkeypatch.setattr(request.config.option, "roamcheck", flag)
         assert bool(pytest_plugin.pytest_collect_file(MODELS["scenario"], request.session)) is flag
+
+
+def test_load_takes_each_option_of_scenarios():
+    assert {*LOAD_OPTIONS} == {"params", "world", "losses", *ScenarioOptions.__annotations__}

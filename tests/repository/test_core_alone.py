@@ -8,8 +8,8 @@ import pytest
 
 FEATURES = [
     *(f"checker.{name}" for name in ("cluster", "explorer", "logs", "probability", "proofs")),
-    *(f"checker.{name}" for name in ("pubsub", "spark", "sweeps")),
-    *("programs", "pubsub", "server", "simulator", "model.pubsub", "model.scenario", "spec"),
+    *(f"checker.{name}" for name in ("papers", "distributed_search", "sweeps")),
+    *("programs", "pubsub", "server", "simulator", "model.papers", "spec"),
 ]
 MODEL = """
 from roamcheck import Inject, Network, Node

@@ -44,6 +44,7 @@ MAY_READ_FILES = {"nodes/analysis/origins.py"}  # asks an installer's RECORD who
 IMPORTED_IN = {  # the only places that may import each library
     "z3": (
         "checker/proofs/",
+        "checker/papers/proofs/",
         "checker/papers/reach/",
         "checker/papers/enumeration/",
         "checker/papers/solver.py",
@@ -77,40 +78,21 @@ CORE = [
 HUNT = ["monitors", "execution", "scheduler", "coverage", "counterexamples"]
 SWEEPS = ["stores", "runners", "plans", "report"]
 # The other parts of checker/, and those that each may import besides the core.
+ENGINES = {"cluster", "explorer", "graphs", "hunts", "probability", "scopes", "targets"}
 FEATURES = {
-    "cluster": set(),
-    "probability": set(),
-    "pubsub": {"cluster"},
-    "loader": {"pubsub"},
-    "recordings": {"loader", "pubsub"},
-    "explorer": {"loader", "pubsub"},
-    "graphs": set(),
-    "hunts": {"explorer", "graphs", "loader", "pubsub"},
-    "scopes": {"graphs", "hunts", "pubsub"},
+    # These serve every protocol, and know none of the papers'.
+    **{name: set() for name in ("cluster", "explorer", "graphs", "probability", "targets")},
+    "hunts": {"explorer", "graphs", "targets"},
+    "scopes": {"graphs", "hunts"},
+    "proofs": {"graphs", "hunts"},
     "logs": {"explorer"},
-    "proofs": {"explorer", "graphs", "hunts", "loader", "pubsub"},
+    "papers": {"cluster", "explorer", "hunts", "scopes"},
+    # These take either kind of input.
+    "loader": {"papers", "targets"},
+    "recordings": {"loader", "papers", "targets"},
     "distributed_search": {"cluster", "loader"},
-    "questions": {
-        "explorer",
-        "graphs",
-        "hunts",
-        "loader",
-        "probability",
-        "pubsub",
-        "scopes",
-        "distributed_search",
-    },
-    "sweeps": {
-        "cluster",
-        "explorer",
-        "graphs",
-        "hunts",
-        "loader",
-        "probability",
-        "pubsub",
-        "scopes",
-        "distributed_search",
-    },
+    "questions": {*ENGINES, "distributed_search", "loader", "papers"},
+    "sweeps": {*ENGINES, "distributed_search", "loader", "papers"},
 }
 MAY_PRINT = {"app/report.py", "app/output.py", "app/cli.py", "app/_parent/__main__.py"}
 MAY_PRINT |= {"checker/core/support/forks.py"}  # only flushes what has been printed
@@ -226,21 +208,25 @@ def checker_order_violations(file: str, tree: ast.AST) -> Iterator[str]:
             forbidden = [*FEATURES.keys() - FEATURES[part] - {part}]
             if part == "sweeps" and (folder := Path(file).parts[2]) in SWEEPS:
                 forbidden += [f"sweeps.{name}" for name in SWEEPS[SWEEPS.index(folder) + 1 :]]
-            if part == "hunts":  # its two kinds share only what is above their folders
-                kinds = {"networks", "scenarios"} - {Path(file).parts[2]}
-                forbidden += [f"hunts.{kind}" for kind in kinds]
+            if part == "papers":  # the two kinds share only what is above `networks/`
+                forbidden += ["hunts.networks", "scopes.networks"]
+            if part == "hunts":
+                forbidden += ["hunts.networks"] * (Path(file).parts[2] != "networks")
                 if (folder := Path(file).parent.name) in HUNT:
                     forbidden += [f"hunts.networks.{n}" for n in HUNT[HUNT.index(folder) + 1 :]]
         case _:
             return
+    packages = [f"roamcheck.checker.{name}" for name in forbidden]
+    if Path(file).parts[1] in ("explorer", "hunts", "proofs", "scopes"):
+        packages += "roamcheck.model.papers", "roamcheck.spec"
     for module in imports(tree, package_of(file)):
-        if within(module, *(f"roamcheck.checker.{name}" for name in forbidden)):
+        if within(module, *packages):
             yield f"{file} imports {module}"
 
 
 def input_kind_violations(file: str, tree: ast.AST) -> Iterator[str]:
     """Only the loader may tell the kinds of input apart with `is_python`."""
-    if file not in (LOADER, "checker/recordings.py") and re.search(
+    if file not in (LOADER, "checker/recordings.py", "checker/targets.py") and re.search(
         r"\bis_python\b", ast.unparse(tree)
     ):
         yield f"{file} mentions is_python"
@@ -397,7 +383,9 @@ def test_no_tracked_file_contains_a_machine_path() -> None:
         (print_violations, "spec/state.py", "print()"),
         (print_violations, "checker/core/search/reference.py", "from sys import stderr"),
         (print_violations, "checker/core/results/replay.py", "click.echo('')"),
-        (checker_order_violations, "checker/core/check.py", "from .. import pubsub"),
+        (checker_order_violations, "checker/core/check.py", "from .. import papers"),
+        (checker_order_violations, "checker/hunts/search.py", "from .. import papers"),
+        (checker_order_violations, "checker/scopes/ladder.py", "import roamcheck.model.papers"),
         (
             checker_order_violations,
             "checker/core/presenter/export.py",
@@ -442,7 +430,7 @@ def test_architecture_rule_rejects_a_violating_source(
             "from pathlib import Path\ntext = open(name)",
         ),
         (print_violations, "app/report.py", "print()"),
-        (checker_order_violations, LOADER, "from .pubsub import system"),
+        (checker_order_violations, LOADER, "from .papers import system"),
         (checker_order_violations, "checker/papers/system.py", "from . import labels"),
         (
             checker_order_violations,

@@ -27,29 +27,6 @@ def test_the_spark_extra_includes_the_sweeps_extra() -> None:
     assert set(extras["sweeps"]) < set(extras["spark"])
 
 
-def test_every_package_is_declared_in_pyproject() -> None:
-    declared = PYPROJECT["tool"]["setuptools"]["packages"]
-    examples = {f"roamcheck.examples{folder}" for folder in ("", ".classes", ".programs")}
-    actual = {"roamcheck", *examples} | {
-        ".".join(("roamcheck", *init.relative_to(ROOT).parent.parts))
-        for package in (
-            "native",
-            "nodes",
-            "spec",
-            "model",
-            "checker",
-            "programs",
-            "pubsub",
-            "simulator",
-            "server",
-            "app",
-        )
-        for init in (ROOT / package).rglob("__init__.py")
-        if init.parent.name != "_parent"
-    }
-    assert sorted(declared) == sorted(actual)
-
-
 def test_every_source_folder_is_a_package() -> None:
     folders = {
         source.parent

@@ -2,10 +2,10 @@
 
 from roamcheck.checker.core.results.recorded import replay_recording
 from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.loader import scenario_system
+from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.papers.trace_format import ScenarioRecording
 
 
 def replay_parsed(recording: ScenarioRecording) -> Trace:
     """Replay the recording in the system that its header describes."""
-    return replay_recording(scenario_system(recording.header.config()), recording)
+    return replay_recording(ScenarioSystem(recording.header.config()), recording)

@@ -32,6 +32,7 @@ from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.core.verdicts.gate import Gate
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.questions.checks import Exhaustive
+from roamcheck.checker.targets import takes_params
 from roamcheck.nodes.errors import RoamcheckError, UsageError
 
 if TYPE_CHECKING:  # the prover imports Z3, which is optional
@@ -148,7 +149,7 @@ def prove(
     Exit code: 0 all proved, 1 violated, 2 bad input, 3 undecided (not inductive, changed handlers,
     a bound without --peers, or out of time), 130 interrupted.
     """
-    if any(map(loader.takes_params, protocols)) and scenario is None:
+    if any(map(takes_params, protocols)) and scenario is None:
         from roamcheck.app.commands.prove_model import is_model, prove_models
 
         if models := [*filter(is_model, protocols)]:

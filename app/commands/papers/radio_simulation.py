@@ -23,6 +23,7 @@ from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.papers.config import make_config
 from roamcheck.checker.papers.mutants import apply
 from roamcheck.checker.papers.provenance import found_with
+from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.papers.variants.variant import Variant, is_variant_file, load_variant
 from roamcheck.model.papers.scenario import to_toml
 from roamcheck.nodes.errors import ModelError, RoamcheckError, UsageError
@@ -379,7 +380,7 @@ def diagnose(
             config = make_config(
                 scenario, protocol=protocol, reading=readings.as_dict(base), properties=(prop,)
             )
-            result = api.check(loader.scenario_system(config), max_states=MAX_STATES, reduce=False)
+            result = api.check(ScenarioSystem(config), max_states=MAX_STATES, reduce=False)
             if (trace := result[prop].trace) is not None:
                 toml = folder / f"{stem}.toml"
                 path = folder / f"{stem}.jsonl"

@@ -19,9 +19,9 @@ from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.core.verdicts.gate import Gate
 from roamcheck.checker.core.verdicts.verdict import ExitCode
-from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.papers.provenance import other_protocol
 from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.questions.samples import Reach
 from roamcheck.nodes.errors import RoamcheckError
 
@@ -105,7 +105,7 @@ def reach_one(name: str, question: Reach, reporter: Reporter, folder: str | None
 
 
 def ending_of(result: ReachResult, path: Path | None) -> Ending:
-    system = scenario_system(result.config)
+    system = ScenarioSystem(result.config)
     title, *assumed = system.heading()
     tried = f"{result.solutions:,} tried, of which {result.replayed:,} ran unchanged"
     return Ending(

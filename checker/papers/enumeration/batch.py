@@ -18,9 +18,9 @@ from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.verdicts.verdict import ExitCode, Violated
-from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.papers.causes import Cause, CauseFinder
 from roamcheck.checker.papers.config import ScenarioConfig
+from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.model.papers.scenario import Scenario
 from roamcheck.nodes.notices import Code, Notice
 from roamcheck.spec.properties import is_required
@@ -75,7 +75,7 @@ def check_scenario(scenario: Scenario, task: BatchOptions, finder: CauseFinder) 
         fingerprint_bits=task.fingerprint_bits,
         audit=AUDIT_STEPS,
     )
-    result = check_system(scenario_system(config, mutant=task.mutant), options=options)
+    result = check_system(ScenarioSystem(config, mutant=task.mutant), options=options)
     if result.stats.interrupted:
         raise KeyboardInterrupt
     verdicts = []

@@ -24,7 +24,11 @@ from roamcheck.model.papers.own_properties import (
     make_net,
     violation_of,
 )
-from roamcheck.model.papers.properties import subscriber_predicate, universe_of
+from roamcheck.model.papers.properties import (
+    SUBSCRIBER_PREDICATES,
+    subscriber_predicate,
+    universe_of,
+)
 from roamcheck.model.papers.world import World
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec import properties as p
@@ -39,15 +43,7 @@ from .steps import Slots
 from .suspects import ArrowCount, RouteComparison
 
 Rows = tuple[Any, ...]  # of one of a broker's tables
-# Where several fail in one state, the first leads: a lost event matters more than its cause.
-AT_REST = (
-    "delivered",
-    "eventual-delivery",
-    "no-stranded-event",
-    "no-routing-loop",
-    "routing-converged",
-    "hop-count-exact",
-)
+AT_REST = tuple(SUBSCRIBER_PREDICATES)
 MAX_KNOWN_ROWS = 1 << 15
 MAX_BATCH = 64  # of calls to a property; their arguments, even whole networks, exist at once
 NEVER_AT_REST = ("eventual-quiescence", "eventual-delivery")

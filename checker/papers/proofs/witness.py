@@ -11,11 +11,11 @@ from types import ModuleType
 
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.papers.config import ScenarioConfig, make_config
 from roamcheck.checker.papers.mutants import apply
 from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.papers.solver import Undecided
+from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.papers.variants.variant import Variant
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
 from roamcheck.model.papers.scenario import Scenario
@@ -118,7 +118,7 @@ def find_state_violations(
     config: ScenarioConfig, mutant: str | None
 ) -> tuple[dict[str, Witness], int]:
     """Return a violation or raising step for each property that has one, and the states seen."""
-    system = scenario_system(config, mutant=mutant)
+    system = ScenarioSystem(config, mutant=mutant)
     options = EngineOptions(max_states=MAX_STATES, first=len(config.properties) == 1)
     result = check_system(system, options=options)
     if result.stats.interrupted:

@@ -11,8 +11,8 @@ from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.results.replay import Execution, build_trace
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.verdict import ExitCode, Holds, Progress, Violated
-from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.papers.config import ScenarioConfig
+from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.model.interface import Model
 
 from .conditions import parse_condition, steps_until_reached, with_monitor
@@ -105,7 +105,7 @@ def witness_trace(
     config: ScenarioConfig, model: Model, steps: tuple[int, ...], engine: str, seed: int
 ) -> Trace:
     """Replay `steps` and return them as a trace."""
-    return build_trace(scenario_system(config), model, Execution(steps), engine=engine, seed=seed)
+    return build_trace(ScenarioSystem(config), model, Execution(steps), engine=engine, seed=seed)
 
 
 def as_record(result: ReachResult, path: Path | None) -> dict[str, Any]:

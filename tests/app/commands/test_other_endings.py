@@ -101,10 +101,10 @@ def test_the_last_screen_has_the_verdict_and_a_command_that_runs(
         (RADIO, "app.commands.papers.radio_simulation.advance"),
         (f"probability {RELAY}", "checker.probability.search.LossSearch.explore_layer"),
         ("prove simple-routing", "checker.proofs.symbolic.Oracle.start_path"),
-        (ENUMERATE, "checker.explorer.enumeration.batch.check_scenario"),
+        (ENUMERATE, "checker.papers.enumeration.batch.check_scenario"),
         (
             f"{REACH} 'a BMIG of b4 is in flight when b3 migrates'",
-            "checker.explorer.reach.query.reach",
+            "checker.papers.reach.query.reach",
         ),
         (COST, "app.costs.batches"),
         (GENERATE, "app.api.search"),

@@ -15,8 +15,8 @@ from hypothesis import strategies as st
 
 from roamcheck import check
 from roamcheck.checker.core.results.replay import Execution, build_trace
-from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.papers.trace_format import (
     ARGUMENTS,
     FORMAT,
@@ -53,7 +53,7 @@ def traces(case: str) -> dict[str, ScenarioRecording]:
     """Return the counterexamples of a case, by property."""
     name, options = CASES[case]
     config = ideal_config(load_scenario(name), **options)
-    result = check(scenario_system(config), engine="reference")
+    result = check(ScenarioSystem(config), engine="reference")
     return {name: record(config, trace) for name, trace in result.traces.items()}
 
 
@@ -141,7 +141,7 @@ def test_trace_file_has_the_expected_header_and_step_fields() -> None:
 
 def test_execution_without_a_violation_round_trips_through_the_trace_format() -> None:
     config = ideal_config(load_scenario("figure-1a"))
-    system, model = scenario_system(config), config.model()
+    system, model = ScenarioSystem(config), config.model()
     first = next(index for index, step in enumerate(model.steps) if step.action == "link-down")
     trace = record(
         config, build_trace(system, model, Execution((first,)), engine="by hand", seed=7)
@@ -161,7 +161,7 @@ def test_build_trace_rejects_a_disabled_step() -> None:
     config = ideal_config(load_scenario("figure-1a"))
     model = config.model()
     with pytest.raises(ReplayMismatch, match=r"step 1, deliver.* cannot fire; .* is not empty"):
-        build_trace(scenario_system(config), model, Execution((0,)), engine="by hand")
+        build_trace(ScenarioSystem(config), model, Execution((0,)), engine="by hand")
 
 
 def test_trace_format_lists_the_arguments_of_every_action() -> None:
@@ -479,7 +479,7 @@ def test_build_trace_rejects_a_property_that_holds() -> None:
     config = ideal_config(load_scenario("figure-1a"))
     with pytest.raises(ReplayMismatch, match="delivered holds at its end"):
         build_trace(
-            scenario_system(config), config.model(), Execution(), "delivered", engine="by hand"
+            ScenarioSystem(config), config.model(), Execution(), "delivered", engine="by hand"
         )
 
 
@@ -489,6 +489,6 @@ def test_trace_header_records_every_protocol() -> None:
         config = ideal_config(scenario, protocol=name)
         if config.why_not_applicable() is None:
             trace = build_trace(
-                scenario_system(config), config.model(), Execution(), engine="by hand"
+                ScenarioSystem(config), config.model(), Execution(), engine="by hand"
             )
             assert loads(trace.dumps(), "t").header.protocol == name

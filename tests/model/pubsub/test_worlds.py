@@ -11,9 +11,9 @@ from roamcheck.checker.core.engines.compiled import engine as compiled
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.verdicts.vacuity import explore_with_vacuity
 from roamcheck.checker.core.verdicts.verdict import Exploration, Holds, Unknown, Violated
-from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.papers.config import make_config
 from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.papers.scenario import from_data
 from support.runs import Run
@@ -280,7 +280,7 @@ def test_returning_delivered_but_unacknowledged_messages_causes_duplicates() -> 
 
 
 def test_vacuously_true_property_is_reported_with_a_note() -> None:
-    assert check(scenario_system(config_with({}))).verdicts["delivered"] == Holds(
+    assert check(ScenarioSystem(config_with({}))).verdicts["delivered"] == Holds(
         "no event was due to an attached subscriber"
     )
 

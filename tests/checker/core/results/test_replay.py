@@ -20,9 +20,9 @@ from roamcheck.checker.core.results.replay import (
     why_disabled,
 )
 from roamcheck.checker.core.traces.spaces import ReferenceSpace
-from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.papers.presenter.trace import executed_lines
 from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.papers.trace_format import (
     ScenarioRecording,
     TraceError,
@@ -385,7 +385,7 @@ def test_replay_rejects_a_cycle_that_starves_a_channel() -> None:
     names = [str(step) for step in lasso().steps]
     names.insert(7, "publish(p1, e2, t2-0)")
     run, violation = Execution(tuple(index[name] for name in names)), lasso().header.violation
-    trace = build_trace(scenario_system(config), model, run, engine="by hand")
+    trace = build_trace(ScenarioSystem(config), model, run, engine="by hand")
     assert "the cycle is not fair: deliver(p1, b1) stays enabled" in replay_error(
         record(config, replace(trace, property=TERMINATION, violation=violation, loop_start=8))
     )

@@ -41,9 +41,9 @@ from roamcheck.checker.explorer.sampling.sampler import (
 )
 from roamcheck.checker.explorer.sampling.shrinking import shrink
 from roamcheck.checker.explorer.sampling.weights import constant
-from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.papers.mutants import MUTANTS
 from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.model.effects import too_many_outcomes
 from roamcheck.model.interface import (
     Footprint,
@@ -453,12 +453,12 @@ def test_hypothesis_search_detects_a_mutant_of_each_algorithm(name: str) -> None
     kill = MUTANTS[name].killed_by
     assert kill is not None
     config = bundled_config(kill.scenario, kill.protocol, kill.readings, "ideal", (kill.property,))
-    result = search(scenario_system(config, mutant=name))
+    result = search(ScenarioSystem(config, mutant=name))
     assert result[kill.property].status == "violated"
     assert result.exit_code is ExitCode.VIOLATED
     with pytest.raises(UsageError, match="a mutant's trace cannot be saved"):
         result.traces[kill.property].dumps()
-    assert not search(scenario_system(config), examples=100)[kill.property].failed
+    assert not search(ScenarioSystem(config), examples=100)[kill.property].failed
 
 
 def test_search_guidance_metrics_depend_on_protocol_and_are_zero_once_routing_converges() -> None:

@@ -20,10 +20,10 @@ import pytest
 from roamcheck import check
 from roamcheck.app.cli import main
 from roamcheck.checker.core.storage.files import FileError
-from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.papers.radio import Radio, parse_radio
 from roamcheck.checker.papers.random_scenarios import GenerationLimits
 from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.papers.trace_format import loads
 from roamcheck.checker.sweeps.plans.results import count_outcomes
 from roamcheck.checker.sweeps.plans.rows import JobLimits
@@ -206,7 +206,7 @@ def test_sweep_result_rows_match_individual_model_checks(folder: LocalStore) -> 
         config = jobs[row["number"]].payload.config
         if row["seed"] is not None or config is None or not row["complete"]:
             continue
-        result = check(scenario_system(config), reduce=False)
+        result = check(ScenarioSystem(config), reduce=False)
         assert [(v["property"], v["verdict"], v["length"]) for v in row["verdicts"]] == [
             (
                 name,

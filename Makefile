@@ -130,7 +130,7 @@ quick-elsewhere: $(VENV)/installed-for-work FORCE
 
 # A check scans the modules, classes and libraries of its process, so it is slower after other folders' tests. Each of these gets a
 # fresh process, the longest first. The other folders share one, and with it their Spark servers.
-COSTLY_FOLDERS := $(addprefix tests/,programs repository checker/hunts checker/proofs model checker/core checker/scopes nodes app agreement pubsub)
+COSTLY_FOLDERS := $(addprefix tests/,programs checker/papers repository app checker/hunts model checker/core checker/proofs nodes agreement pubsub)
 INTEGRATION = $(PYTEST) -q -m 'integration and not slow'
 
 check-integration: $(VENV)/installed-for-work
@@ -168,7 +168,7 @@ else
 endif
 
 # A process grows with the tests that it has run, so each folder gets its own. The long ones start first, so that none is left for the end.
-LONGEST_FOLDERS := tests/checker/cluster tests/repository tests/checker/distributed_search tests/checker/sweeps tests/programs tests/checker/core
+LONGEST_FOLDERS := tests/checker/cluster tests/repository tests/checker/distributed_search tests/checker/sweeps tests/programs tests/checker/papers tests/checker/core
 # They are found by their tests, since a renamed folder leaves its bytecode behind, and pytest fails where it finds no test.
 FOLDERS := $(LONGEST_FOLDERS) $(filter-out $(LONGEST_FOLDERS), \
 	$(sort $(shell find tests -name 'test_*.py' | grep -oE '^tests/(checker/)?[^/]+')))

@@ -26,7 +26,12 @@ HEADING = "# Written by `make measure`, in CPU seconds. support/tiers.py explain
 TIERS = QUICK, INTEGRATION, SLOW = "quick", "integration", "slow"
 SAMPLE_SECONDS = 2  # CI spends so much on any function
 # Each function in these keeps a row at any cost, as if it were marked `sampled_in_ci`.
-SAMPLED_FOLDERS = ("tests/agreement/", "tests/checker/scopes/", "tests/compat/")
+SAMPLED_FOLDERS = (
+    "tests/agreement/",
+    "tests/checker/papers/scopes/",
+    "tests/checker/scopes/",
+    "tests/compat/",
+)
 # The rows of a table over these run the same branches, but each guards another verdict.
 UNSAMPLED_PARAMETERS = {"prop", "invariant", "protocol", "rule", "reading", "readings", "layer"}
 

@@ -30,7 +30,7 @@ from roamcheck.model.papers.scenario import (
 from roamcheck.spec.filters import parse_filter
 from support.profiles import examples
 
-BUNDLED = Path(__file__).parents[3] / "model" / "scenarios"
+BUNDLED = Path(__file__).parents[4] / "model" / "scenarios"
 UNMATCHED = "filter {} is matched by none of the events"
 EACH_UNMATCHED = "filters {}: each is matched by none of the events"
 WITHOUT_WARNINGS = (

@@ -31,13 +31,13 @@ DEPENDENCIES := $(BIN)/python -c 'import sys, tomllib; project = tomllib.load(op
 	print(*project["dependencies"], *(name for extra in sys.argv[1:] for name in project["optional-dependencies"][extra]))'
 
 # $(call install,EXTRAS). The extension is compiled while pip installs the dependencies.
-# Bytecode makes the first start as fast as the next. pip would write it on one core, and for the libraries' own tests too.
+# Bytecode makes the first start as fast as the next. pip would write it on one core, and for the libraries' tests and unused parts too.
 define install
 @compiler=$$($(BIN)/python -B -c 'import setup; print(*setup.compiler_requirements())') && { test -z "$$compiler" || $(PIP) install $$compiler; }
 @$(BIN)/python -B -c 'import setup; setup.compile_ahead()' > /dev/null 2>&1 & \
 $(PIP) install --no-compile $$($(DEPENDENCIES) $(1)) && wait
 @$(PIP) $(EDITABLE) . --no-deps
-@$(BIN)/python -m compileall -qq -j 0 -x '/tests/' build $(VENV)/lib || true
+@$(BIN)/python -m compileall -qq -j 0 -x '/(tests|mypyc?|playwright|pyspark/(examples|ml|mllib|pandas))/' build $(VENV)/lib || true
 @touch $(VENV)/installed-for-demo
 endef
 
@@ -114,7 +114,8 @@ ON_ALL_CORES = $(MAKE) --no-print-directory --keep-going --jobs $$(getconf _NPRO
 
 # Each worker of pytest-xdist would collect every file, which takes as long as its share of the quick tests. So the folders are divided.
 LARGE_FOLDERS := $(addprefix tests/,checker nodes programs model)
-QUICK = $(PYTEST) -q -m 'not integration and not slow'
+# Hypothesis's plugin would scan every imported module for constants, even for tests that draw nothing.
+QUICK = $(PYTEST) -q -p no:hypothesispytest -m 'not integration and not slow'
 
 check: lint
 	@+$(ON_ALL_CORES) $(if $(filter output-sync,$(.FEATURES)),--output-sync) types fast-tests

@@ -7,8 +7,10 @@ import gc
 import io
 import logging
 import signal
+import subprocess
 import sys
 from contextlib import ExitStack, chdir
+from pathlib import Path
 from subprocess import CompletedProcess
 from unittest.mock import patch
 
@@ -44,3 +46,14 @@ def roamcheck(*args, cwd=None, feed=None):
 def press_ctrl_c():
     """Interrupt a check from a patched method, which the barrier takes for code under test."""
     signal.raise_signal(signal.SIGINT)
+
+
+def start_command(*args: str, cwd: Path) -> subprocess.Popen[str]:
+    return subprocess.Popen(
+        [sys.executable, "-m", "roamcheck", *args],
+        cwd=cwd,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+        start_new_session=True,
+    )

@@ -295,3 +295,10 @@ PROBES = {
     "early_timeouts": network(early_timeouts=2, logs=True),  # a latency excludes them
     **{f"{name}, timed": probe for name, probe in TIMED.items()},
 }
+
+
+def network_of(kind, **keywords):
+    def model(graph):
+        return Network({name: kind(near) for name, near in graph.items()}, graph, **keywords)
+
+    return model

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Any
 
+from roamcheck.checker.core.verdicts.verdict import Exploration
 from roamcheck.model.interface import (
     Disabled,
     Footprint,
@@ -460,4 +461,21 @@ def crane(*properties: Property) -> Model:
         (place,),
         lambda v: v[0] == 2,
         hints,
+    )
+
+
+def summary(result: Exploration) -> tuple[Any, ...]:
+    """Return the parts of a result that do not depend on timing or the engine."""
+    failed = (
+        None
+        if result.failed is None
+        else (result.failed.index, result.failed.initial, result.failed.steps, str(result.failed))
+    )
+    return (
+        result.counts,
+        result.verdicts,
+        result.complete,
+        result.steps_by_action,
+        result.unfired,
+        failed,
     )

@@ -100,7 +100,7 @@ def test_the_last_screen_has_the_verdict_and_a_command_that_runs(
         (LOSSY, "app.simulation.add_run"),
         (RADIO, "app.commands.papers.radio_simulation.advance"),
         (f"probability {RELAY}", "checker.probability.search.LossSearch.explore_layer"),
-        ("prove simple-routing", "checker.proofs.symbolic.Oracle.start_path"),
+        ("prove simple-routing", "checker.papers.proofs.symbolic.Oracle.start_path"),
         (ENUMERATE, "checker.papers.enumeration.batch.check_scenario"),
         (
             f"{REACH} 'a BMIG of b4 is in flight when b3 migrates'",

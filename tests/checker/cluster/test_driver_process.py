@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck.checker.cluster.gateway import FAST_START_FLAGS, find_java
+from support.commands import start_command
 from support.spark_cluster import (
     CLUSTER_MARKS,
     TWO_SLOT_EXECUTOR,
@@ -27,17 +28,6 @@ SWEEP_ARGS = (
     *("free-crash", "free-merge", "free-star", "free-chain-4"),
     *("--max-states", "100", "--seeds", "1", "--examples", "5"),
 )
-
-
-def start_command(*args: str, cwd: Path) -> subprocess.Popen[str]:
-    return subprocess.Popen(
-        [sys.executable, "-m", "roamcheck", *args],
-        cwd=cwd,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.PIPE,
-        text=True,
-        start_new_session=True,
-    )
 
 
 def wait_for_exit(process: subprocess.Popen[str]) -> tuple[int, str]:

@@ -9,7 +9,6 @@ import json
 import os
 import signal
 import subprocess
-import sys
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -28,6 +27,7 @@ from roamcheck.checker.distributed_search.jobs import SparkCluster
 from roamcheck.checker.distributed_search.replica import as_explored
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import EngineSetupError
+from support.commands import start_command
 from support.local_cluster import comparable_result
 from support.spark_cluster import TWO_SLOT_EXECUTOR, StandaloneCluster
 
@@ -239,17 +239,6 @@ CHECK_ARGS = (
     "search.d",
 )
 LOCAL_MASTER = ("--master", "local[2]")
-
-
-def start_command(*args: str, cwd: Path) -> subprocess.Popen[str]:
-    return subprocess.Popen(
-        [sys.executable, "-m", "roamcheck", *args],
-        cwd=cwd,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.PIPE,
-        text=True,
-        start_new_session=True,
-    )
 
 
 def wait_for_result(process: subprocess.Popen[str]) -> dict[str, Any]:

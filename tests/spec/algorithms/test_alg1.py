@@ -8,23 +8,14 @@ from typing import Any
 import pytest
 
 from roamcheck.spec.algorithms import alg1_mobile_clients as alg1
-from roamcheck.spec.messages import Entry, Filters, Mig, Pub, Rep, Sub, Uns
+from roamcheck.spec.messages import Filters, Mig, Pub, Rep, Sub, Uns
 from roamcheck.spec.readings import PRINTED
 from roamcheck.spec.rules import Reaction, Rules
 from roamcheck.spec.state import Broker, Send
+from support.broker_tables import entries, waiting
 
 RULES = Rules(PRINTED, {"e1": frozenset({"f1"}), "e2": frozenset({"f1", "f2"})}, timestamps=False)
 B: Any = Broker("b1", ("b2", "b3"), ("s1",), ("p1",))
-
-
-def entries(text: str = "") -> Any:
-    """R_i from "f1 b2 s1, …"."""
-    return tuple(sorted(Entry(*entry.split()) for entry in text.split(", ") if entry))
-
-
-def waiting(**queues: str) -> Any:
-    """Q_i from s1="e1 e2", …"""
-    return tuple(sorted((s, tuple(events.split())) for s, events in queues.items()))
 
 
 def assert_reaction(

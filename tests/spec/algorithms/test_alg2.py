@@ -8,24 +8,15 @@ from typing import Any
 import pytest
 
 from roamcheck.spec.algorithms import alg2_replay as alg2
-from roamcheck.spec.messages import Entry, Rep
+from roamcheck.spec.messages import Rep
 from roamcheck.spec.readings import PRINTED
 from roamcheck.spec.rules import EndlessStep, Reaction, Rules
 from roamcheck.spec.state import Broker, Send
+from support.broker_tables import entries, waiting
 
 RULES = Rules(PRINTED)
 SPIN = Rules(PRINTED.with_values({"flush": "spin"}))
 B: Any = Broker("b1", ("b2", "b3"), ("s1",), ())
-
-
-def entries(text: str = "") -> Any:
-    """R_i from "f1 b2 s1, …"."""
-    return tuple(sorted(Entry(*entry.split()) for entry in text.split(", ") if entry))
-
-
-def waiting(**queues: str) -> Any:
-    """Q_i from s1="e1 e2", …"""
-    return tuple(sorted((s, tuple(events.split())) for s, events in queues.items()))
 
 
 @pytest.mark.parametrize("rules", [RULES, SPIN], ids=["return", "spin"])

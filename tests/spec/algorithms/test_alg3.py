@@ -8,23 +8,14 @@ from typing import Any
 import pytest
 
 from roamcheck.spec.algorithms import alg3_mobile_brokers as alg3
-from roamcheck.spec.messages import BmigModular, Btab, Entry, Fmig, Rep, Sub, Uns
+from roamcheck.spec.messages import BmigModular, Btab, Fmig, Rep, Sub, Uns
 from roamcheck.spec.readings import PRINTED
 from roamcheck.spec.rules import Reaction, Rules
 from roamcheck.spec.state import Broker, Send
+from support.broker_tables import entries, waiting
 
 RULES = Rules(PRINTED, timestamps=False)
 B = Broker("b1", ("b2", "b3", "b4"), ("s1",), ())
-
-
-def entries(text: str = "") -> tuple[Entry, ...]:
-    """R_i from "f1 b2 s1, …"."""
-    return tuple(sorted(Entry(*entry.split()) for entry in text.split(", ") if entry))
-
-
-def waiting(**queues: str) -> Any:
-    """Q_i from s1="e1 e2", …"""
-    return tuple(sorted((s, tuple(events.split())) for s, events in queues.items()))
 
 
 def btab(text: str = "") -> Btab:

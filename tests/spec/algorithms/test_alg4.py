@@ -8,23 +8,14 @@ from typing import Any
 import pytest
 
 from roamcheck.spec.algorithms import alg4_timestamped_clients as alg4
-from roamcheck.spec.messages import Entry, Filters, Mig, Rep, Sub, Timestamp, Uns
+from roamcheck.spec.messages import Filters, Mig, Rep, Sub, Timestamp, Uns
 from roamcheck.spec.readings import PRINTED
 from roamcheck.spec.rules import Reaction, Rules
 from roamcheck.spec.state import Broker, Send
+from support.broker_tables import entries, stamps
 
 RULES = Rules(PRINTED)
 B = Broker("b1", ("b2", "b3"), ("s1",), (), timestamps=(("s2", Timestamp(3, 2)),))
-
-
-def entries(text: str = "") -> tuple[Entry, ...]:
-    """R_i from "f1 b2 s1, …"."""
-    return tuple(sorted(Entry(*entry.split()) for entry in text.split(", ") if entry))
-
-
-def stamps(**known: tuple[int, int]) -> Any:
-    """T_i from s1=(t, h), …"""
-    return tuple(sorted((s, Timestamp(*stamp)) for s, stamp in known.items()))
 
 
 FRESH = [

@@ -8,10 +8,11 @@ from typing import Any
 import pytest
 
 from roamcheck.spec.algorithms import alg5_migrate as alg5
-from roamcheck.spec.messages import INFINITE, Bmig, Entry, Rep, Stamped, Timestamp
+from roamcheck.spec.messages import INFINITE, Bmig, Rep, Stamped, Timestamp
 from roamcheck.spec.readings import PRINTED
 from roamcheck.spec.rules import Reaction, Rules
 from roamcheck.spec.state import Broker, Send
+from support.broker_tables import entries
 
 RULES = Rules(PRINTED)
 KNOWN = (
@@ -23,11 +24,6 @@ KNOWN = (
 )
 B = Broker("b1", ("b3", "b4", "b5"), ("s1",), ("p1",), timestamps=KNOWN)
 S1, S2, S3, S4, S5 = (Stamped(s, *stamp) for s, stamp in KNOWN)
-
-
-def entries(text: str = "") -> tuple[Entry, ...]:
-    """R_i from "f1 b2 s1, …"."""
-    return tuple(sorted(Entry(*entry.split()) for entry in text.split(", ") if entry))
 
 
 @pytest.mark.parametrize(

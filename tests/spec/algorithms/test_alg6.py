@@ -12,18 +12,9 @@ from roamcheck.spec.messages import INFINITE, Bmig, Bquery, Bsub, Entry, Rep, St
 from roamcheck.spec.readings import PRINTED
 from roamcheck.spec.rules import Reaction, Rules
 from roamcheck.spec.state import Broker, Send
+from support.broker_tables import entries, stamps
 
 RULES = Rules(PRINTED)
-
-
-def entries(text: str = "") -> tuple[Entry, ...]:
-    """R_i from "f1 b2 s1, …"."""
-    return tuple(sorted(Entry(*entry.split()) for entry in text.split(", ") if entry))
-
-
-def stamps(**known: tuple[int, int]) -> Any:
-    """T_i from s1=(t, h), …"""
-    return tuple(sorted((s, Timestamp(*stamp)) for s, stamp in known.items()))
 
 
 def stamped(text: str = "") -> tuple[Stamped, ...]:

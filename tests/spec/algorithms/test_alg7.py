@@ -8,18 +8,14 @@ from typing import Any
 import pytest
 
 from roamcheck.spec.algorithms import alg7_consistency as alg7
-from roamcheck.spec.messages import INFINITE, UNKNOWN, Bquery, Bsub, Entry, Rep, Timestamp
+from roamcheck.spec.messages import INFINITE, UNKNOWN, Bquery, Bsub, Rep, Timestamp
 from roamcheck.spec.readings import PRINTED
 from roamcheck.spec.rules import Reaction, Rules
 from roamcheck.spec.state import Broker, Send
+from support.broker_tables import entries
 
 RULES = Rules(PRINTED)
 B = Broker("b1", ("b2", "b3", "b4"), ("s1",), (), timestamps=(("s2", Timestamp(3, 2)),))
-
-
-def entries(text: str = "") -> tuple[Entry, ...]:
-    """R_i from "f1 b2 s1, …"."""
-    return tuple(sorted(Entry(*entry.split()) for entry in text.split(", ") if entry))
 
 
 NEWER = [

@@ -21,6 +21,7 @@ from roamcheck.model import formats
 from roamcheck.nodes.errors import ModelError, ReplayMismatch, UsageError
 from support.commands import roamcheck
 from support.contract import FOLDER, MODELS
+from support.probes import network_of
 from support.spark_cluster import CLUSTER_MARKS
 
 MODEL = str(FOLDER / "graphs.py")
@@ -146,13 +147,6 @@ def all_counted(net):
 def short_hunts(request, monkeypatch):
     if "finished" not in request.fixturenames:  # Spark's workers would not see it
         monkeypatch.setattr(shrinking, "HUNT_BUDGET", 300)
-
-
-def network_of(kind, **keywords):
-    def model(graph):
-        return Network({name: kind(near) for name, near in graph.items()}, graph, **keywords)
-
-    return model
 
 
 def hunt(target, **options):

@@ -18,7 +18,7 @@ from roamcheck.checker.core.engines.compiled.commit import build_new_states
 from roamcheck.checker.core.engines.compiled.reduced_search import run_to_completion
 from roamcheck.checker.core.engines.compiled.search import CompiledSearch
 from roamcheck.checker.core.search import reference
-from roamcheck.checker.core.verdicts.verdict import Exploration, Violated
+from roamcheck.checker.core.verdicts.verdict import Violated
 from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.model.interface import (
     Disabled,
@@ -39,26 +39,9 @@ from roamcheck.nodes.violation import Violation
 from support import random_models
 from support.ideal_world import ideal_config
 from support.profiles import examples
-from support.toys import TwoPhase, arrived, counter, crane, lossy_channel, never, ping_pong
+from support.toys import TwoPhase, arrived, counter, crane, lossy_channel, never, ping_pong, summary
 
 TERMINATES = replace(never("endless", 0, lambda value: False, PropertyKind.RUN), predicates=())
-
-
-def summary(result: Exploration) -> tuple[Any, ...]:
-    """Return the parts of a result that do not depend on timing or the engine."""
-    failed = (
-        None
-        if result.failed is None
-        else (result.failed.index, result.failed.initial, result.failed.steps, str(result.failed))
-    )
-    return (
-        result.counts,
-        result.verdicts,
-        result.complete,
-        result.steps_by_action,
-        result.unfired,
-        failed,
-    )
 
 
 def assert_matches_reference(model: Model, **options: Any) -> None:

@@ -13,28 +13,10 @@ from roamcheck.checker.core.engines import auto, handover
 from roamcheck.checker.core.engines.compiled import engine as compiled
 from roamcheck.checker.core.liveness.sccs import cyclic_sccs
 from roamcheck.checker.core.search import reference
-from roamcheck.checker.core.verdicts.verdict import Exploration
 from roamcheck.model.interface import Model, PropertyKind
 from support import random_models
 from support.profiles import examples
-from support.toys import TwoPhase, arrived, counter, crane, lossy_channel, never, ping_pong
-
-
-def summary(result: Exploration) -> tuple[Any, ...]:
-    """Return the parts of a result that do not depend on timing or the engine."""
-    failed = (
-        None
-        if result.failed is None
-        else (result.failed.index, result.failed.initial, result.failed.steps, str(result.failed))
-    )
-    return (
-        result.counts,
-        result.verdicts,
-        result.complete,
-        result.steps_by_action,
-        result.unfired,
-        failed,
-    )
+from support.toys import TwoPhase, arrived, counter, crane, lossy_channel, never, ping_pong, summary
 
 
 def assert_matches_reference(

@@ -12,6 +12,7 @@ from roamcheck.checker.hunts.networks import graph_hunter
 from roamcheck.checker.hunts.networks.counterexamples import shrinking
 from roamcheck.checker.hunts.networks.long_runs import MORE_ROUNDS, MOST_ROUNDS, rounds_of
 from support.commands import roamcheck as command
+from support.probes import network_of
 
 SEEDS = {rounds_of(seed): seed for seed in range(32)}
 ENDLESS_MOVES = {"may": [Inject("n00", "hello")]}
@@ -87,13 +88,6 @@ def fits_a_byte(node: Peer):
 
 def of_three(a: Peer, b: Peer, c: Peer):
     return a.count + b.count + c.count < 0
-
-
-def network_of(kind, **keywords):
-    def model(graph):
-        return Network({name: kind(near) for name, near in graph.items()}, graph, **keywords)
-
-    return model
 
 
 def beacons(graph, stops=False):

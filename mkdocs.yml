@@ -103,6 +103,13 @@ nav:
       - Architecture: ARCHITECTURE.md
       - Contributing: CONTRIBUTING.md
       - Tests: tests/README.md
+  - Internals:
+      - Mobile protocols: docs/internals/protocols.md
+      - One seed: docs/internals/one-seed.md
+      - One check: docs/internals/one-check.md
+      - Programs: docs/internals/programs.md
+      - CPython and native code: docs/internals/cpython.md
+      - Extending: docs/internals/extending.md
   - Appendix:
       - Verdicts: docs/appendix/verdicts.md
       - Readings: docs/appendix/readings.md

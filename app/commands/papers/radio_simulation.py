@@ -12,7 +12,6 @@ from typing import Any, NamedTuple
 from roamcheck.app import api, report
 from roamcheck.app.next_steps import again, details_command, given_words, replay_command
 from roamcheck.app.results import DEFAULT_FOLDER
-from roamcheck.checker import loader
 from roamcheck.checker.core.storage.files import write_text
 from roamcheck.checker.core.support.facts import Fact
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts

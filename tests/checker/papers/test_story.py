@@ -37,7 +37,7 @@ def lost_event():
 
 
 def test_the_story_comes_before_the_steps(lost_event):
-    before_steps, _, _ = str(lost_event).partition("   1  s1 detaches")
+    before_steps, _, _ = str(lost_event).partition("   notation:")
     assert " ".join(before_steps.split()) == (
         "Subscriber s1 moves from b3 to b1 (steps 1–3). Broker b3 migrates from b1 to b2 (step 7)."
         " Publisher p3 publishes e1 at b3 (step 13). Event e1 never reaches subscriber s1."

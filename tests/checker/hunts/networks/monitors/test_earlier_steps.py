@@ -69,6 +69,7 @@ VIOLATED = {
 
 @pytest.mark.parametrize("size", [4, MAX_EXACT_NODES + 1])
 @pytest.mark.parametrize("properties", VIOLATED.values(), ids=VIOLATED)
+@pytest.mark.integration
 def test_one_run_finds_the_violation(properties, size, monkeypatch):
     monkeypatch.setattr(graph_hunter, "SEARCHED_SHARE", 0)  # only the monitors may find it
     monkeypatch.setattr(shrinking, "FINAL_BUDGET", 0)

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import cache
 from pathlib import Path
-from typing import TypeVar
+from typing import Any, TypeVar
 
-from hypothesis import HealthCheck, Phase, Verbosity, settings
+from hypothesis import HealthCheck, Phase, Verbosity, currently_in_test_context, given, settings
 from hypothesis import strategies as st
 from hypothesis.configuration import set_hypothesis_home_dir, storage_directory
 from hypothesis.database import ExampleDatabase
@@ -34,6 +35,19 @@ def quiet_settings(
         report_multiple_bugs=False,
         print_blob=False,
     )
+
+
+def nestable_given(strategy: st.SearchStrategy[Any]) -> Callable[[Any], Callable[[], None]]:
+    """Return `given(strategy)`, even within an example of the user's own test.
+
+    There Hypothesis refuses it, for fear of shrinking within shrinking, unless the outer test's
+    settings allow it. Ours only generate. The refusal goes by the thread, so another one makes the
+    decorator. The examples still run in this thread.
+    """
+    if not currently_in_test_context():
+        return given(strategy)
+    with ThreadPoolExecutor(1) as pool:
+        return pool.submit(lambda: given(strategy)).result()
 
 
 @contextmanager

@@ -18,10 +18,10 @@ from pathlib import Path
 from random import Random
 from typing import TYPE_CHECKING, TypeVar
 
-from hypothesis import Phase, given, seed, target
+from hypothesis import Phase, seed, target
 from hypothesis import strategies as st
 
-from .hypothesis_calls import draw_item, quiet_settings, without_cache_folder
+from .hypothesis_calls import draw_item, nestable_given, quiet_settings, without_cache_folder
 from .old_examples import retry_old_examples
 from .plans import DIGIT_BITS, PLAN_LENGTH, Planner, varied
 from .sampler import SampledRun, Sampler
@@ -71,7 +71,7 @@ def draw_plans(use: Callable[[Sequence[int]], None], rng: Random, length: int, c
     # Before it draws a number or bytes, Hypothesis parses all local modules to find constants.
     @quiet_settings(count, [Phase.generate, Phase.target])
     @seed(rng.getrandbits(64))
-    @given(st.tuples(*[st.booleans()] * (length * DIGIT_BITS)))
+    @nestable_given(st.tuples(*[st.booleans()] * (length * DIGIT_BITS)))
     def use_bits(bits: tuple[bool, ...]) -> None:
         plan = [*mask]
         for position, bit in enumerate(bits):
@@ -145,7 +145,7 @@ def generate_examples(
 
     @quiet_settings(count, [Phase.generate])
     @seed(random_seed)
-    @given(strategy())
+    @nestable_given(strategy())
     def collect(example: T) -> None:
         examples.append(example)
         if progress is not None:

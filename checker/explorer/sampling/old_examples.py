@@ -16,12 +16,12 @@ from random import Random
 from typing import TYPE_CHECKING
 from unittest import SkipTest
 
-from hypothesis import Phase, given
+from hypothesis import Phase
 from hypothesis import strategies as st
 from hypothesis.database import DirectoryBasedExampleDatabase, ExampleDatabase
 from hypothesis.errors import Unsatisfiable
 
-from .hypothesis_calls import draw_item, quiet_settings
+from .hypothesis_calls import draw_item, nestable_given, quiet_settings
 from .random_walks import weight_groups
 from .sampler import SampledRun, Sampler
 from .weights import LazyWeights, Periods, constant
@@ -105,7 +105,7 @@ def retry_on_graph(database: RoundDatabase, sampler: Sampler) -> None:
         return sampler.add(draw_run, draw, sampler)
 
     @quiet_settings(sampler.examples, [Phase.reuse], database)
-    @given(runs())
+    @nestable_given(runs())
     def retry(run: SampledRun) -> None:
         if run.violations:
             raise EndRound

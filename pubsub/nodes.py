@@ -140,8 +140,9 @@ class Broker(Participant):
     def _set_links(self, links: Iterable[str]) -> None:
         self._require_intact()
         self._links = tuple(sorted(links))
-        self.neighbours[:] = [name for name in self._links if name not in self.subscribers]
-        self.clients[:] = [name for name in self._links if name in self.subscribers]
+        # New lists, since the protocol may have saved the former ones.
+        self.neighbours = [name for name in self._links if name not in self.subscribers]
+        self.clients = [name for name in self._links if name in self.subscribers]
 
     def _require_intact(self) -> None:
         kinds = type(self.neighbours), type(self.clients), type(self.subscribers)

@@ -17,6 +17,7 @@ from roamcheck.nodes.quoting import show
 Rows = Sequence[Sequence[str]]
 NUMBER = re.compile(r"[-+]?\d+(\.\d+)?")
 ADDRESS = re.compile(r"\d+(\.\d+){3}")
+ID_OR_TIME = "the first column may be an id or a time"
 
 
 def doubt_without_header(rows: Rows) -> str | None:
@@ -64,8 +65,23 @@ def doubt_of_weights(rows: Rows) -> str | None:
     is_rising = all(map(NUMBER.fullmatch, firsts)) and [*firsts] == sorted(firsts, key=float)
     may_be_nodes = len({*thirds}) > 1 and not {*thirds}.isdisjoint(seconds)
     if flaws and is_rising and may_be_nodes and not count_flaws(zip(seconds, thirds, strict=True)):
-        return "the first column may be an id or a time"
-    return None
+        return ID_OR_TIME
+    return ID_OR_TIME if may_be_contacts(rows) else None
+
+
+def may_be_contacts(rows: Rows) -> bool:
+    """Return whether the last two columns share names that the first lacks, as in `time a b`.
+
+    A sorted list of links lacks its highest nodes in the first column too, and a weight may equal
+    one by chance. So unless that column is apart from both others, most names must be shared.
+    """
+    if any(a == b for _, a, b in rows):  # no node meets itself
+        return False
+    firsts, seconds, thirds = map(set, zip(*rows, strict=True))
+    shared = seconds & thirds
+    if firsts.isdisjoint(seconds | thirds):
+        return bool(shared)
+    return len(shared - firsts) > 1 and 2 * len(shared) > len(seconds | thirds)
 
 
 def list_among_names(links: Sequence[tuple[str, str]]) -> str | None:

@@ -11,6 +11,7 @@ import roamcheck as api
 from roamcheck.checker.graphs.adjacency import links_of, literal, named
 from roamcheck.checker.graphs.drawing import draw_graph
 from roamcheck.checker.graphs.readers import reading
+from roamcheck.checker.graphs.readers.edge_lists import parse_edge_list
 from roamcheck.checker.graphs.readers.reading import parse, read_topology
 from roamcheck.checker.hunts.networks import graph_hunter
 from roamcheck.checker.hunts.networks.coverage import rehearsal
@@ -179,3 +180,17 @@ def test_a_refusal_names_its_cause(cause, tmp_path, monkeypatch):
     (tmp_path / "site").write_text(REFUSED[cause])
     with pytest.raises(UsageError, match=f"site: .*{cause}"):
         read_topology(tmp_path / "site")
+
+
+@pytest.mark.parametrize(
+    ("text", "is_doubted"),
+    [
+        ("20 7 8; 20 8 9; 40 8 7; 40 9 7", True),  # its graph of times is connected
+        ("40 8 7; 20 7 8; 40 9 7; 20 8 9", True),
+        ("0 1 2; 0 2 3; 1 3 1; 1 2 3", True),  # a time equals a node
+        ("1 2 1; 1 3 2; 2 3 1; 2 4 3", False),
+    ],
+)
+def test_a_list_of_contacts_is_not_taken_for_weighted_links(text, is_doubted):
+    _, doubt = parse_edge_list(text.replace("; ", "\n"))
+    assert (doubt is not None) == is_doubted

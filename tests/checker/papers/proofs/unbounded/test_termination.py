@@ -217,6 +217,6 @@ def test_handlers_that_exchange_queries_forever_lose_only_termination(tmp_path, 
     path.write_text(ECHO)
     names = ["no-duplicate", "eventual-quiescence", "eventual-delivery"]
     process = roamcheck("prove", str(path), "-v", *(f"--property={name}" for name in names))
-    verdicts = dict(re.findall(r"printed +(\S+) +(\w+)", process.stdout))
+    verdicts = dict(re.findall(r"printed +(\w\S+) +(\w+)", process.stdout))
     assert verdicts == dict(zip(names, ["unknown", "violated", "violated"], strict=True))
     assert "can repeat forever" in process.stdout

@@ -91,7 +91,9 @@ class ProgramPresenter(NodePresenter):
     transcript: Transcript | None = field(default=None, compare=False)
     step_number: int = 0
 
-    lookahead_states = 12  # to get into a new state, a program repeats all its inputs
+    @override
+    def lookahead(self) -> int:
+        return 12  # to get into a new state, a program repeats all its inputs
 
     @override
     def following(self, trace: Trace, previous: TraceStep | None, step: TraceStep) -> TraceStep:

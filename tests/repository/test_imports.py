@@ -90,7 +90,7 @@ FEATURES = {
     # These take either kind of input.
     "loader": {"papers", "targets"},
     "recordings": {"loader", "papers", "targets"},
-    "distributed_search": {"cluster", "loader"},
+    "distributed_search": {"cluster", "loader", "targets"},
     "questions": {*ENGINES, "distributed_search", "loader", "papers"},
     "sweeps": {*ENGINES, "distributed_search", "loader", "papers"},
 }

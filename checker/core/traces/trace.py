@@ -481,10 +481,8 @@ class Trace:
     @builtins.property
     def is_witness(self) -> bool:
         """Whether the trace reaches a `sometimes` goal, and so is no counterexample."""
-        properties = self.model.properties
-        return any(
-            p.name == self.property and p.kind is PropertyKind.REACHABILITY for p in properties
-        )
+        kinds = [p.kind for p in self.model.properties if p.name == self.property]
+        return PropertyKind.REACHABILITY in kinds
 
     @builtins.property
     def outcome(self) -> str:
@@ -673,7 +671,7 @@ class Trace:
         A scenario's trace has only the changes that bear on its violation, unless `is_verbose`.
         """
         presenter = self.system.presenter
-        max_states = min(presenter.lookahead_states, LOOKAHEAD_STEPS // (len(self.model.steps) + 1))
+        max_states = min(presenter.lookahead(), LOOKAHEAD_STEPS // (len(self.model.steps) + 1))
         step = self.critical_step(ReferenceGraph, max_states, LOOKAHEAD_SECONDS)
         marked = self if step is None else replace(self, marked_step=step)
         with self.system.imports():  # or else each step of a long trace sets up the guards
@@ -774,7 +772,8 @@ class Fold(NamedTuple):
 class Presenter(ABC):
     """Describes the states and steps of one family of models."""
 
-    lookahead_states = 50  # in which `Trace.text` seeks the critical step
+    def lookahead(self) -> int:
+        return 50  # states, in which `Trace.text` seeks the critical step
 
     @abstractmethod
     def nodes(self, model: Model, state: State) -> dict[str, Any]:

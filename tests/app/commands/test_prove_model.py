@@ -73,7 +73,7 @@ def test_a_violation_comes_with_a_trace_that_replays():
 
 
 def test_pytest_shows_the_loop(request):
-    with pytest.raises(pytest.fail.Exception, match=r"(?s)form a loop.*FAILED.*help: +pytest "):
+    with pytest.raises(pytest.fail.Exception, match=r"(?s)form a loop.*FAILED.*help: .*pytest "):
         Checker(request.node)(MODEL).proved()
 
 

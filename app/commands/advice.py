@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 
-from roamcheck.app.next_steps import again
+from roamcheck.app.next_steps import again, given_words
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.facts import Fact, as_fact
 from roamcheck.checker.core.support.options import as_sizes
@@ -33,6 +33,7 @@ def further_checks(question: Check | Deviations, result: Result) -> Iterator[Com
     variant = result.system.trace_files.required_protocol
     if result.ok and variant:
         words = ["hunt", "--protocol", variant, "--regressions"]
+        words += given_words("readings", "reading", "world", "radio", "losses")
         yield Command.of(*words, purpose="to try other networks")
     elif result.ok and stats.deviations is not None:
         yield again("--deviations", str(stats.deviations + 1), purpose="to go one level deeper")

@@ -166,4 +166,10 @@ class HuntVerdict(SeedResult[Any]):
         return verdict, length, details
 
     def footer(self) -> list[str]:
-        return self.found.footer()
+        """Name what no run has judged, or else "no violation" would seem to cover it."""
+        names = [
+            name for name in self if name in self.outcome.never_judged and self[name].undecided
+        ]
+        if not names or self.findings:
+            return self.found.footer()
+        return [*self.found.footer(), Fact("unjudged", ", ".join(map(self.system.label, names)))]

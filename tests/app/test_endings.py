@@ -150,3 +150,19 @@ def test_advice_in_python_names_keywords(advice, shown):
 
 def test_the_fixture_takes_each_advised_keyword():
     assert {flag.replace("-", "_") for flag in VALUE_FLAGS.split()} <= FIXTURE.options().keys()
+
+
+@pytest.mark.integration
+@pytest.mark.in_ci
+def test_a_passing_hunt_names_what_no_run_has_judged(run):
+    block = closing(run(f"hunt {REPAIR} --examples 1 --moves 1").stdout)
+    assert block.word == "PASSED"
+    assert "unjudged delivered, eventual-delivery warnings" in block.text
+
+
+@pytest.mark.integration
+def test_the_hunt_after_a_pass_keeps_its_readings(run):
+    run("init --variant alg6 mine.py")
+    done = run("check client-migration --protocol mine.py --readings amended")
+    command = closing(done.stdout).command
+    assert (command[1], command[-2:]) == ("hunt", ["--readings", "amended"])

@@ -133,7 +133,8 @@ class OutlookSearch(Generic[S]):
         doomed: set[S] = set()  # going backwards lets each search skip them
         deadline = process_time() + seconds
         # No check may have been in these states. What handlers do there is no part of the trace.
-        debugger, sys.breakpointhook = sys.breakpointhook, lambda *_, **__: None
+        debugger = sys.breakpointhook
+        sys.breakpointhook = lambda *_, **__: None
         try:
             with suppress(Exception), HandlerOutput().diverted(runs_own_handlers=True):
                 for number in reversed(range(len(states))):

@@ -2,18 +2,24 @@
 
 from __future__ import annotations
 
+import ast
+import linecache
 import sys
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from importlib import import_module
-from inspect import getattr_static
-from types import ModuleType
+from inspect import getattr_static, unwrap
+from types import CodeType, FrameType, ModuleType
 from typing import Any, NamedTuple
 
+from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.origins import top_level
+from roamcheck.nodes.analysis.syntax_trees import parse
 from roamcheck.nodes.class_node import CURRENT, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.objects.references import References
+
+MAX_NESTING = 100  # of one stub's calls: beyond real use, and short of Python's recursion limit
 
 
 class Patch(NamedTuple):
@@ -52,6 +58,8 @@ class Stubs:
         # By the address of a standard function: itself and its replacement.
         self.standard: dict[int, tuple[Any, Any]] = {}
         self.searched: set[str] = set()  # the modules in which their aliases have patches
+        # By the address of a function that the user has stubbed: the stub, and what it wraps.
+        self.wrapped: dict[int, tuple[CodeType, Any]] = {}
         self.add({**kind.__runtime__.stubs, **kind.stubs} if only is None else only)
 
     def __enter__(self) -> None:
@@ -102,13 +110,34 @@ class Stubs:
             raise ModelError(
                 f"{self.kind.__name__}.stubs: cannot replace {path!r}: {error}"
             ) from None
-        replacement = dispatcher(function, stub, partial(self.called.add, path))
+        note_call = partial(self.called.add, path)
+        if stub is self.kind.stubs.get(path) and (code := code_of(stub)):
+            # Below a user's stub of a program's clock lies the virtual one, not the machine's.
+            modelled = self.kind.__runtime__.stubs.get(path)
+            below = function if modelled is None else dispatcher(function, modelled, note_call)
+            self.wrapped[id(function)] = code, below
+            note_call = partial(self.note_users_call, path, code)
+        replacement = dispatcher(function, stub, note_call)
         self.references.add_constant(f"stub of {path}", replacement)  # a node may store it
         # As a plain function on a class, the replacement would receive the instance as well.
         is_static = isinstance(original, staticmethod | classmethod)
         member = staticmethod(replacement) if is_static else replacement
         self.patches.append(Patch(owner, name, original, member))
         return function, replacement
+
+    def note_users_call(self, path: str, stub: CodeType) -> None:
+        """Refuse endless recursion, whose error would be reported as the node's own violation."""
+        self.called.add(path)
+        depth = 0
+        frame: FrameType | None = sys._getframe(1)
+        while frame is not None:
+            depth += frame.f_code is stub
+            frame = frame.f_back
+        if depth > MAX_NESTING and CURRENT.value is not None:
+            CURRENT.value.refuse(
+                f"the stub of {path} calls itself; write `original = {path}` at the top of its"
+                " file, and use that name only in the stub"
+            )
 
     def idle_namesakes(self, function: str) -> list[str]:
         """Return the user's stubs that have never run, and look as if meant for `function`."""
@@ -135,7 +164,33 @@ class Stubs:
                 continue
             for alias, value in [*namespace.items()]:
                 if id(value) in functions and f"{module_name}.{alias}" not in self.paths:
-                    self.patches.append(Patch(module, alias, *functions[id(value)]))
+                    _, replacement = functions[id(value)]
+                    stub, below = self.wrapped.get(id(value), (None, None))
+                    if stub and is_only_read_by(stub, alias, namespace):
+                        replacement = below
+                    self.patches.append(Patch(module, alias, value, replacement))
+
+
+def code_of(stub: Callable[..., Any]) -> CodeType | None:
+    while isinstance(stub, partial):
+        stub = stub.func
+    function = stub if hasattr(stub, "__code__") else type(stub).__call__
+    return getattr(unwrap(function), "__code__", None)
+
+
+def is_only_read_by(stub: CodeType, alias: str, namespace: dict[str, Any]) -> bool:
+    """Return whether a global was saved for the stub to call, as `real_sleep = asyncio.sleep`.
+
+    The dispatcher could instead pass the stub's calls on. But the guards judge a call by its
+    caller, and would then take a real clock for the checker's own use.
+    """
+    if namespace.get("__file__") != stub.co_filename:
+        return False
+    tree = parse("".join(linecache.getlines(stub.co_filename, namespace)))
+    names = (node for node in ast.walk(tree) if isinstance(node, ast.Name) and node.id == alias)
+    reads = {name.lineno for name in names if isinstance(name.ctx, ast.Load)}
+    own_lines = {line for code in nested_code(stub) for _, _, line in code.co_lines()}
+    return bool(reads) and reads <= own_lines
 
 
 def assignments(changes: Iterable[tuple[Any, str, Any]]) -> list[Callable[[], object]]:

@@ -1,12 +1,13 @@
 """A stub of a standard function also applies where a library imported it by name."""
 
+import asyncio
 import sys
 import time
 from types import ModuleType
 
 import pytest
 
-from roamcheck import Network, Node, check
+from roamcheck import ModelError, Network, Node, Program, check
 
 GENERAL, SPECIFIC = ("time.monotonic", lambda node: 1), ("clock_library.now", lambda node: 2)
 
@@ -30,3 +31,55 @@ def test_library_alias_gets_the_most_specific_stub_and_is_restored(entries, expe
 
     check(Network({"reader": Reader()}, always=[reads_stub])).assert_holds()
     assert library.now is time.monotonic
+
+
+sleep = saved_sleep = asyncio.sleep
+saved_time = real_time = time.time
+
+
+async def shorter(node, seconds):
+    await saved_sleep(min(seconds, 1))
+
+
+async def endless(node, seconds):
+    await asyncio.sleep(min(seconds, 1))
+
+
+def sleeper_with(table):
+    class Sleeper(Program):
+        stubs = table
+        slept = None
+
+        async def main(self):
+            before = time.time()
+            await sleep(3600)  # this alias gets the stub
+            self.slept = round(time.time() - before)
+
+    def wakes_early(a):
+        return a.slept == 2
+
+    return Network({"a": Sleeper()}, eventually_always=[wakes_early])
+
+
+@pytest.mark.integration
+def test_a_stub_wraps_the_saved_function_and_the_virtual_clock():
+    table = {"asyncio.sleep": shorter, "time.time": lambda node: 2 * saved_time()}
+    check(sleeper_with(table), deviations=0).assert_holds()
+
+
+@pytest.mark.integration
+def test_a_stub_that_calls_itself_for_ever_is_refused():
+    with pytest.raises(ModelError, match="calls itself"):
+        check(sleeper_with({"asyncio.sleep": endless}), deviations=0)
+
+
+@pytest.mark.integration
+def test_a_wrapping_stub_does_not_hide_the_real_clock():
+    class Reader(Node):
+        stubs = {"time.time": lambda node: int(real_time()) // 10**9}  # noqa: RUF012
+
+        def start(self):
+            self.era = time.time()
+
+    with pytest.raises(ModelError, match=r"time\.time"):
+        check(Network({"a": Reader()}))

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import sys
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import nullcontext
 from typing import Any, NamedTuple, TypeVar
 
@@ -35,6 +35,7 @@ from roamcheck.checker.core.traces.violations import finite_violations
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.explorer.sampling.lazy_graph import HandlerRaised, LazyGraph, StateNode
 from roamcheck.checker.loader import Target, load
+from roamcheck.model.compiler.budget import AT_REST
 from roamcheck.model.interface import Model, Step
 from roamcheck.model.interface import State as Vector
 from roamcheck.nodes.errors import ModelError, UsageError
@@ -77,7 +78,7 @@ class Label(str):
 
     Attributes:
         action: The kind of step, such as "deliver" or "timeout".
-        is_move: Whether it is a move or a fault, which `settle` never takes.
+        is_move: Whether it is a move or a fault. `settle` takes none but `on_rest`.
     """
 
     action: str
@@ -124,20 +125,19 @@ class Facts(NamedTuple):
     at_rest: bool
     verdicts: dict[str, bool]  # whether each property that is judged here holds
 
-    def edge(self, typed: str) -> Edge:
-        """Return the step with this label, which may be in ASCII. Raises UsageError."""
-        if not isinstance(typed, str):
-            raise UsageError(f"step takes labels, which are strings, not {type(typed).__name__}")
-        if edge := self.edges.get(Label(typed)):
-            return edge
-        alike = [e for e in self.edges if e.translate(AS_TYPED) == typed.translate(AS_TYPED)]
-        if len(alike) == 1:
-            return self.edges[alike[0]]
-        if alike:  # the name of a node may contain a hyphen
-            raise UsageError(f"{typed} is ambiguous; write {' or '.join(alike)}")
-        raise UsageError(
-            f"{typed} is not enabled; enabled steps: {', '.join(self.edges) or 'none'}"
-        )
+
+def enabled_label(typed: str, enabled: Collection[Label]) -> Label:
+    """Return the label that was typed, perhaps in ASCII. Raises UsageError."""
+    if not isinstance(typed, str):
+        raise UsageError(f"step takes labels, which are strings, not {type(typed).__name__}")
+    if typed in enabled:
+        return Label(typed)
+    alike = [e for e in enabled if e.translate(AS_TYPED) == typed.translate(AS_TYPED)]
+    if len(alike) == 1:
+        return alike[0]
+    if alike:  # the name of a node may contain a hyphen
+        raise UsageError(f"{typed} is ambiguous; write {' or '.join(alike)}")
+    raise UsageError(f"{typed} is not enabled; enabled steps: {', '.join(enabled) or 'none'}")
 
 
 class Session:
@@ -282,7 +282,7 @@ class State:
     The states of one `start` are hashable, and their equality ignores the way.
     """
 
-    __slots__ = ("_graph", "_node", "_parent", "_session", "_step", "_violations")
+    __slots__ = ("_graph", "_node", "_parent", "_session", "_step", "_unrested", "_violations")
 
     def __init__(
         self,
@@ -297,6 +297,7 @@ class State:
         self._parent = parent
         self._step = step
         self._violations: dict[str, State] | None = None  # see `_first_violations`
+        self._unrested: State | None = None  # from which `settle` has taken `on_rest` to get here
 
     @property
     def nodes(self) -> Mapping[str, Any]:
@@ -328,7 +329,7 @@ class State:
     @property
     def enabled(self) -> tuple[Label, ...]:
         """The steps that `check` would take from here. Each outcome has a label of its own."""
-        return tuple(self._facts(with_moves=True).edges)
+        return tuple(self._offers())
 
     @property
     def at_rest(self) -> bool:
@@ -357,7 +358,8 @@ class State:
         __tracebackhide__ = True
         state = self
         for label in labels:
-            edge = state._facts(with_moves=True).edge(label)
+            offers = state._offers()
+            state, edge = offers[enabled_label(label, offers)]
             if edge.target is None:
                 trace = state._trace(NO_EXCEPTION, edge.step)
                 raise assertion_error(f"{label} raises\n{trace}", trace)
@@ -367,12 +369,40 @@ class State:
     def settle(self, limit: int = 1_000) -> State:
         """Return the state at rest, by one fixed schedule without moves or faults, timers last.
 
+        It then takes the move `on_rest`, if that is enabled. A `pubsub` model owes no event before
+        that move.
+
         Raises:
             AssertionError: A handler raises, or `limit` steps lead to no rest.
         """
         __tracebackhide__ = True
         if not isinstance(limit, int) or limit < 0:
             raise UsageError(f"limit must be a number of steps, not {limit!r}")
+        quiet = self._drained(limit)
+        if not any(AT_REST in step.arguments for step in quiet._graph.model.steps):
+            return quiet
+        for label, edge in quiet._facts(with_moves=True).edges.items():
+            if AT_REST in edge.step.arguments:
+                rested = quiet.step(label)._drained(limit)
+                rested._unrested = quiet
+                return rested
+        return quiet
+
+    def _offers(self) -> dict[Label, tuple[State, Edge]]:
+        """Return each enabled step, with the state from which it is taken.
+
+        A test may take `on_rest` itself after `settle`, or a move that `on_rest` disables. Such a
+        step is taken from before that move, so every way remains an execution of the model.
+        """
+        return {
+            label: (origin, edge)
+            for origin in filter(None, (self._unrested, self))
+            for label, edge in origin._facts(with_moves=True).edges.items()
+        }
+
+    def _drained(self, limit: int) -> State:
+        """Return the state at rest, by the nodes' own steps."""
+        __tracebackhide__ = True
         if self.at_rest:
             return self
         state, raising = self._session.run(lambda: self._advance(limit))

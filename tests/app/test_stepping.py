@@ -15,6 +15,7 @@ from roamcheck import (
     UsageError,
     check,
     load,
+    pubsub,
     replay,
     start,
     variant,
@@ -291,3 +292,19 @@ def test_bad_input_is_refused():
     }.items():
         with pytest.raises(UsageError, match=text):
             call()
+
+
+class Deaf(pubsub.Broker):
+    def on_publish(self, event):
+        pass
+
+
+@pytest.mark.integration
+def test_settle_takes_the_move_after_which_events_are_owed():
+    model = pubsub.model(Deaf, pubsub.Subscriber, brokers=2, moves=1, topics="a", events=1)
+    attached = start(model()).step("attach(s1, b1)").settle()
+    assert "no_loss" in attached.step("publish(b1, a)").settle().violated
+    (rest,) = (label for label in attached.enabled if label.action == "rest")
+    by_hand = attached.step(rest)
+    assert by_hand == attached
+    assert len(by_hand.trace.steps) == len(attached.trace.steps)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Callable, Container, Iterable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -125,7 +125,28 @@ class Reader(ImportFlow):
         is_default = any(value is part.real for value in values)
         return is_default or not values or part.real is UNKNOWN
 
-    def sources_read(self, functions: Iterable[Function]) -> Iterator[Source]:
+    def sources_read(self, functions: Sequence[Function]) -> list[Source]:
+        """Return every source that the functions act on.
+
+        A value keeps one source, so `(PID, SECRET)` shows only the first. A user may accept that
+        one. So the code is read again without the sources found, until no other appears.
+        """
+        varying = {v: (v.content, v.order) for v in self.named if v.content or v.order}
+        found: list[Source] = []
+        self.read_functions(functions)
+        while len(self.read) > len(found):
+            found = [*self.read]
+            for value in varying:
+                if value.content in self.read:
+                    value.content = None
+                if value.order in self.read:
+                    value.order = None
+            self.read_functions(functions)
+        for value, sources in varying.items():  # the next reader shares these values
+            value.content, value.order = sources
+        return found
+
+    def read_functions(self, functions: Iterable[Function]) -> None:
         for function in functions:
             scope = self.module(function.namespace).scope
             assert scope is not None
@@ -140,7 +161,6 @@ class Reader(ImportFlow):
                 value = self.define(function.tree, scope)
             with suppress(RecursionError):
                 self.run_function(value, function.tree, arguments, {})
-        yield from self.read
 
     @override
     def module(self, namespace: dict[str, Any]) -> Value:

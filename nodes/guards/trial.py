@@ -51,6 +51,7 @@ class Trial:
         self.causes: dict[str, str] = {}  # by the name that `harmless` takes
         self.advice: dict[str, str] = {}  # for clocks, where `harmless` would hide a wrong verdict
         self.changed: list[Watch] = []  # each still has its original contents
+        self.namespaces: list[Watch] = []  # in which only the first change is among `causes`
         self.calls = 0
         self.records: list[Record] = []
         self.passed: set[tuple[int, int, int]] = set()  # the counts of calls, causes and changes

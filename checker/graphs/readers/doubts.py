@@ -73,15 +73,16 @@ def may_be_contacts(rows: Rows) -> bool:
     """Return whether the last two columns share names that the first lacks, as in `time a b`.
 
     A sorted list of links lacks its highest nodes in the first column too, and a weight may equal
-    one by chance. So unless that column is apart from both others, most names must be shared.
+    one by chance. So if that column mostly holds names of the others, more signs are needed.
     """
-    if any(a == b for _, a, b in rows):  # no node meets itself
-        return False
     firsts, seconds, thirds = map(set, zip(*rows, strict=True))
     shared = seconds & thirds
-    if firsts.isdisjoint(seconds | thirds):
+    names = seconds | thirds
+    if 2 * len(firsts - names) > len(firsts):
         return bool(shared)
-    return len(shared - firsts) > 1 and 2 * len(shared) > len(seconds | thirds)
+    if any(a == b for _, a, b in rows):  # no node meets itself
+        return False
+    return bool(shared - firsts) and 2 * len(shared) >= len(names)
 
 
 def list_among_names(links: Sequence[tuple[str, str]]) -> str | None:

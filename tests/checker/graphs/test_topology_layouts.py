@@ -188,7 +188,9 @@ def test_a_refusal_names_its_cause(cause, tmp_path, monkeypatch):
         ("20 7 8; 20 8 9; 40 8 7; 40 9 7", True),  # its graph of times is connected
         ("40 8 7; 20 7 8; 40 9 7; 20 8 9", True),
         ("0 1 2; 0 2 3; 1 3 1; 1 2 3", True),  # a time equals a node
-        ("1 2 1; 1 3 2; 2 3 1; 2 4 3", False),
+        ("1 2 3; 2 3 1; 3 1 2; 4 1 2; 5 2 3; 6 3 1; 7 1 3", True),  # every node equals a time
+        ("20 7 8; 20 8 9; 40 8 7; 40 9 9", True),  # a node has logged itself
+        ("1 2 1; 1 3 2; 2 3 1; 2 4 5", False),
     ],
 )
 def test_a_list_of_contacts_is_not_taken_for_weighted_links(text, is_doubted):

@@ -12,7 +12,7 @@ from roamcheck.model.compiler.guards import GuardHooks
 from roamcheck.model.network import kind_of
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.nodes.learned import Learned
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import Code, Notice
 from roamcheck.nodes.overriding import override
 from roamcheck.nodes.records import record
 
@@ -25,6 +25,7 @@ from .rubric import ComparableNetwork
 WIDER_BOUNDS = {"moves": 6, "overlap": 2, "events": 12}
 # Many protocols allow duplicates and reordering, whose shorter traces would bury the real bug.
 SEVERITY = {"service_resumes": 2, "no_loss": 1}
+UNUSED_BROKERS = "brokers has no effect beside a graph; a hunt takes --nodes instead"
 REMARK = {"is_remark": True}  # see `scoped`
 
 
@@ -36,6 +37,7 @@ class PubSubNetwork(ComparableNetwork, GuardHooks, NetworkHooks):
     has_default_bounds: bool = field(default=False, metadata=REMARK)
     has_default_overlap: bool = field(default=False, metadata=REMARK)
     has_graph: bool = field(default=False, metadata=REMARK)
+    unused_brokers: int | None = field(default=None, metadata=REMARK)  # if the graph has others
     kinds: tuple[str, ...] = field(default=(), metadata=REMARK)
 
     @override
@@ -49,6 +51,18 @@ class PubSubNetwork(ComparableNetwork, GuardHooks, NetworkHooks):
         from .wording import assumptions
 
         return assumptions(self, learned)
+
+    @override
+    def bounds(self) -> Iterable[str]:
+        from .wording import bounds
+
+        return bounds(self)
+
+    @override
+    def unused_params(self, arguments: Mapping[str, object]) -> Iterable[Notice]:
+        """The function refuses any other number, but cannot tell its default from an argument."""
+        if self.unused_brokers is not None and arguments.get("brokers") == self.unused_brokers:
+            yield Notice(Code.UNUSED_SETTING, UNUSED_BROKERS, "brokers")
 
     @override
     def own_guards(self) -> list[FunctionGuards]:

@@ -60,6 +60,14 @@ class NetworkHooks(Hooks):
     def assumptions(self, plain: Iterable[str], learned: Any) -> Iterable[str]:
         return plain
 
+    def bounds(self) -> Iterable[str]:
+        """Return the `assumptions` that the library adds to those of the keywords."""
+        return ()
+
+    def unused_params(self, arguments: Mapping[str, object]) -> Iterable[Notice]:
+        """Return an `unused-setting` for each argument that the network contradicts."""
+        return ()
+
     def former_keywords(self) -> dict[str, Any]:
         """Return the keywords of `Network` that give the states in an earlier release's traces."""
         return {}

@@ -7,6 +7,7 @@ from contextlib import nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from roamcheck.checker.core.hooks import NetworkHooks
 from roamcheck.checker.core.loading.factories import (
     find_factory,
     missing_params,
@@ -83,6 +84,9 @@ class NetworkFactory:
         remake = (
             partial(build_network, self.name, self.function, params) if has_counters() else None
         )
+        warnings = [each.warning for each in arguments.values() if each.warning]
+        values = {key: each.value for key, each in arguments.items()}
+        warnings += NetworkHooks.of(network).unused_params(values)
         return NetworkSystem(
             network,
             self.name,
@@ -91,7 +95,7 @@ class NetworkFactory:
             file=self.file,
             remake=remake,
             typed_params=tuple(typed),
-            param_warnings=tuple(each.warning for each in arguments.values() if each.warning),
+            param_warnings=tuple(warnings),
             unchecked_networks=self.others,
         )
 

@@ -11,7 +11,11 @@ from roamcheck.checker.core.support.facts import labelled
 from roamcheck.checker.core.support.options import as_sizes, require_integer
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.graphs.adjacency import node_names
-from roamcheck.checker.hunts.networks.coverage.graph_use import graph_warnings, ignores
+from roamcheck.checker.hunts.networks.coverage.graph_use import (
+    graph_warnings,
+    ignores,
+    param_warnings,
+)
 from roamcheck.checker.hunts.networks.settings import GRAPH, NetworkHunt, with_size
 from roamcheck.checker.hunts.networks.system import (
     GraphSystem,
@@ -117,7 +121,8 @@ def load_graph_scopes(
     require_overlap("concurrent_moves", concurrent_moves)
     total = total_of(moves)
     hunt = hunt_of(target, sizes, properties, "--nodes", **options)
-    *_, sample = (first_system(hunt, size) for size in sizes)
+    samples = [first_system(hunt, size) for size in sizes]
+    sample = samples[-1]
     sample.refuse_opaque_nodes("check --nodes", "use `hunt`")
     require_properties(sample)
     builder = sample.builder()
@@ -140,12 +145,13 @@ def load_graph_scopes(
         overlap = concurrent_moves
     parts = {field.name: getattr(sample, field.name) for field in fields(sample)}
     parts["params"] = {name: text for name, text in sample.params.items() if name != GRAPH}
+    parts["param_warnings"] = param_warnings(hunt, samples)
     parts["network"] = scoped([sample.network], overlap, total)
     return GraphScopesSystem(
         **parts,
         hunt=hunt,
         libraries=builder.library_hashes(),
-        warnings=tuple(scope_warnings(hunt, sample, total)),
+        warnings=(*parts["param_warnings"], *scope_warnings(hunt, sample, total)),
         scopes=tuple(
             GraphScope(size, overlap, keeps_bounds=keeps_bounds, moves=total) for size in sizes
         ),

@@ -8,14 +8,18 @@ operation. If it builds its usual network and does not keep the stand-in, it has
 from __future__ import annotations
 
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NoReturn
 
 import networkx as nx
 
 from roamcheck.checker.core.hooks import NetworkHooks
+from roamcheck.checker.core.loading.factories import missing_params
+from roamcheck.checker.core.loading.projects import model_errors
+from roamcheck.checker.core.networks.loading import arguments_of
 from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.support.output import output_hidden
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.graphs.adjacency import Graph, literal
@@ -26,12 +30,18 @@ from roamcheck.model.network import Network
 from roamcheck.nodes.errors import RoamcheckError, UsageError
 from roamcheck.nodes.notices import Code, Notice
 
+PROBED_SIZES = 8
+
 
 class Unusable:
     def refuse(self, *_: object) -> NoReturn:
         raise TypeError("the graph is used")
 
     __repr__ = __reduce_ex__ = __eq__ = refuse
+
+
+class UnusableNumber(Unusable):
+    __bool__ = __getattribute__ = Unusable.refuse  # `isinstance` reads `__class__`
 
 
 def built_graph(network: Network) -> Graph:
@@ -73,6 +83,47 @@ def ignores(hunt: NetworkHunt, sample: NetworkSystem, place: Callable[[object], 
     if kept() is not None or not network.initial_nodes():
         return False
     return built_graph(network) == built_graph(sample.network)
+
+
+def param_warnings(hunt: NetworkHunt, samples: Sequence[NetworkSystem]) -> tuple[Notice, ...]:
+    """Return those of the samples, and one for each number that the graph displaces.
+
+    In `graph = graph or line(size)`, a size counts only without a graph. A library knows that of
+    its own parameters, and refuses their other values too, so they raise UsageError.
+    """
+    for sample in samples:
+        for warning in sample.unused_params().values():
+            raise UsageError(str(warning))
+    warnings = [*samples[0].param_warnings]
+    factory = hunt.factory
+    if missing_params(factory.function, hunt.params):  # it has no network without a graph
+        return tuple(warnings)
+    with samples[0].imports():
+        for name, argument in arguments_of(factory.name, factory.function, hunt.params).items():
+            if type(argument.value) is not int or not reads_number(hunt, hunt.params, name):
+                continue
+            # The function may need the number only for some shapes.
+            graphs = map(hunt.sample, [*hunt.nodes[:PROBED_SIZES], hunt.nodes[-1]])
+            if not any(reads_number(hunt, hunt.arguments(graph), name) for graph in graphs):
+                text = f"{name} has no effect beside a graph; leave it out"
+                warnings.append(Notice(Code.UNUSED_SETTING, text, name))
+    return tuple(warnings)
+
+
+def reads_number(hunt: NetworkHunt, params: Mapping[str, object], name: str) -> bool:
+    """Return whether the function uses or keeps a stand-in for the parameter `name`."""
+    factory = hunt.factory
+    stand_in = UnusableNumber()
+    kept = weakref.ref(stand_in)
+    try:
+        with model_errors(factory.file or factory.function), output_hidden():
+            arguments = arguments_of(factory.name, factory.function, params)
+            values = {key: each.value for key, each in arguments.items()}
+            _network = factory.function(**values | {name: stand_in})  # it must outlive the test
+    except RoamcheckError:
+        return True
+    del stand_in
+    return kept() is not None
 
 
 def fitted(hunt: NetworkHunt, sample: NetworkSystem) -> NetworkHunt:

@@ -218,9 +218,13 @@ class Evidence:
         if peaks is not None:
             self.peaks = Peaks(*map(max, peaks, self.peaks or peaks))
 
-    def unreached_lines(self, *, has_failed: bool) -> tuple[Unreached, ...]:
-        """Return the variant's lines that no run has reached, unless a failure may be why."""
-        return () if has_failed else tuple(each.entry() for each in self.missed_lines)
+    def unreached_lines(self, *, has_failed: bool, inherited: int) -> tuple[Unreached, ...]:
+        """Return the variant's lines that no run has reached, unless a failure may be why.
+
+        The runs with an `inherited` failure count only as far as they were judged.
+        """
+        doubt = ", or went unjudged" if inherited else ""
+        return () if has_failed else tuple(each.entry(doubt) for each in self.missed_lines)
 
     def add_unfinished(self, seed: int, run: Unfinished) -> None:
         if self.smallest is None or (run.rank, seed) < (self.smallest[1].rank, self.smallest[0]):

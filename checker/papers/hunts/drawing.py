@@ -14,7 +14,7 @@ from roamcheck.model.papers.scenario.data import Free
 
 from .hunt import LONG_MOVES, LONG_PERIOD, Hunt
 from .network import RunningBrokers
-from .plans import WEIGHTS, Plan
+from .plans import UNIFORM, WEIGHTS, Plan
 from .runs import Placement, RunStep, Setup
 from .universe import FILTER_NAMES, PUBLISHERS, WIDE_NAMES, numbered
 
@@ -56,8 +56,7 @@ HABITS = (
     ("migrate", "link-down", "merge"),
     ("publish",),
 )
-HABIT_SHARE = 0.85  # of the moves of a long run, until only LAST_MOVES are left
-LAST_MOVES = 40
+HABIT_SHARE = 0.85  # of the moves of a long run, before its last ones
 REST_SHARE = 0.05  # of its moves wait for rest, to judge a slip before later moves heal it
 
 
@@ -86,6 +85,20 @@ def lengthened(hunt: Hunt, plan: Plan, seed: int) -> tuple[Hunt, Plan]:
     weights["merge"] = max(WEIGHTS)
     plan = replace(plan, trees=1, late=0, returning=0.5)
     return hunt, replace(plan, weights=weights, habit=habit or allowed)
+
+
+def calmed(hunt: Hunt, plan: Plan, setup: Setup) -> tuple[Hunt, Plan, Setup]:
+    """Leave a long run only what its habit needs, so that it avoids the published protocol's bugs.
+
+    Those need a race, several kinds of move, or an event that is queued for two filters.
+    """
+    needed = ("client-move",) if plan.habit == ("publish",) else plan.habit
+    subscribers = {s: at._replace(filters=FILTER_NAMES[:1]) for s, at in setup.subscribers.items()}
+    return (
+        replace(hunt, kinds=tuple(kind for kind in hunt.kinds if kind in needed)),
+        replace(plan, weights={**UNIFORM.weights, "publish": max(WEIGHTS)}),
+        replace(setup, subscribers=subscribers),
+    )
 
 
 @cache
@@ -340,6 +353,16 @@ class Driver:
         return items[int(self.random() * len(items))]  # three times as fast as `Random.choice`
 
 
+class DriverAtRest(Driver):
+    """Lets the network come to rest after each move."""
+
+    def advance(self) -> None:
+        self.network.settle()
+
+    def flap(self, action: str, u: str, v: str) -> None:
+        """A link that fails during its handshake is a race."""
+
+
 class LongDriver(Driver):
     """Repeats the plan's habit, and then lets the usual moves race with what has grown.
 
@@ -347,6 +370,8 @@ class LongDriver(Driver):
     spread the versions over all subscribers. So one subscriber makes the habit's moves. If the
     habit is to publish, some subscribers ask for everything, leave, and stay away.
     """
+
+    last_moves = 40  # which follow no habit
 
     def __init__(self, hunt: Hunt, plan: Plan, rng: Random, network: RunningBrokers) -> None:
         super().__init__(hunt, plan, rng, network)
@@ -361,7 +386,7 @@ class LongDriver(Driver):
         # Without a rest, leaving would lose the opening's subscriptions.
         if self.opening or self.random() < REST_SHARE:
             self.network.settle()
-        if self.moves_left > LAST_MOVES and any(map(self.take, self.habitual_moves())):
+        if self.moves_left > self.last_moves and any(map(self.take, self.habitual_moves())):
             self.moves_left -= 1
         else:
             super().move()
@@ -385,9 +410,15 @@ class LongDriver(Driver):
             return False
         # A return would empty the queue, and a cut would split it among the brokers.
         shortens_queue = action == "link-down" or (action == "attach" and subject in self.absent)
-        if self.absent and shortens_queue and self.moves_left > LAST_MOVES:
+        if self.absent and shortens_queue and self.moves_left > self.last_moves:
             return False
         return not self.network.is_over and super().take(step)
 
     def subscriber(self) -> str:
         return self.favourites[0] if self.random() < 0.9 else self.pick(self.subscribers)
+
+
+class CalmDriver(DriverAtRest, LongDriver):
+    """Makes a long run without races; see `calmed`."""
+
+    last_moves = 10  # one filter matches fewer events, and its queue must still pass 256

@@ -31,6 +31,7 @@ from .confirmation import BaseOutcome, verdict_of
 from .hunter import Hunter
 from .monitor import AT_REST, NEVER_AT_REST
 from .reach import VariantReach
+from .regressions import regression_run
 from .runs import BrokerRun
 from .scenarios import config_of
 from .shrinking import shrink
@@ -136,15 +137,15 @@ class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
         return self.hunter.guarded()
 
     def run(self, seed: int) -> BrokerRun:
+        if self.hunter.hunt.regressions:
+            return regression_run(self.hunter, self.reach, seed)
         if self.reach is None:
             return self.hunter.run(seed)
         return self.reach.watch(partial(self.hunter.run, seed))
 
     def sifted_run(self, seed: int) -> SiftedRun[BrokerRun]:
-        run, is_cut_short = super().sifted_run(seed)
-        if self.hunter.hunt.regressions:
-            run = replace(run, failures=own_failures(self.hunter, run))
-        return SiftedRun(run, is_cut_short)
+        run = self.run(seed)
+        return SiftedRun(run, is_cut_short=bool(run.failures or run.inherited))
 
     def facts(self, run: BrokerRun) -> RunFacts:
         names = self.unjudged(run)

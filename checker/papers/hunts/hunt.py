@@ -16,6 +16,7 @@ from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.properties import is_required
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
+from roamcheck.spec.readings import AMENDED, REPAIRED
 
 from .universe import PLACEHOLDER, WIDE_NAMES
 
@@ -28,7 +29,7 @@ LONG_MOVES = 400  # enough to take a queue or a version past 256, with other mov
 # One seed in so many is long, or wide. They are primes, since seeds also take their plans in turn.
 LONG_PERIOD = 83
 WIDE_PERIOD = 17
-NO_LONG_RUN = f"no run has made {LONG_MOVES} moves, so an overflow of a queue or a version can hide"
+NO_LONG_RUN = f"no run of {LONG_MOVES} moves was judged, so an overflow can hide"
 DEFAULT_LOSSES = 3  # for each run, if the radio is unreliable
 # No protocol promises to survive the loss of a broker's state, and link-up needs heartbeats.
 UNPROMISED_KINDS = ("crash-volatile", "link-up")
@@ -102,6 +103,14 @@ def misses_long_runs(settings: Mapping[str, Any], most_moves: int) -> bool:
     It takes `Hunt.settings`, since a report has only those.
     """
     return "long_and_wide_runs" in settings and most_moves < LONG_MOVES
+
+
+def long_run_note(base: str, readings: Mapping[str, str], inherited_runs: int) -> str:
+    """Return what to say if a hunt `misses_long_runs`. `readings` are the values in force."""
+    is_amended = base == REPAIRED or AMENDED.with_values(readings) == AMENDED
+    if is_amended or not inherited_runs:
+        return NO_LONG_RUN
+    return f"{NO_LONG_RUN}; try more runs, with --readings amended"
 
 
 def make_hunt(

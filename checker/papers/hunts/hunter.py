@@ -13,7 +13,7 @@ from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.spec.properties import PROPERTIES
 
-from .drawing import Driver, LongDriver, draw_setup, lengthened, widened
+from .drawing import CalmDriver, Driver, LongDriver, calmed, draw_setup, lengthened, widened
 from .hunt import LONG_MOVES, Hunt
 from .monitor import Checks
 from .network import RunningBrokers
@@ -57,17 +57,25 @@ class Hunter:
     def start(self, setup: Setup, max_steps: int | None = None) -> RunningBrokers:
         return RunningBrokers(self.rules, self.checks, setup, max_steps)
 
-    def run(self, seed: int) -> BrokerRun:
+    def run(self, seed: int, waived: frozenset[str] = frozenset()) -> BrokerRun:
         """Return a seed's run, which ends at rest or at its first violation."""
         is_long = self.hunt.is_long(seed)
         is_wide = self.hunt.is_wide(seed)
-        run = self.draw(seed, is_long=is_long, is_wide=is_wide)
+        run = self.draw(seed, waived, is_long=is_long, is_wide=is_wide)
         if (is_long or is_wide) and run.length == self.hunt.max_steps and not run.failures:
             # A limit that is ample for the usual runs must not leave the hunt unfinished.
-            return self.draw(seed)
+            return self.draw(seed, waived)
         return run
 
-    def draw(self, seed: int, *, is_long: bool = False, is_wide: bool = False) -> BrokerRun:
+    def draw(
+        self,
+        seed: int,
+        waived: frozenset[str] = frozenset(),
+        *,
+        is_long: bool = False,
+        is_wide: bool = False,
+        is_calm: bool = False,
+    ) -> BrokerRun:
         hunt = self.hunt
         rng = Random(seed)
         plan = plan_of(hunt.strategy, seed, rng)
@@ -75,7 +83,11 @@ class Hunter:
             plan = widened(plan, rng)
         if is_long:
             hunt, plan = lengthened(hunt, plan, seed)
-        network = self.start(draw_setup(hunt, plan, rng), hunt.max_steps)
+        setup = replace(draw_setup(hunt, plan, rng), waived=waived)
         driver = LongDriver if is_long else Driver
+        if is_calm:
+            hunt, plan, setup = calmed(hunt, plan, setup)
+            driver = CalmDriver
+        network = self.start(setup, hunt.max_steps)
         driver(hunt, plan, rng, network).run()
         return network.run()

@@ -74,7 +74,7 @@ class Monitor:
 
     def __init__(self, checks: Checks, setup: Setup, slots: Slots) -> None:
         self.checks = checks
-        self.names = checks.names
+        self.names = checks.names - setup.waived
         self.slots = slots
         # The local states as of the latest step.
         self.brokers: dict[Any, Any] = {b: slots[b].own for b in setup.parents}
@@ -85,6 +85,7 @@ class Monitor:
         self.arrows = ArrowCount() if "arrow" in self.names else None
         self.links: list[Channel] = []  # those whose arrows the step may have changed
         self.failures: dict[str, Failure] = {}  # by property, in the order of their discovery
+        self.has_backlog = False  # whether an event was queued, or still owed, at the latest rest
 
     def require(self, name: str, violation: Violation | None) -> None:
         if violation is not None and name in self.names:
@@ -262,6 +263,7 @@ class Monitor:
         misrouted = self.routes.misrouted(view, attached)
         waiting = [s for s in attached if s.owed and not set(s.received).issuperset(s.owed)]
         queued = {s for i in self.brokers.values() for s, _ in i.queues}
+        self.has_backlog = bool(waiting or queued)
         if self.checks.world.protocol.holds_events_elsewhere:
             queued = {s.me for s in attached}
         suspects = {

@@ -22,7 +22,7 @@ from roamcheck.nodes.violation import Violation
 
 from .hunt import DEFAULT_MOVES
 from .monitor import Checks, Monitor
-from .runs import BrokerRun, RunStep, Setup
+from .runs import BrokerRun, JudgedPart, RunStep, Setup
 from .steps import InPlace, Slots, StepRules
 from .universe import FILTER_NAMES
 
@@ -59,28 +59,29 @@ class RunningBrokers:
         self.away: list[str] = []  # the clients that have left or lost their broker
         self.has_rested = False
         self.events = 0  # that have been published
+        self.moves = 0
+        self.judged = JudgedPart()
         self.has_owed = False
         self.longest_queue = self.highest_version = self.most_filters = 0
         self.measure(setup.subscribers)
 
     def run(self) -> BrokerRun:
         has_rested = self.has_rested or not (self.enabled or self.is_over)
-        moves = [action for action, _, _ in self.steps if action in MOVES]
+        whole = self.so_far()
         return BrokerRun(
             self.setup,
             self.steps,
             has_rested=has_rested,
             has_owed=self.has_owed,
-            peaks=Peaks(
-                longest_queue=self.longest_queue,
-                highest_version=self.highest_version,
-                filters=self.most_filters,
-                events=moves.count("publish"),
-                moves=len(moves),
-            ),
+            peaks=whole.peaks,
+            judged=self.judged if self.is_over else whole,
             is_cut_off=self.is_over and bool(self.enabled) and not self.failures,
             failures=tuple(self.failures.values()),
         )
+
+    def so_far(self) -> JudgedPart:
+        sizes = self.longest_queue, self.highest_version, self.most_filters
+        return JudgedPart(len(self.steps), Peaks(*sizes, self.events, self.moves))
 
     def take(self, step: RunStep) -> bool:
         """Take a step and check the properties. Return False if the step is not enabled."""
@@ -117,6 +118,9 @@ class RunningBrokers:
                 self.failures[NO_EXCEPTION] = Failure(NO_EXCEPTION, violation)
         self.steps.append(step)
         self.events += action == "publish"
+        self.moves += action in MOVES
+        if not (self.enabled or self.failures or self.away or self.monitor.has_backlog):
+            self.judged = self.so_far()
         self.is_over = bool(self.failures) or len(self.steps) == self.max_steps
         return True
 

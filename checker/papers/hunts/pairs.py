@@ -17,7 +17,7 @@ from typing import Any, Literal, NamedTuple
 
 from roamcheck.spec.messages import Frame, kind
 
-from .drawing import Driver, draw_setup
+from .drawing import DriverAtRest, draw_setup
 from .hunt import Hunt
 from .hunter import Hunter
 from .network import RunningBrokers
@@ -82,16 +82,6 @@ class Metered(InPlace):
             if isinstance(name, tuple) and len(name) == 2:
                 self.transmitted += items
         return True
-
-
-class DriverAtRest(Driver):
-    """Lets the network come to rest after each move."""
-
-    def advance(self) -> None:
-        self.network.settle()
-
-    def flap(self, action: str, u: str, v: str) -> None:
-        """A link that fails during its handshake is a race."""
 
 
 class Pairing:

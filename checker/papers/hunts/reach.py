@@ -22,7 +22,7 @@ from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.origins import short_path
 from roamcheck.nodes.handler_code import handler_functions
 from roamcheck.nodes.notices import Code, Notice
-from roamcheck.nodes.recording import recorded, traced, tracer_restored
+from roamcheck.nodes.recording import Recorder, recorded, traced, tracer_restored
 from roamcheck.spec.own import OWN
 from roamcheck.spec.protocols import MODULES
 
@@ -35,7 +35,10 @@ class VariantReach:
     def __init__(self, world: World) -> None:
         self.world = world
         self.variant = cast(LinkedVariant, world.algorithms)
-        self.recorder = VariantLines(world)
+        lines = VariantLines(world)
+        self.watched = lines.functions
+        self.recorder: Recorder = lines
+        self.earlier_lines: set[tuple[str, int]] = set()  # those reached before the latest run
         self.functions = step_functions(world)
         self.uncalled = {*self.functions}
         classes = world.protocol.broker, world.protocol.subscriber
@@ -45,7 +48,7 @@ class VariantReach:
 
     def update(self) -> None:
         recorder = self.recorder
-        missed = missed_ranges(recorder.functions, recorder)
+        missed = missed_ranges(self.watched, recorder)
         # Each executor of a cluster has the file in a folder of its own.
         self.missed = [each._replace(file=short_path(each.file)) for each in missed]
         self.pending = {
@@ -59,6 +62,7 @@ class VariantReach:
         recorder = self.recorder
         variant = self.variant
         before = len(recorder.lines), recorder.has_gaps
+        self.earlier_lines = {*recorder.lines}
         variant.called.clear()
         # Python 3.11 slows down all code while it traces. One dead line must not do that to a
         # whole hunt, so only the calls that can lead to such a line are traced.
@@ -80,6 +84,18 @@ class VariantReach:
         if (len(recorder.lines), recorder.has_gaps) != before:
             self.update()
         return replace(run, missed_lines=self.missed, unused=[*self.warnings()])
+
+    def without_unjudged(self, run: BrokerRun, judged: Callable[[], BrokerRun]) -> BrokerRun:
+        """Take back the new lines of the latest run, except those that its `judged` part runs."""
+        if self.recorder.lines == self.earlier_lines or self.recorder.has_gaps:
+            return run
+        self.recorder = Recorder(self.watched)  # the old one has stopped watching those lines
+        for watch in [*self.recorder.watches.values()]:
+            for key, line in self.earlier_lines:
+                if key == watch.key:
+                    watch.hit(line)
+        self.update()
+        return replace(run, missed_lines=self.watch(judged).missed_lines)
 
     def call(self, function: Callable[..., Any], /, *arguments: Any, **keywords: Any) -> Any:
         return recorded(self.recorder, traced, partial(function, *arguments, **keywords))

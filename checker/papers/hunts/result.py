@@ -17,7 +17,7 @@ from roamcheck.model.papers.scenario import to_toml
 from roamcheck.spec.readings import AMENDED
 
 from .findings import SeedFinding
-from .hunt import NO_LONG_RUN, Hunt, misses_long_runs
+from .hunt import Hunt, long_run_note, misses_long_runs
 from .system import HuntSystem
 
 
@@ -50,7 +50,9 @@ class HuntResult(SeedResult[SeedFinding]):
             return []
         lines: list[str] = [Fact("exercised", self.exercised.describe())]
         if misses_long_runs(self.hunt.settings(), self.exercised.moves):
-            lines.append(labelled("untested", NO_LONG_RUN))
+            config = self.hunt.config
+            note = long_run_note(config.protocol, config.reading_values(), self.inherited_runs)
+            lines.append(labelled("untested", note))
         return lines
 
     def footer(self) -> list[str]:
@@ -96,7 +98,7 @@ class HuntResult(SeedResult[SeedFinding]):
         if self.inherited_runs:
             inherited = plural(self.inherited_runs, "run")
             base = self.hunt.config.protocol
-            return [f"{inherited} ended at a failure that the base, {base}, has too"]
+            return [f"{inherited} counted only up to a failure that {base} has too"]
         if self.cut_short_runs and "inherited" in blames and "own" not in blames:
             return [self.masking_note(), "--regressions sets the inherited failures aside"]
         return []

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from roamcheck.checker.core.verdicts.unreached import MissedRange
 from roamcheck.checker.hunts.evidence import Peaks
-from roamcheck.checker.hunts.interface import HuntRun
+from roamcheck.checker.hunts.interface import Failure, HuntRun
 from roamcheck.model.papers.scenario.data import MOVES
 from roamcheck.nodes.notices import Notice
 
@@ -44,6 +44,19 @@ class Setup:
     parents: Mapping[str, str | None]  # by broker; None for a leader
     subscribers: Mapping[str, Placement]
     publishers: Mapping[str, str | None]  # the broker of each
+    # The properties that go unchecked in its runs, and so in shrinking; see `regressions.py`.
+    waived: frozenset[str] = field(default=frozenset(), repr=False)
+
+
+class JudgedPart(NamedTuple):
+    """The start of a run that every property has judged. That is all of a run that passes.
+
+    Otherwise it ends at the last rest with no client away and nothing queued. Any rest would not
+    do: that a queue has dropped an event shows only when its subscriber is back.
+    """
+
+    length: int = 0
+    peaks: Peaks = Peaks(0, 0, 0, 0, 0)
 
 
 @dataclass(frozen=True)
@@ -57,6 +70,8 @@ class BrokerRun(HuntRun):
     is_cut_off: bool = False  # while still busy, and without a failure
     has_owed: bool = True  # whether an attached subscriber was owed an event at some rest
     peaks: Peaks | None = None
+    judged: JudgedPart = field(default_factory=JudgedPart)
+    inherited: tuple[Failure, ...] = ()  # what `--regressions` has set aside, if nothing else fails
     # These also depend on the earlier runs of the process; see `reach.py`.
     missed_lines: Sequence[MissedRange] = field(default=(), compare=False)
     unused: Sequence[Notice] = field(default=(), compare=False)

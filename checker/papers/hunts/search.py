@@ -38,7 +38,9 @@ class HuntSearch(SeedSearch[BrokerRun, SeedFinding, HuntResult]):
             result,
             warnings=tuple(warnings),
             exercised=self.evidence.peaks,
-            unreached=self.evidence.unreached_lines(has_failed=bool(self.failing_runs)),
+            unreached=self.evidence.unreached_lines(
+                has_failed=bool(self.failing_runs), inherited=self.inherited
+            ),
         )
 
     def verdict_without_finding(

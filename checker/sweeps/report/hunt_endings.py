@@ -11,7 +11,7 @@ from roamcheck.checker.core.verdicts.ending import Ending, Word
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.unreached import MAX_SHOWN, Unreached
 from roamcheck.checker.hunts.cause_wording import cause_sentence
-from roamcheck.checker.papers.hunts.hunt import NO_LONG_RUN, misses_long_runs
+from roamcheck.checker.papers.hunts.hunt import long_run_note, misses_long_runs
 from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
 
 from . import hunt_overview
@@ -147,7 +147,8 @@ def tested_facts(verdict: HuntsVerdict, number: int) -> Iterator[Fact]:
         if not (counts.has_violation and counts.cut_short[number]):
             yield Fact("exercised", evidence.peaks.describe())
         if misses_long_runs(entry["settings"], evidence.peaks.moves):
-            yield Fact("untested", NO_LONG_RUN)
+            note = long_run_note(entry["base"], entry["reading_values"], counts.inherited[number])
+            yield Fact("untested", note)
     for place in tested["unreached"][:MAX_SHOWN]:
         yield Fact("untested", str(Unreached(**place)))
     if others := tested["unreached"][MAX_SHOWN:]:

@@ -17,7 +17,7 @@ from roamcheck.checker.hunts.evidence import Peaks
 from roamcheck.checker.hunts.sizes import drawn_bounds, refused_note
 from roamcheck.checker.papers.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.papers.hunts.cost_wording import cost_sentence
-from roamcheck.checker.papers.hunts.hunt import NO_LONG_RUN, misses_long_runs
+from roamcheck.checker.papers.hunts.hunt import long_run_note, misses_long_runs
 from roamcheck.checker.sweeps.schema import shown_warnings
 
 from .hunt_comparison import property_sentences, rate_phrase, seeds_by_property
@@ -177,9 +177,10 @@ def tested_sentences(summary: Summary, hunt: Row) -> Iterator[str]:
     whole = runs - hunt["cut_short"]
     if partly := [f"{name} in {n:,}" for name, n in hunt["judged_runs"].items() if 0 < n < whole]:
         yield f"It has judged {' and '.join(partly)} of {plural(runs, 'run')}."
-    settings = summary["asked"]["configurations"][hunt["number"]]["settings"]
-    if misses_long_runs(settings, peaks.moves):
-        yield f"Note for {label}: {NO_LONG_RUN}."
+    entry = summary["asked"]["configurations"][hunt["number"]]
+    if misses_long_runs(entry["settings"], peaks.moves):
+        note = long_run_note(entry["base"], entry["reading_values"], hunt["inherited"])
+        yield f"Note for {label}: {note}."
     for entry in hunt["unreached"][:MAX_SHOWN]:
         yield f"Note for {label}: {Unreached(**entry)}."
     if others := hunt["unreached"][MAX_SHOWN:]:

@@ -108,10 +108,11 @@ class Tally:
         """Return what a configuration's seeds have tested, under the JSON keys of `hunt`."""
         evidence = self.evidence[number]
         has_failed = any(kind.number == number for kind in self.failures)
+        lines = evidence.unreached_lines(has_failed=has_failed, inherited=self.inherited[number])
         return {
             "judged_runs": evidence.judged_runs(entry["properties"]),
             "exercised": evidence.peaks and evidence.peaks._asdict(),
-            "unreached": [*map(asdict, evidence.unreached_lines(has_failed=has_failed))],
+            "unreached": [*map(asdict, lines)],
         }
 
     def notes_on(self, number: int) -> list[str]:

@@ -57,6 +57,7 @@ from roamcheck.checker.sweeps.plans.grid import (
     from_numpy,
 )
 from roamcheck.checker.sweeps.plans.networks import plan_network, ship_point
+from roamcheck.checker.sweeps.plans.provenance import require_own_rows
 from roamcheck.checker.sweeps.plans.rows import JobLimits, gate_columns, result_columns
 from roamcheck.checker.sweeps.plans.scenarios.jobs import Axes, Source, plan_scenarios
 from roamcheck.checker.sweeps.plans.scenarios.sources import load_sources
@@ -71,6 +72,7 @@ from roamcheck.checker.sweeps.report.verdict import (
 from roamcheck.checker.sweeps.runners.answers import (
     ANSWERS,
     CONCLUSION,
+    INPUTS,
     SweptSearch,
     store_conclusion,
 )
@@ -280,7 +282,9 @@ class DeviationJobs:
     def run(
         self, store: Store, progress: Listener, on_found: Listener = None
     ) -> tuple[Result, SweptSearch]:
-        store.prepare(DEVIATIONS, self.asked, questions=1, resume=self.resume)
+        store.prepare(DEVIATIONS, self.asked, questions=1, resume=self.resume, planned={})
+        if self.resume:
+            require_own_rows(store, store.manifest() or {})
         workers = self.make_workers(store, self.load)
         result = check_system(
             self.system,
@@ -332,6 +336,7 @@ def keep_conclusion(store: Store, result: Result, paths: dict[str, Path]) -> Non
         "footer": [*result.footer()],
         "title_if_accepted": result.accepting_all().summary(),
         "row": gate_columns(result),
+        INPUTS: store.inputs_checksum,
     }
     try:
         store_conclusion(store, json.dumps(conclusion))

@@ -288,9 +288,14 @@ def run_queries(
     Spark session.
     """
     from roamcheck.checker.cluster.session import spark_session
+    from roamcheck.checker.sweeps.plans.provenance import require_own_rows
     from roamcheck.checker.sweeps.plans.sweep import SCENARIOS
     from roamcheck.checker.sweeps.report.hunt_overview import WarningOutcome
-    from roamcheck.checker.sweeps.report.migration import open_sweep, sweep_manifest
+    from roamcheck.checker.sweeps.report.migration import (
+        open_sweep,
+        reporting_damage,
+        sweep_manifest,
+    )
     from roamcheck.checker.sweeps.report.summary import expect_hunt_summary, summarize
     from roamcheck.checker.sweeps.report.verdict import SweepVerdict, judge_sweep
     from roamcheck.checker.sweeps.stores.store import DEVIATIONS, HUNT, SCOPES
@@ -312,6 +317,8 @@ def run_queries(
             manifest = sweep_manifest(store)
             if manifest["kind"] == HUNT:
                 expect_hunt_summary(store)
+            with reporting_damage(store.location):
+                require_own_rows(store, manifest)
             if manifest["kind"] == DEVIATIONS:
                 from .sweep_deviations import summarize_deviations
 

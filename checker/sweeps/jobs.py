@@ -127,6 +127,11 @@ def signature(*parts: object) -> str:
     return sha256(text.encode(errors="surrogatepass")).hexdigest()[:16]
 
 
+def finding_key(key: str, seed: int, name: str) -> str:
+    """Return that of the job which shrinks a seed of a hunt's configuration for one property."""
+    return signature(key, "finding", seed, name)
+
+
 def run_job(execute: JobFunction, job: Job) -> Row:
     """Run and time a job, and return its row with the columns of `schema.BOOKKEEPING`."""
     start_time = monotonic()

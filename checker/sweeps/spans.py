@@ -27,6 +27,7 @@ class Span(NamedTuple):
     """One row, or adjacent rows of random searches that differ only in their seeds and results."""
 
     job: str  # the key of the first row
+    last_job: str
     number: int
     is_search: bool
     seeds: range
@@ -60,6 +61,7 @@ def find_spans(tables: Iterable[pa.Table], has_searches: bool) -> list[Span]:
             is_search = has_searches and row["seed"] is not None
             span = Span(
                 job=row["job"],
+                last_job=table["job"][stop - 1].as_py(),
                 number=row["number"],
                 is_search=is_search,
                 seeds=range(row["seed"], row["seed"] + stop - start) if is_search else ONE_JOB,

@@ -18,9 +18,10 @@ from roamcheck.checker.sweeps.runners.pipeline import ProgressCallback, in_turns
 from roamcheck.checker.sweeps.seeds import seed_ranges
 from roamcheck.checker.sweeps.stores.seed_record import HYPOTHESIS, SEEDS, seed_record
 from roamcheck.checker.sweeps.stores.store import HUNT as HUNT
-from roamcheck.checker.sweeps.stores.store import LOG, Store
+from roamcheck.checker.sweeps.stores.store import LOG, PLANNED, Store
 from roamcheck.nodes.errors import RoamcheckError
 
+from .provenance import PlannedJobs, require_own_rows
 from .results import json_results
 from .rows import JobLimits
 
@@ -42,22 +43,33 @@ class Plan:
 
     def prepare(self, store: Store, resume: bool) -> None:
         """Claim the store for this sweep, or verify that it can be resumed. Raises FileError."""
-        record = seed_record(sum(map(len, seed_ranges(self.limits.seeds))), self.limits.strategy)
-        store.prepare(self.kind, self.asked, len(self.jobs), resume, **record)
+        ranges = seed_ranges(self.limits.seeds)
+        record = seed_record(sum(map(len, ranges)), self.limits.strategy)
+        planned = PlannedJobs(
+            keys=[job.key for job in self.jobs],
+            settings=[*self.search_settings()],
+            seed_stop=max((each.stop for each in ranges), default=0),
+        )
+        store.prepare(self.kind, self.asked, len(self.jobs), resume, planned=planned, **record)
         store.hypothesis = record.get(HYPOTHESIS)
-        if resume:
-            # Should this run be killed, only these numbers tell `report` that jobs are missing.
-            counts = {"questions": self.count_configurations(store), SEEDS: record.get(SEEDS, 0)}
-            manifest = store.manifest() or {}
-            if any(manifest.get(name, 0) != number for name, number in counts.items()):
-                store.amend(counts)
+        if not resume:
+            return
+        manifest = store.manifest() or {}
+        require_own_rows(store, manifest)
+        # The store keeps the rows of earlier runs, which may have had other values or more seeds.
+        spans = store.spans()
+        stops = (span.seeds.stop for span in spans if span.is_search)
+        planned["seed_stop"] = max([planned["seed_stop"], *stops])
+        if self.kind != HUNT:
+            explored = {span.job for span in spans if not span.is_search}
+            planned["keys"] = [*planned["keys"], *sorted(explored.difference(planned["keys"]))]
+        # Should this run be killed, only these numbers tell `report` that jobs are missing.
+        counts = {"questions": len(planned["keys"]), SEEDS: record.get(SEEDS, 0), PLANNED: planned}
+        if any(manifest.get(name, 0) != value for name, value in counts.items()):
+            store.amend(counts)
 
-    def count_configurations(self, store: Store) -> int:
-        """Return how many the store will have, with those of earlier runs with other values."""
-        if self.kind == HUNT:
-            return len(self.jobs)
-        stored = store.stored()
-        return stored.explorations + sum(job.key not in stored.firsts for job in self.jobs)
+    def search_settings(self) -> tuple[object, ...]:
+        return self.limits.strategy, self.limits.examples, self.limits.max_steps
 
     def at_losses(self, losses: Sequence[Loss]) -> Plan:
         """Return the plan that computes the probabilities of each configuration at each loss.
@@ -80,8 +92,7 @@ class Plan:
         """Return the random searches that follow the incomplete exploration `job`."""
         limits = self.limits
         cost = SECONDS_PER_SEARCH + limits.examples * limits.max_steps * SECONDS_PER_STEP
-        settings = (limits.strategy, limits.examples, limits.max_steps)
-        return Batch(replace(job, cost=cost), seeds, settings)
+        return Batch(replace(job, cost=cost), seeds, self.search_settings())
 
     def run(self, store: Store, on_progress: ProgressCallback, deadline: float = inf) -> bool:
         """Explore, and then search the configurations whose exploration ended incomplete.

@@ -23,6 +23,7 @@ from .pipeline import ProgressCallback, run_jobs
 
 ANSWERS = BOOKKEEPING.append(JOBS.field("result"))  # the columns of such a store
 CONCLUSION = "conclusion"  # the key of the row that says what the whole search has found
+INPUTS = "inputs"  # in a conclusion, the store's `inputs_checksum`
 
 
 class Answer(NamedTuple):

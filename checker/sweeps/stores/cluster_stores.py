@@ -102,7 +102,7 @@ class RemoteStore(ClusterStore):
                 manifest |= counts
         return manifest
 
-    def amend(self, counts: Mapping[str, int]) -> None:
+    def amend(self, counts: Mapping[str, object]) -> None:
         position = len(self.read_texts(AMENDMENTS))
         self.append_text(AMENDMENTS, json.dumps([position, counts]))
 
@@ -218,7 +218,7 @@ class CachedStore(ClusterStore):
     ) -> None:
         self.prepared = store.make_manifest(kind, asked, questions) | record
 
-    def amend(self, counts: Mapping[str, int]) -> None:
+    def amend(self, counts: Mapping[str, object]) -> None:
         self.prepared = {**(self.prepared or {}), **counts}
 
     def rows(self, columns: Sequence[str] | None = None) -> Iterator[JobRow]:

@@ -62,7 +62,7 @@ from .parquet import (
 )
 from .seed_record import HYPOTHESIS
 from .sharing import FolderMark, is_seen_by_executors
-from .store import MANIFEST, Query, Store
+from .store import MANIFEST, PLANNED, Query, Store
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
@@ -70,6 +70,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 MAX_DRIVER_ROWS = 20_000  # this process reads so many in less time than a Spark job takes to start
 READING_SLOTS = 32  # with fewer, this process reads a file sooner than Spark lists and reads it
+MAX_MANIFEST_BYTES = 1 << 30  # it has a key for each configuration
 LINES = "grid.jsonl"
 FINDINGS = "findings"
 LEGACY_MANIFEST = "grid.json"
@@ -101,8 +102,10 @@ class LocalStore(Store):
     # ---- the manifest ----------------------------------------------------------------------------
 
     def manifest(self) -> dict[str, Any] | None:
-        path = self.manifest_path()
-        return store.parse_manifest(read_text(str(path)), str(path)) if exists(str(path)) else None
+        path = str(self.manifest_path())
+        if not exists(path):
+            return None
+        return store.parse_manifest(read_text(path, MAX_MANIFEST_BYTES), path)
 
     def manifest_path(self) -> Path:
         """Return the manifest's file, which is in a subfolder if Spark wrote it to a URI."""
@@ -131,8 +134,10 @@ class LocalStore(Store):
         # Without stored rows there is nothing to lose, so the inputs may differ.
         elif self.files():
             store.require_same_inputs(self.location, stored, current, resume)
-            if record or HYPOTHESIS in stored:
+            if HYPOTHESIS in record or HYPOTHESIS in stored:
                 current[HYPOTHESIS] = stored.get(HYPOTHESIS)
+            if PLANNED in stored:  # the plan amends it, once it has verified the rows
+                current[PLANNED] = stored[PLANNED]
             self.stored()  # reports a damaged file before any work
         # Its files would pass for those of this hunt.
         is_other = stored is None or stored["asked"] != current["asked"]
@@ -141,7 +146,7 @@ class LocalStore(Store):
         if current != stored:
             self.replace_manifest(current)
 
-    def amend(self, counts: Mapping[str, int]) -> None:
+    def amend(self, counts: Mapping[str, object]) -> None:
         self.replace_manifest({**(self.manifest() or {}), **counts})
 
     def replace_manifest(self, manifest: Mapping[str, Any]) -> None:

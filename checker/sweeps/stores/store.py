@@ -36,6 +36,7 @@ from roamcheck.checker.core.storage.jsonlines import parse_object
 from roamcheck.checker.core.storage.manifests import reject_newer
 from roamcheck.checker.core.storage.resume import require_resumable
 from roamcheck.checker.core.storage.sources import version
+from roamcheck.checker.sweeps.jobs import signature
 from roamcheck.checker.sweeps.schema import JOBS, JobRow, Row
 from roamcheck.checker.sweeps.spans import SPAN_COLUMNS, Span, StoredJobs, find_spans
 from roamcheck.model import formats
@@ -64,6 +65,7 @@ CURRENT_FORMATS = (
 )
 FORMATS = (*CURRENT_FORMATS, "roamcheck-sweep/1")
 DIRECTORY = "directory"  # in a manifest: where the sweep ran, to which its paths are relative
+PLANNED = "planned"  # in a manifest; see `provenance.py`
 T = TypeVar("T")
 
 
@@ -97,6 +99,11 @@ class Store(ABC):
     def hypothesis_versions(self) -> set[str | None]:
         """Those that have been compared with the sweep's."""
         return {self.hypothesis}
+
+    @cached_property
+    def inputs_checksum(self) -> str:
+        """A hash of what the rows depend on. The store must have been prepared."""
+        return signature((self.manifest() or {}).get("asked"))
 
     def note_executor(self, hypothesis: str | None) -> None:
         if self.hypothesis is not None and hypothesis not in self.hypothesis_versions:
@@ -230,11 +237,11 @@ class Store(ABC):
         """Write the manifest, or verify that the stored rows may be reused.
 
         `asked` holds what the rows depend on, and `questions` is the number of configurations.
-        `record` is a `seed_record`.
+        `record` has further entries, such as a `seed_record`.
         """
 
-    def amend(self, counts: Mapping[str, int]) -> None:
-        """Change the manifest's numbers of configurations and seeds, as `--resume` may."""
+    def amend(self, counts: Mapping[str, object]) -> None:
+        """Change the manifest's record of configurations and seeds, as `--resume` may."""
 
     def export_violations(self) -> None:
         """Bring the table `violations` up to date."""

@@ -226,7 +226,8 @@ class SweepWorkers(PlanWorkers, SweptSearch):
         )
         learned = {name: sorted_items(value) for name, value in vars(execute.learned).items()}
         conditions = signature(
-            encoded((execute.selected, learned, (*execute.terms,), search.level))
+            self.store.inputs_checksum,
+            encoded((execute.selected, learned, (*execute.terms,), search.level)),
         )
         plans = islice(open_plans(self.outcomes, search.stack, search.level), self.next_size())
         keys = {plan: signature(conditions, encoded(plan)) for plan in plans}

@@ -26,7 +26,7 @@ from roamcheck.checker.papers.coverage.substitution import require_unassigned
 from roamcheck.checker.papers.hunts.hunt import Hunt
 from roamcheck.checker.papers.hunts.pairs import MessageSize
 from roamcheck.checker.papers.hunts.system import load_hunt, require_base, review_mutants
-from roamcheck.checker.sweeps.jobs import Batch, Job, JobList, signature
+from roamcheck.checker.sweeps.jobs import Batch, Job, JobList, finding_key, signature
 from roamcheck.checker.sweeps.plans.rows import JobLimits
 from roamcheck.checker.sweeps.plans.scenarios.jobs import Axes, config_to_json, load_protocols
 from roamcheck.checker.sweeps.plans.scenarios.worker import config_columns
@@ -186,7 +186,7 @@ def window_of(position: int) -> int:
 
 
 def finding_job(job: Job, seed: int, name: str) -> Job:
-    key = signature(job.key, "finding", seed, name)
+    key = finding_key(job.key, seed, name)
     return Job(key, job.number, payload=(seed, name), cost=SECONDS_PER_FINDING)
 
 

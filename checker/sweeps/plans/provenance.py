@@ -1,0 +1,105 @@
+"""Verifies that a folder's rows are those of the sweep that its manifest describes.
+
+A restored cache or a careless copy can put the passing rows of one sweep beside the manifest of
+another. A job's key is a hash of all that its row depends on, so the manifest lists the planned
+keys. Those of seeds and findings derive from them. Of a span only the ends are tested, since rows
+are copied by the file, and a hash for each of millions of seeds would outlast the report.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any, TypedDict
+
+from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.sweeps.jobs import finding_key, signature
+from roamcheck.checker.sweeps.runners.answers import INPUTS, stored_conclusion
+from roamcheck.checker.sweeps.spans import Span
+from roamcheck.checker.sweeps.stores.store import DEVIATIONS, HUNT, PLANNED, SCOPES, Store
+from roamcheck.model import formats
+
+
+class PlannedJobs(TypedDict, total=False):
+    """The manifest's entry `planned`. It is empty for a search that lists no jobs in advance."""
+
+    keys: list[str]  # of the explorations, or of a hunt's configurations
+    settings: list[object]  # see `Batch`
+    seed_stop: int  # no run of this sweep has asked for this seed, or a higher one
+
+
+def planned_jobs(manifest: Mapping[str, Any]) -> PlannedJobs | None:
+    """Release 0.10 has recorded only the keys of hunts and scopes. Older rows never pass a gate."""
+    if PLANNED in manifest:
+        planned: PlannedJobs = manifest[PLANNED]
+        return planned
+    if manifest["format"] != formats.SWEEP or manifest["kind"] not in (HUNT, SCOPES):
+        return None
+    asked = manifest["asked"]
+    keys = [entry["key"] for entry in asked["configurations"]]
+    if manifest["kind"] == SCOPES:
+        keys = [signature(key, scope) for key in keys for scope in asked["scopes"]]
+    return PlannedJobs(keys=keys, settings=[])
+
+
+def require_own_rows(store: Store, manifest: Mapping[str, Any]) -> None:
+    """Raise FileError if the store has a row that its sweep has not planned."""
+    planned = planned_jobs(manifest)
+    if planned is None:
+        return
+    if manifest["kind"] == DEVIATIONS:
+        # Its other rows are looked up by keys that depend on the inputs, so no foreign one is read.
+        text = stored_conclusion(store)
+        if text is not None and json.loads(text).get(INPUTS) != store.inputs_checksum:
+            raise foreign_rows_error(store, None)
+        return
+    if manifest["kind"] == HUNT:
+        spans = foreign_to_hunt(store, planned, manifest["asked"]["seed"])
+    else:
+        spans = foreign_to_checks(store, planned)
+    for span in spans:
+        raise foreign_rows_error(store, span.file)
+
+
+def foreign_to_checks(store: Store, planned: PlannedJobs) -> Iterator[Span]:
+    keys = set(planned["keys"])
+    spans = store.spans()
+    explored = {span.number: span.job for span in spans if not span.is_search}
+    yield from (span for span in spans if not span.is_search and span.job not in keys)
+    # A damaged file may have taken a search's exploration with it. Such a sweep is unfinished.
+    searches = (span for span in spans if span.is_search and span.number in explored)
+    for span in searches:
+        if not derives_from(span, explored[span.number], *planned["settings"]):
+            yield span
+
+
+def foreign_to_hunt(store: Store, planned: PlannedJobs, first_seed: int) -> Iterator[Span]:
+    from .hunts.results import tally  # slow to import
+
+    keys = dict(enumerate(planned["keys"]))
+    spans = store.spans()
+    for span in spans:
+        stop = planned.get("seed_stop", span.seeds.stop)
+        is_asked = first_seed <= span.seeds.start and span.seeds.stop <= stop
+        if span.is_search and not (is_asked and derives_from(span, keys.get(span.number))):
+            yield span
+    # An error does not name its property, and is no verdict.
+    findings = [span for span in spans if not span.is_search and not span.has_failed]
+    if findings:
+        own = {
+            finding_key(keys.get(row["number"], ""), row["shrunk_seed"], row["failed_property"])
+            for row in tally(store).findings
+        }
+        yield from (span for span in findings if span.job not in own)
+
+
+def derives_from(span: Span, *pattern: object) -> bool:
+    """Return whether a span of seeds has the keys that a `Batch` makes from this pattern."""
+    ends = signature(*pattern, span.seeds[0]), signature(*pattern, span.seeds[-1])
+    return ends == (span.job, span.last_job)
+
+
+def foreign_rows_error(store: Store, file: Path | None) -> FileError:
+    place = file or f"{store.location}/jobs"
+    return FileError(f"{place}: has the rows of another sweep; repeat this one in a new folder")

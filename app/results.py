@@ -181,7 +181,10 @@ class Reporter:
         return ExitCode.UNDECIDED
 
     def announce(
-        self, violations: Sequence[EarlyViolation | Unconfirmed], name_world: bool = False
+        self,
+        violations: Sequence[EarlyViolation | Unconfirmed],
+        name_world: bool = False,
+        stops_at_first: bool = False,
     ) -> None:
         """Save and report violations while the search goes on. `record` replaces their files.
 
@@ -202,7 +205,7 @@ class Reporter:
             when = f" after {plural(violation.states, 'state')}" if violation.states else ""
             where = path or f"in {trace.system.name}"
             report.remark(f"{name}: violated{when}; {plural(trace.length, 'step')}; {where}")
-        if is_first and self.announced:
+        if is_first and self.announced and not stops_at_first:
             report.remark("still searching (Ctrl-C stops; --first would have stopped here)")
 
     def announce_unconfirmed(self, failure: Unconfirmed) -> None:

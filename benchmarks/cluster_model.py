@@ -135,7 +135,7 @@ class Cluster:
                 setup = 0
                 if elapsed > task.seconds:
                     break
-            wave.receipts[index] = timings, None, False
+            wave.receipts[index] = timings, None, False, None
             self.files += 1
             heappush(self.running, (self.now + elapsed + self.costs.task, self.files, wave))
 

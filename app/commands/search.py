@@ -72,9 +72,10 @@ def search_target(reporter: Reporter, question: Sample) -> ExitCode:
     limit = question.time_limit()
     with report.redirect_model_output():
         system = limit.run(question.load)
+    announce = partial(reporter.announce, stops_at_first=question.first)
     with reporter.model_output(), report.status() as show:
         result = question.examine(
-            system, limit, lambda done: show(progress_text(system.name, done)), reporter.announce
+            system, limit, lambda done: show(progress_text(system.name, done)), announce
         )
     # Measures are the state metrics that Hypothesis maximizes, which `--no-targets` turns off.
     if result.model is not None and not system.builder().measures():

@@ -16,6 +16,7 @@ from typing import Any, Generic, NamedTuple, Self, TypeVar
 from roamcheck.checker.core.results.result import Discovery, PropertyResult, Result
 from roamcheck.checker.core.support.facts import Fact
 from roamcheck.checker.core.support.text import wrap_lines
+from roamcheck.checker.core.support.winding_up import confirming
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.notices import Notice
@@ -171,7 +172,6 @@ class SeedHunter(ABC, Generic[R, F]):
     shrunk_per_kind = SHRUNK_PER_KIND
     # Whether shrinking, which keeps a run endless, may lose the schedule that made it a cycle.
     may_lose_cycle = True
-    is_hurried = False  # after Ctrl-C, shrinking may stop as soon as a run can be confirmed
 
     @abstractmethod
     def guarded(self) -> AbstractContextManager[None]:
@@ -186,7 +186,7 @@ class SeedHunter(ABC, Generic[R, F]):
 
     @abstractmethod
     def shrink(self, run: R) -> R:
-        """Return a smaller run. Only the leading failure is sure to survive."""
+        """Return a smaller run, even after a stop. Only the leading failure is sure to survive."""
 
     @abstractmethod
     def confirm(self, run: R) -> F:
@@ -220,6 +220,7 @@ class SeedHunter(ABC, Generic[R, F]):
         run = self.run(seed)
         return SiftedRun(run, is_cut_short=bool(run.failures))
 
+    @confirming()
     def examine(
         self, run: R, seed: int | None = None, run_number: int = 0, shrunk: R | None = None
     ) -> F:

@@ -22,6 +22,7 @@ from roamcheck.checker.core.support.forks import SECONDS_BEFORE_WORKERS, WorkerD
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.core.support.options import DEFAULT_RUNS, SamplingOptions, require_integer
 from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.support.winding_up import hurry_when
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.verdict import Unknown, Verdict
@@ -130,8 +131,7 @@ class SeedSearch(ABC, Generic[R, F, T]):
             self.run_to_limit(between_batches)
         except KeyboardInterrupt:
             # This may be the only failure of a long hunt. Another Ctrl-C leaves just its seed.
-            self.hunter.is_hurried = True
-            with suppress(KeyboardInterrupt):
+            with suppress(KeyboardInterrupt), hurry_when(lambda: True):
                 self.examine_latest()
             return self.result(interrupted=True)
         except WorkerDied as error:
@@ -144,7 +144,7 @@ class SeedSearch(ABC, Generic[R, F, T]):
 
     def run_to_limit(self, between_batches: Callable[[], None]) -> None:
         try:
-            with defer_interrupts():
+            with defer_interrupts(), hurry_when(self.is_late):
                 if self.progress is not None and self.notice():
                     self.show_progress()
                 while not self.is_over():
@@ -166,9 +166,10 @@ class SeedSearch(ABC, Generic[R, F, T]):
     def is_over(self) -> bool:
         if self.options.first and any(map(self.is_enough, self.decisive())):
             return True
-        if self.options.seconds is not None and self.elapsed >= self.options.seconds:
-            return True
-        return self.runs == self.max_runs
+        return self.is_late() or self.runs == self.max_runs
+
+    def is_late(self) -> bool:
+        return self.options.seconds is not None and self.elapsed >= self.options.seconds
 
     def is_enough(self, finding: F) -> bool:
         """Return whether it ends a hunt for the `first` failure."""
@@ -226,9 +227,19 @@ class SeedSearch(ABC, Generic[R, F, T]):
             due = self.not_shown(others)
             self.unexamined = FailingRun(seed, run, due) if due else None
 
+    def announce(self, seed: int, run: R) -> None:
+        """Tell of a property's first failure at once, since to shrink it may take minutes."""
+        activity = f"shrinking {plural(run.length, 'step')}"
+        failure = run.failures[0]
+        news = ""
+        if self.not_shown([failure]):
+            verdict = "suspected" if failure.is_suspected else "violated"
+            news = f"{failure.property}: {verdict} with seed {seed}; {activity} (Ctrl-C stops)"
+        self.show_progress(activity, news)
+
     def add_finding(self, seed: int, run: R) -> None:
         """Shrink and confirm a run, and pass it on if its cause is new."""
-        self.show_progress(f"shrinking {plural(run.length, 'step')}")
+        self.announce(seed, run)
         shrunk = self.workers.shrink(seed, run) if self.workers else None
         with self.hunter.guarded():
             finding = self.hunter.examine(run, seed, self.runs, shrunk)
@@ -247,7 +258,7 @@ class SeedSearch(ABC, Generic[R, F, T]):
         """Return what the user should be told before the result, if anything."""
         return ""
 
-    def show_progress(self, activity: str = "") -> None:
+    def show_progress(self, activity: str = "", news: str = "") -> None:
         if self.progress is not None:
             self.progress(
                 SamplingProgress(
@@ -258,7 +269,7 @@ class SeedSearch(ABC, Generic[R, F, T]):
                     traces=len(self.findings),
                     seconds=self.elapsed,
                     activity=activity,
-                    notice=self.notice(),
+                    notice=news or self.notice(),
                 )
             )
 

@@ -13,6 +13,9 @@ walk neither them nor the workers.
 Warnings and errors are not merged. If a task raises, or makes the guards warn of something new, the
 main process repeats it. So they come in the order, and with the tracebacks, of a single process.
 
+Only the main process heeds signals and the time limit. It then tells the workers to end their
+shrinking, and takes the best run that they have.
+
 Workers that the user has not asked for are *optional*, and must never fail a hunt. If one cannot
 start, dies or raises, all are closed, and the main process goes on alone.
 """
@@ -38,6 +41,7 @@ from roamcheck.checker.core.support.forks import (
     WorkerDied,
 )
 from roamcheck.checker.core.support.interrupts import check_time_limit, defer_interrupts
+from roamcheck.checker.core.support.winding_up import StopRelay
 from roamcheck.nodes.errors import ModelError, UsageError
 
 from .interface import R, SeedHunter
@@ -85,14 +89,16 @@ TaskBatch = dict[SeedTask, bytes | None]  # with the pickled run that is to be s
 class HuntProcess(Generic[R]):
     """A copy of the main process, as that was when this got its first batch."""
 
-    def __init__(self, hunter: SeedHunter[R, Any]) -> None:
+    def __init__(self, hunter: SeedHunter[R, Any], relay: StopRelay) -> None:
         self.hunter = hunter
+        self.relay = relay
         self.fork = ForkedFunction(self.answer)
         self.batch: TaskBatch = {}  # empty while it is idle
         self.known: frozenset[str] | None = None  # the warnings at the fork
 
     def answer(self, batch: TaskBatch) -> tuple[list[TaskReply], float]:
         """Return a reply for each task, and the seconds that they took."""
+        heeding_parent = self.relay.in_child()
         if self.known is None:
             gc.freeze()  # or else the first collection copies the whole heap
             for guards in self.hunter.guards():
@@ -100,7 +106,7 @@ class HuntProcess(Generic[R]):
             self.known = frozenset(self.hunter.warnings())
         began = monotonic()
         try:
-            with self.hunter.guarded():
+            with heeding_parent, self.hunter.guarded():
                 replies = [self.reply(task, run) for task, run in batch.items()]
         except MemoryError:
             raise
@@ -146,7 +152,8 @@ class HuntWorkers(Generic[R]):
         self.seeds = seeds
         self.are_optional = are_optional
         self.are_closed = False
-        self.processes = [HuntProcess(hunter) for _ in range(count)]
+        self.relay = StopRelay()
+        self.processes = [HuntProcess(hunter, self.relay) for _ in range(count)]
         self.idle = [*self.processes]
         self.busy = PendingCalls[HuntProcess[R]]()
         self.batch_size = 1
@@ -171,7 +178,8 @@ class HuntWorkers(Generic[R]):
             self.predicted.remove(task)
         else:
             self.to_shrink.appendleft({task: pickle.dumps(run)})
-        shrunk: R = self.value_of(task, lambda: self.hunter.shrink(run))
+        with self.relay.awaiting(has_failure=True):
+            shrunk: R = self.value_of(task, lambda: self.hunter.shrink(run))
         return shrunk
 
     def value_of(self, task: SeedTask, repeat: Callable[[], object]) -> Any:
@@ -208,7 +216,7 @@ class HuntWorkers(Generic[R]):
                 self.waiting_bytes -= run_bytes(task, self.replies[task])
                 return self.replies.pop(task)
             if task.shrink_for is not None:
-                check_time_limit()  # `--seconds` then lets it finish, unlike a run that stalls
+                check_time_limit()  # `--seconds` then waits for its best run, unlike for a stall
             timeout = POLL_SECONDS
 
     def collect(self, timeout: float) -> None:

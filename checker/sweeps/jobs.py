@@ -10,10 +10,12 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from hashlib import sha256
 from itertools import islice
-from time import monotonic
+from math import inf
+from time import monotonic, time
 from typing import Any, Generic, TypeVar
 
 from roamcheck.checker.cluster.workspace import with_driver_paths
+from roamcheck.checker.core.support.winding_up import hurry_when, unfinished_shrinkings
 from roamcheck.checker.probability.rates import Loss
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
 
@@ -22,6 +24,8 @@ from .schema import JobRow, Row
 DEFAULT_COST = 0.1  # seconds
 BLOCK_JOBS = 256
 T = TypeVar("T")
+# The `attempt` of a row whose shrinking a stop has ended. `--resume` replaces it.
+PROVISIONAL = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,6 +40,7 @@ class Job:
     attempt: int = 1
     loss: Loss | None = None  # if set, the job computes probabilities instead of verdicts
     is_large: bool = False  # it may take gigabytes, which only the end of its process gives back
+    shrink_until: float = inf  # in seconds since the epoch, which executors share with the driver
 
 
 JobFunction = Callable[[Job], Mapping[str, Any]]  # a JobRow, if the store has that schema
@@ -135,8 +140,12 @@ def finding_key(key: str, seed: int, name: str) -> str:
 def run_job(execute: JobFunction, job: Job) -> Row:
     """Run and time a job, and return its row with the columns of `schema.BOOKKEEPING`."""
     start_time = monotonic()
+    unfinished = unfinished_shrinkings()
     try:
-        row = execute(job)
+        with hurry_when(lambda: time() >= job.shrink_until):
+            row = execute(job)
+        if unfinished_shrinkings() > unfinished:
+            job = replace(job, attempt=PROVISIONAL)
     except Exception as error:
         row = {"error": describe_job_error(error)}
     return {**without_executor_paths(row), **bookkeeping(job, start_time)}

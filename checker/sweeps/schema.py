@@ -189,6 +189,25 @@ def has_violation(tables: Iterable[pa.Table]) -> bool:
     return any(ExitCode.VIOLATED in column.to_pylist() for column in codes)
 
 
+def violation_text(row: Mapping[str, Any]) -> str | None:
+    """Return the announcement of a job's violation, if it has one."""
+    # Under `--regressions`, a seed has the exit code of a violation only in its finding.
+    if row.get("exit_code") != ExitCode.VIOLATED and row.get("blame") != "own":
+        return None
+    names = [
+        each["property"] for each in row.get("verdicts") or () if each["verdict"] == "violated"
+    ]
+    model = row.get("label") or row.get("network") or row.get("scenario")
+    seed = "" if row["seed"] is None else f" with seed {row['seed']}"
+    return f"{', '.join(names)}: violated{seed} in {model}" if names else None
+
+
+def first_violation_text(jobs: pa.Table) -> str | None:
+    columns = {"exit_code", "blame", "verdicts", "label", "network", "scenario", "seed"}
+    rows = jobs.select([*columns.intersection(jobs.column_names)]).to_pylist()
+    return next(filter(None, map(violation_text, rows)), None)
+
+
 def violation_table(jobs: pa.Table) -> pa.Table:
     """Return the rows of the table `violations` that derive from rows of `jobs`."""
     import pyarrow.compute as pc

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 import pyarrow as pa
 
-from .jobs import Batch
+from .jobs import PROVISIONAL, Batch
 from .schema import BOOKKEEPING
 from .seeds import RangeSet
 
@@ -116,7 +116,7 @@ class StoredJobs:
         new = known.missing(span.seeds)
         known.add(span.seeds)
         self.superseded += [(span, seeds) for seeds in RangeSet(new).missing(span.seeds)]
-        if span.has_failed:
+        if span.has_failed or span.attempt == PROVISIONAL:
             self.failed.setdefault(span.owner, []).extend((seeds, span.attempt) for seeds in new)
         if span.is_search:
             self.searches += sum(map(len, new))
@@ -138,7 +138,7 @@ class StoredJobs:
             yield replace(batch, seeds=seeds) if batch.seeds else batch
 
     def pending(self, batch: Batch) -> Iterator[Batch]:
-        """Yield the parts of a batch that have no row or only an error, with their next attempt."""
+        """Yield the parts of a batch that have no final result, with their next attempt."""
         yield from self.missing(batch)
         wanted = batch.seeds or ONE_JOB
         for failed, attempt in self.failed.get(owner_of(batch), ()):

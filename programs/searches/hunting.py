@@ -22,6 +22,7 @@ from roamcheck.checker.core.networks.warnings import hop_claims
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.halving import blocks
+from roamcheck.checker.core.support.winding_up import shrinking
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.unreached import unjudged_deadline_warnings
@@ -259,7 +260,8 @@ class ProgramHunt:
     def confirm(self, name: str) -> Result:
         names = [*self.leads]
         self.steps = 0
-        self.builder.with_model(partial(self.drop_deviations, name))
+        with shrinking():
+            self.builder.with_model(partial(self.drop_deviations, name))
         self.builder.has_all_starts = True
         self.builder.discard_model()
         leads = Leads([[self.leads[each] for each in names]])

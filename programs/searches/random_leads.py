@@ -14,6 +14,7 @@ from math import inf
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.observer import STATE_KINDS
 from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.support.winding_up import shrinking
 from roamcheck.model.interface import Property
 from roamcheck.nodes.analysis.none_results import TruthyResult
 from roamcheck.nodes.errors import HandlerError
@@ -144,16 +145,18 @@ class RandomLeads:
             share = max(ledger.seconds_left / 2, MIN_SHRINKING_SHARE * ledger.seconds)
             self.deadline = ledger.elapsed + share
         try:
-            if lead.calm is not None:
-                self.shrink_suspicion(lead)
-            elif self.live.guarded(self.failing, lead, lead.turns)[1] is not None:
-                attempt = partial(self.live.guarded, self.failing, lead)
-                shrinker = LiveShrinker(lead.turns, attempt, self.nodes_of)
-                try:
-                    shrinker.shrink()
-                finally:
-                    # Keep the progress, even if time runs out or the user interrupts.
-                    lead.turns = shrinker.best
+            with shrinking():
+                if lead.calm is not None:
+                    self.shrink_suspicion(lead)
+                elif self.live.guarded(self.failing, lead, lead.turns)[1] is not None:
+                    attempt = partial(self.live.guarded, self.failing, lead)
+                    shrinker = LiveShrinker(lead.turns, attempt, self.nodes_of)
+                    try:
+                        shrinker.shrink()
+                    finally:
+                        # Keep the progress, even if time runs out or the user interrupts.
+                        lead.turns = shrinker.best
+            self.leads.poll_interrupt()
         except OutOfTime:  # the lead is still confirmed, as short as it is by now
             pass
         except KeyboardInterrupt:

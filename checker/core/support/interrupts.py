@@ -5,7 +5,8 @@ garbage collector callback (Hypothesis has one), the exception is printed and lo
 handler only sets a flag, which long loops poll with `check_interrupt`. Batch systems soon kill a
 process that ignores SIGTERM, so after `GRACE_SECONDS` the exception is raised regardless.
 
-The same polls serve `--seconds`; see `time_limit.py`.
+The same polls serve `--seconds`; see `time_limit.py`. Once a run has failed, `winding_up.py`
+decides what they do.
 """
 
 from __future__ import annotations
@@ -37,8 +38,15 @@ class PolledLimit(ABC):
         """Note that the work is responsive, and return whether it must stop."""
 
 
+def never() -> bool:
+    return False
+
+
 class ThreadState(threading.local):
     time_limit: PolledLimit | None = None  # of the work that this thread is doing
+    must_stop: Callable[[], bool] | None = None  # answers the polls while a failure is examined
+    is_hurried: Callable[[], bool] = staticmethod(never)  # see `hurry_when`
+    unfinished_shrinkings = 0
 
 
 THREAD = ThreadState()
@@ -78,8 +86,13 @@ def defer_interrupts() -> Iterator[None]:
         _pending.clear()
 
 
-def is_interrupt_pending() -> bool:
+def is_stop_requested() -> bool:
     return _pending.is_set() or _is_time_up()
+
+
+def is_interrupt_pending() -> bool:
+    """Return whether `check_interrupt` would raise."""
+    return (THREAD.must_stop or is_stop_requested)()
 
 
 def check_interrupt() -> None:
@@ -90,7 +103,7 @@ def check_interrupt() -> None:
 
 def check_time_limit() -> None:
     """Raise KeyboardInterrupt if the time is up. For loops that do not defer Ctrl-C."""
-    if _is_time_up():
+    if (THREAD.must_stop or _is_time_up)():
         raise KeyboardInterrupt
 
 
@@ -100,7 +113,7 @@ def _is_time_up() -> bool:
 
 
 def _check_signal() -> None:
-    if _pending.is_set():
+    if _pending.is_set() and is_interrupt_pending():
         _set_alarm(0)
         raise KeyboardInterrupt
 
@@ -109,7 +122,11 @@ def _record_interrupt(signum: int, frame: FrameType | None) -> None:
     """Signal handler: record a first interrupt and start its grace period; raise on a second."""
     if THREAD.time_limit is not None:
         THREAD.time_limit.has_seen_signal = True
-    _check_signal()
+    # The grace period is for work that fails to poll. A confirmation is meant to go on.
+    is_excused = signum not in STOP_SIGNALS and not is_interrupt_pending()
+    if _pending.is_set() and not is_excused:
+        _set_alarm(0)
+        raise KeyboardInterrupt
     _pending.set()
     _set_alarm(GRACE_SECONDS)
 

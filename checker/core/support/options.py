@@ -123,6 +123,7 @@ class SamplingOptions:
     compare: int | None = None
     first: bool = False  # stop at the first violation
     deviates: bool = True  # give up to half of the budget to deviations, if the runtime has those
+    shrinks: bool = True  # False if only the verdicts are wanted
 
     def validate(self) -> None:
         """Raise UsageError for an invalid value, or an option that the strategy does not have."""

@@ -45,7 +45,7 @@ class TimeLimitReached(RoamcheckError, TimeoutError):
 class TimeLimit(PolledLimit):
     """The wall time of one check or search, counted from now. None is no limit.
 
-    A sampling search watches the clock itself, and then shrinks its failures. With
+    A sampling search watches the clock itself, and then confirms its failures. With
     `only_if_stalled`, the limit leaves it alone for as long as it polls.
     """
 

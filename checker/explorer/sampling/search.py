@@ -26,6 +26,7 @@ from roamcheck.checker.core.storage.files import require_writable_folder
 from roamcheck.checker.core.storage.manifests import read_manifest, write_manifest
 from roamcheck.checker.core.support.interrupts import defer_interrupts, is_interrupt_pending
 from roamcheck.checker.core.support.options import SamplingOptions
+from roamcheck.checker.core.support.winding_up import confirming, hurry_when
 from roamcheck.checker.core.system.system import ModelBuilder, System, Uses
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
@@ -167,7 +168,7 @@ def search_model(
     The model is built again when a step reveals behaviour that it lacks. `start_time` is the
     `monotonic()` time at which the first attempt began.
     """
-    if announcer is not None and not options.first:
+    if announcer is not None:
         announcer.findings.listener = partial(announcer.announce, model)
     sampler = Sampler(
         model,
@@ -193,18 +194,20 @@ def search_model(
     options = options if sampler.measures else replace(options, targets=False)
     seconds = sampler.elapsed  # without shrinking
 
-    def must_stop() -> bool:
-        """The Ctrl-C that has ended the sampling does not also end the shrinking."""
-        return is_interrupt_pending() and not interrupted
+    def is_late() -> bool:
+        return options.seconds is not None and sampler.elapsed >= options.seconds
 
+    publish = sampler.findings.publish  # the last run's violation is still unannounced
     verdicts = {}
     for index, name in sampler.names.items():
         if name in sampler.counterexamples:
             found = sampler.counterexamples[name].counterexample
             is_real = partial(has_real_times, builder.system, model, name)
-            if name not in ending.shrunk:
-                sampler.findings.publish()  # the last run's is still unannounced
-                found = shrink(sampler.graph, index, found, is_real=is_real, must_stop=must_stop)
+            # A path without real times may get them by shrinking, which changes the verdict.
+            if name not in ending.shrunk and (options.shrinks or not is_real(found)):
+                publish()
+                with confirming(), hurry_when(is_late):
+                    found = shrink(sampler.graph, index, found, is_real=is_real, on_pause=publish)
             verdicts[name] = Violated(found)
     undecided = {p.name: sampler.verdict(i, str(options)) for i, p in enumerate(model.properties)}
     undecided |= {name: Unknown(why) for name, why in sampler.disagreements.items()}

@@ -11,6 +11,8 @@ from contextlib import suppress
 from itertools import combinations
 from random import Random
 
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.support.winding_up import shrinking
 from roamcheck.checker.core.verdicts.verdict import Counterexample
 from roamcheck.model.interface import StepKind
 from roamcheck.nodes.errors import RebuildModel
@@ -29,7 +31,7 @@ def shrink(
     counterexample: Counterexample,
     bfs_budget: int = BFS_BUDGET,
     is_real: Callable[[Counterexample], bool] = lambda _: True,
-    must_stop: Callable[[], bool] = lambda: False,
+    on_pause: Callable[[], None] = lambda: None,
 ) -> Counterexample:
     """Return a counterexample to the same property that is no longer than the original.
 
@@ -37,25 +39,14 @@ def shrink(
     `bfs_budget` states; if that covers the model, the result is a shortest counterexample.
 
     In a widened model, `is_real` says whether a path has real times. Once the counterexample has,
-    it keeps them. Once `must_stop()`, the shortest so far is returned.
+    it keeps them. `on_pause` is called between candidates. A stop leaves the shortest so far.
     """
     try:
-        shrinker = _Shrinker(graph, property_index, counterexample, bfs_budget, is_real, must_stop)
+        shrinker = _Shrinker(graph, property_index, counterexample, bfs_budget, is_real, on_pause)
     except _StopShrinking:  # the counterexample cannot be executed on this graph
         return counterexample
-    try:
-        while (
-            shrinker.delete_chunk()
-            or shrinker.replace_step()
-            or shrinker.delete_pair()
-            or shrinker.find_shortcut()
-        ):
-            pass
-    except _StopShrinking:
-        # The passes ran out of budget. A network, unlike a scenario, then gets random edits.
-        if not graph.model.is_scenario:
-            with suppress(_StopShrinking):
-                shrinker.edit_randomly()
+    with shrinking():
+        shrinker.minimize()
     return shrinker.best.counterexample(property_index)
 
 
@@ -78,14 +69,14 @@ class _Shrinker:
         counterexample: Counterexample,
         bfs_budget: int,
         is_real: Callable[[Counterexample], bool],
-        must_stop: Callable[[], bool],
+        on_pause: Callable[[], None],
     ) -> None:
         self.graph = graph
         self.property_index = property_index
         self.step_budget = STEP_BUDGET
         self.bfs_budget = bfs_budget
         self.is_real = is_real
-        self.must_stop = must_stop
+        self.on_pause = on_pause
         self.has_real_run = False
         best = self.execute(
             counterexample.initial, counterexample.steps, len(counterexample.steps), settle=False
@@ -93,6 +84,25 @@ class _Shrinker:
         if best is None:  # a simulated execution may leave the state constraint
             raise _StopShrinking
         self.best = best
+
+    def minimize(self) -> None:
+        try:
+            while (
+                self.delete_chunk()
+                or self.replace_step()
+                or self.delete_pair()
+                or self.find_shortcut()
+            ):
+                pass
+        except _StopShrinking:
+            # The passes ran out of budget. A network, unlike a scenario, then gets random edits.
+            if not self.graph.model.is_scenario:
+                with suppress(_StopShrinking):
+                    self.edit_randomly()
+
+    def pause(self) -> None:
+        self.on_pause()
+        check_interrupt()
 
     def execute(
         self, initial: int, steps: Iterable[int], max_steps: int, settle: bool
@@ -125,7 +135,7 @@ class _Shrinker:
                 self.has_real_run = is_real  # every caller adopts a failing run
         except RebuildModel:  # not worth repeating the search for
             return None
-        if self.step_budget < 0 or self.must_stop():
+        if self.step_budget < 0:
             raise _StopShrinking
         return run if run.violations else None
 
@@ -139,6 +149,7 @@ class _Shrinker:
     def accept_if_shorter(self, steps: Sequence[int]) -> bool:
         """Adopt `steps`, possibly extended by protocol steps, if that fails sooner."""
         for settle in (False, True):
+            self.pause()
             run = self.execute(self.best.initial, steps, len(self.best.steps) - 1, settle)
             if run is not None:
                 self.best = run
@@ -150,6 +161,7 @@ class _Shrinker:
         random = Random(0)
         self.step_budget = RANDOM_EDIT_BUDGET
         while self.best.steps:
+            self.pause()
             steps = [*self.best.steps]
             self.step_budget -= 1  # `execute` ends the loop when this runs out
             position = random.randrange(len(steps))
@@ -229,7 +241,8 @@ class _Shrinker:
             next_layer = []
             for node in layer:
                 self.bfs_budget -= 1
-                if self.bfs_budget < 0 or self.must_stop():
+                self.pause()
+                if self.bfs_budget < 0:
                     raise _StopShrinking
                 for step, target in self._successors(node):
                     if target not in parents:

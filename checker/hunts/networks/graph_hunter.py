@@ -37,6 +37,7 @@ from .scheduler.fast_hunter import FastHunter, driver_for
 from .scheduler.plans import plan_of
 from .slow_path import (
     SearchedRun,
+    failure_of,
     result_of_failures,
     search_graph,
     shrink_by_searches,
@@ -70,7 +71,6 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         least = min(max(self.hunt.nodes[0], SMALLEST_NODES[0]), SMALLEST_NODES[-1])
         # A clock starves no timer.
         self.smallest = range(least + 1 if system.network.latency is None else 0)
-        self.shrinker: Shrinker | None = None  # the latest, which an interrupt may have stopped
         self.runs = 0
         self.set_warnings: dict[frozenset[int], list[Notice]] = {}  # by how much code was scanned
 
@@ -162,15 +162,10 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         return self.review.facts(run, [name for name in self.property_names if name not in judged])
 
     def shrink(self, run: GraphRun) -> GraphRun:
-        sizes = self.hunt.shrunk_sizes()
         if isinstance(run, SearchedRun):
-            is_small_enough = self.is_hurried and len(run.graph) <= SMALL
-            return run if is_small_enough else shrink_by_searches(self.hunt, run)
-        if not self.is_hurried or self.shrinker is None or self.shrinker.original != run:
-            kind = Shrinker if run.timing is None else TimedShrinker
-            self.shrinker = kind(self.fast.like(run), run, sizes[0])
-        self.shrinker.is_hurried = self.is_hurried
-        return self.shrinker.result()
+            return shrink_by_searches(self.hunt, run)
+        kind = Shrinker if run.timing is None else TimedShrinker
+        return kind(self.fast.like(run), run, self.hunt.shrunk_sizes()[0]).result()
 
     def trace_unfinished(self, run: FastRun) -> Trace | None:
         """Return how a run that does not end begins, unless its graph is too large to compile.
@@ -188,13 +183,15 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
 
     def confirm(self, run: GraphRun) -> GraphFinding:
         hunt = self.hunt
+        leading = run.failures[0]
         if isinstance(run, SearchedRun):
             result = result_of_failures(hunt, run)
+            if result.stats.sampling is not None:  # its shrunk path may fail for another reason
+                leading = failure_of(leading.property, result[leading.property]) or leading
         else:
             system = hunt.system(run.graph)
             require_compilable(system.network, run)
             result = confirm_run(system, run, hunt.strategy)
-        leading = run.failures[0]
         moves = moves_of(result[leading.property].trace)
         assert isinstance(result.system, NetworkSystem)
         return GraphFinding(

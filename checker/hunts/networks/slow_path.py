@@ -20,6 +20,7 @@ from roamcheck.checker.core.networks.warnings import hop_claims
 from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.core.support.options import DEFAULT_RUN_LENGTH, SamplingOptions
+from roamcheck.checker.core.support.winding_up import shrinking
 from roamcheck.checker.core.verdicts.verdict import Reachable, Violated
 from roamcheck.checker.explorer.hooks import ExplorerHooks
 from roamcheck.checker.explorer.sampling.monitor import INVARIANTS
@@ -32,7 +33,7 @@ from roamcheck.nodes.notices import Notice
 from roamcheck.nodes.values.set_order import AgreeingOrders
 from roamcheck.nodes.violation import Violation
 
-from .counterexamples.shrinking import SMALL
+from .counterexamples.shrinking import QUICKLY_COMPILED, SMALL
 from .monitors.judgement import generalized
 from .runs import Exercise, FastRun
 from .settings import NetworkHunt, Refusal
@@ -132,8 +133,10 @@ def sampled_run(
         deviates=False,
     )
     builder = system.builder()
-    result = search_system(system, options, builder=builder)
-    if result.stats.interrupted:  # a partial answer would depend on timing
+    # The hunt must learn of a failure at once, and needs short steps only on the final graph.
+    result = search_system(system, replace(options, shrinks=False), builder=builder)
+    has_failed = any(result[name].failed for name in result)
+    if result.stats.interrupted and not has_failed:  # a partial answer would depend on timing
         raise KeyboardInterrupt
     if result.disagreements:
         raise ReplayMismatch(f"seed {options.seed}: {result.disagreements[0]}")
@@ -144,7 +147,7 @@ def sampled_run(
     return SearchedRun(
         graph=graph,
         origin=origin,
-        confirm=lambda _: result,
+        confirm=lambda _: search_system(system, options),
         warnings=tuple(text for text in result.warnings if not isinstance(text, AgreeingOrders)),
         failures=tuple(ordered),
         transitions=result.stats.transitions,
@@ -236,16 +239,17 @@ def shrink_searched(
             previous = best
             yield from (edited.graph for edited in smaller_graphs(lambda: best, hunt.topology))
 
-    for candidate in candidates():
-        if budget <= 0:
-            break
-        is_news = graph_size(candidate) < graph_size(best) and candidate not in tried
-        if is_news and is_drawable(candidate, sizes[0], hunt.topology):
-            check_interrupt()
-            tried.append(candidate)
-            failure, steps = search(candidate)
-            budget -= steps + COMPILE_COST * len(candidate) ** 2
-            if failure is not None:
-                best = candidate
-                found = failure
+    with shrinking(is_too_large=lambda: len(best) > QUICKLY_COMPILED):
+        for candidate in candidates():
+            if budget <= 0:
+                break
+            is_news = graph_size(candidate) < graph_size(best) and candidate not in tried
+            if is_news and is_drawable(candidate, sizes[0], hunt.topology):
+                check_interrupt()
+                tried.append(candidate)
+                failure, steps = search(candidate)
+                budget -= steps + COMPILE_COST * len(candidate) ** 2
+                if failure is not None:
+                    best = candidate
+                    found = failure
     return best, found

@@ -14,6 +14,8 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, cast
 
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.support.winding_up import shrinking
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.hunts.cause_wording import REMOVED_BY, WITHOUT_MOVES
 from roamcheck.checker.hunts.interface import Cause
@@ -47,7 +49,10 @@ TRIGGERS = {
 
 def cause_of(system: ScenarioSystem, run: BrokerRun) -> Cause:
     """Return the cause of a shrunk run, whose scenario is that of `system`."""
-    if readings := removing_readings(system, run):
+    readings = {}
+    with shrinking():  # a stop may have left the scenario too large for so many searches
+        readings = removing_readings(system, run)
+    if readings:
         settings = " and ".join(f"{name}={value}" for name, value in readings.items())
         return Cause("+".join(readings), REMOVED_BY + settings, tuple(readings.items()))
     return replace(cause_by_moves(run), functions=functions_run(system, run))
@@ -100,6 +105,7 @@ def removing_readings(system: ScenarioSystem, run: BrokerRun) -> dict[str, str]:
     """Return amended readings that remove the failure, none of them needless; or else none."""
 
     def removes(values: Mapping[str, str]) -> bool:
+        check_interrupt()
         config = replace(system.config, readings=system.config.readings.with_values(values))
         return not may_fail(config.model(), run)
 

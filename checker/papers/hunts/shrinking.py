@@ -21,6 +21,7 @@ from typing import NamedTuple, TypeVar
 
 from roamcheck.checker.core.support.halving import blocks
 from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.support.winding_up import shrinking
 from roamcheck.spec.messages import Frame
 
 from .hunter import Hunter
@@ -88,8 +89,9 @@ def shrink(
     Only a script that the caller `accepts` takes the place of a larger one.
     """
     shrinker = Shrinker(hunter, run, accepts)
-    shrinker.minimize()
-    shrinker.compact_names()
+    with shrinking():
+        shrinker.minimize()
+        shrinker.compact_names()
     return shrinker.run, [k for k, each in enumerate(shrinker.best.steps) if each.at_rest]
 
 
@@ -440,7 +442,8 @@ def renamed(script: Script, names: Mapping[str, str]) -> Script:
         return sorted(merged.items(), key=lambda item: int(item[0][1:]))
 
     old = script.setup
-    setup = Setup(
+    setup = replace(
+        old,
         parents={b: parent and new(parent) for b, parent in kept(old.parents)},
         subscribers={s: Placement(b and new(b), f) for s, (b, f) in kept(old.subscribers)},
         publishers={p: b and new(b) for p, b in kept(old.publishers)},
@@ -484,4 +487,4 @@ def after_move(setup: Setup, step: RunStep) -> Setup:
             if action == "merge" and path[-1] not in path_to_leader(parents, v):
                 parents |= {parent: child for child, parent in pairwise(path)}
             parents[u] = v
-    return Setup(parents, subscribers, publishers)
+    return replace(setup, parents=parents, subscribers=subscribers, publishers=publishers)

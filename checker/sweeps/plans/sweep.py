@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import chain, count
 from math import inf
-from time import monotonic
+from time import monotonic, time
 from typing import Any
 
 from roamcheck.checker.core.support.options import EngineOptions
@@ -102,7 +102,9 @@ class Plan:
 
         def run_phase(name: str, batches: Iterator[Batch]) -> bool:
             if deadline < inf:
-                batches = in_turns(JobList(batches))
+                until = epoch_time(deadline)
+                timed = (replace(b, job=replace(b.job, shrink_until=until)) for b in batches)
+                batches = in_turns(JobList(timed))
             return run_batches(
                 store, batches, self.execute, lambda text: on_progress(f"{name}: {text}"), deadline
             )
@@ -111,11 +113,19 @@ class Plan:
             return False
         return not self.limits.seeds or run_phase("search", search_batches(self, store))
 
+    def wind_up(self, store: Store, on_progress: ProgressCallback) -> None:
+        """After a stop, make a trace for each stored violation that lacks one."""
+
     def export(self, store: Store) -> None:
         """Update the files that derive from the job rows."""
         store.export_violations()
         if self.kind != SCENARIOS:
             store.export_lines(json_results(store))
+
+
+def epoch_time(deadline: float) -> float:
+    """Convert a time of `monotonic`, which means nothing on another machine."""
+    return time() + deadline - monotonic()
 
 
 def run_sweep(
@@ -137,7 +147,10 @@ def run_phases(
     """Do what `Plan.run` does. The derived files are updated even if the sweep ends early."""
     try:
         is_complete = plan.run(store, on_progress, monotonic() + (seconds or inf))
-    except BaseException:
+    except BaseException as cause:
+        if isinstance(cause, KeyboardInterrupt):
+            with suppress(RoamcheckError, OSError, KeyboardInterrupt):
+                plan.wind_up(store, on_progress)
         with suppress(RoamcheckError, OSError):  # the first error is the one to report
             plan.export(store)
         raise

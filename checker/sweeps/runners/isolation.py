@@ -11,13 +11,15 @@ process for the memory that others use too, so it gets a second chance in a new 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from itertools import islice
 from time import monotonic
 
 from roamcheck.checker.core.support import forks
 from roamcheck.checker.core.support.forks import ForkedFunction, ProcessDiedError
+from roamcheck.checker.core.support.winding_up import StopRelay
 from roamcheck.checker.sweeps.jobs import (
+    PROVISIONAL,
     Job,
     JobFunction,
     KeepsModels,
@@ -38,17 +40,25 @@ IDLE_SECONDS = 10  # nothing tells a Spark worker that a sweep has ended
 class JobProcess:
     """Computes the rows of jobs in a child process. A job that kills two gets an error row."""
 
-    def __init__(self, execute: JobFunction) -> None:
+    def __init__(self, execute: JobFunction, relay: StopRelay | None = None) -> None:
         self.execute = execute
+        self.relay = relay  # None on Spark, whose executors learn of no signal
+        self.owes_finding = False  # whether `run_all` has yet to yield a row that a stop has saved
         self.child = ForkedFunction(self.run_in_child, IDLE_SECONDS)
 
     def run_in_child(self, jobs: Sequence[Job]) -> list[Row]:
         """Return the rows of the first jobs: at least one, and those that begin in time."""
         if isinstance(self.execute, KeepsModels) and forks.CAN_FORK:
             self.execute.take_process()
-        if isinstance(self.execute, SharesSetup):
-            return self.execute.run_together(begun_within(SECONDS_PER_SETUP, jobs))
-        return [run_job(self.execute, job) for job in begun_within(SECONDS_PER_CALL, jobs)]
+        with self.relay.in_child() if self.relay else nullcontext():
+            if isinstance(self.execute, SharesSetup):
+                return self.execute.run_together(begun_within(SECONDS_PER_SETUP, jobs))
+            return [run_job(self.execute, job) for job in begun_within(SECONDS_PER_CALL, jobs)]
+
+    def call(self, jobs: Sequence[Job]) -> list[Row]:
+        # The search of a scope may go on for hours after it has shrunk a failure.
+        with self.relay.awaiting() if self.relay and not jobs[0].is_large else nullcontext():
+            return self.child(jobs)
 
     def run(self, job: Job) -> Row:
         """Return the job's row. Raises what `run_job` raises."""
@@ -61,7 +71,7 @@ class JobProcess:
             return {**self.death_row(job, death), **bookkeeping(job, start_time)}
 
     def attempt(self, job: Job) -> Row:
-        (row,) = self.child([job])
+        (row,) = self.call([job])
         if job.is_large:
             self.close()
         return row
@@ -78,13 +88,15 @@ class JobProcess:
         least = MIN_SHARED_JOBS if isinstance(self.execute, SharesSetup) else 1
         while waiting := [*waiting, *islice(remaining, max(0, size - len(waiting)))]:
             try:
-                rows = self.child(waiting) if len(waiting) > 1 else [self.run(waiting[0])]
+                rows = self.call(waiting) if len(waiting) > 1 else [self.run(waiting[0])]
             except ProcessDiedError:  # any of them may be at fault
                 yield from map(self.run, waiting)
                 waiting = []
                 size = 1
                 continue
-            yield from rows
+            for row in rows:  # a shrinking outlasts its call, so only the last can be provisional
+                self.owes_finding = row is not rows[-1] and rows[-1]["attempt"] == PROVISIONAL
+                yield row
             del waiting[: len(rows)]
             size = max(least, 2 * len(rows))
 

@@ -12,7 +12,9 @@ from typing import TYPE_CHECKING
 from roamcheck.checker.cluster import session as sessions
 from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
+from roamcheck.checker.core.support.winding_up import StopRelay
 from roamcheck.checker.sweeps.jobs import Batch, Job, JobFunction, JobList
+from roamcheck.checker.sweeps.schema import violation_text
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.checker.sweeps.stores.store import Store
 
@@ -139,17 +141,20 @@ def run_in_process(
         return
     start_time = monotonic()
     rows = RowBuffer(store.schema, FIRST_FILE_SECONDS, MAX_FILE_BYTES)
-    with defer_interrupts(), closing(JobProcess(execute)) as process:
+    with defer_interrupts(), closing(JobProcess(execute, StopRelay())) as process:
         try:
             on_progress(f"0 of {total:,} jobs")
             for done, row in enumerate(chain.from_iterable(map(process.run_all, batches)), 1):
                 rows.add(row)
+                store.announce(violation_text(row))
                 on_progress(f"{done:,} of {total:,} jobs")
                 if rows.is_due():
                     store.append(rows.table())
                     # Each file covers as much time as all before it, so that there are few.
                     seconds = min(MAX_TASK_SECONDS, monotonic() - start_time)
                     rows = RowBuffer(store.schema, seconds, MAX_FILE_BYTES)
+                if process.owes_finding:
+                    continue
                 check_interrupt()
                 if monotonic() >= deadline:
                     break

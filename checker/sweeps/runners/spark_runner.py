@@ -26,7 +26,7 @@ from roamcheck.checker.cluster.daemon import warm_up_worker
 from roamcheck.checker.cluster.failures import package_versions, require_same_versions
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.sweeps.jobs import Batch, JobFunction, JobList
-from roamcheck.checker.sweeps.schema import has_violation
+from roamcheck.checker.sweeps.schema import first_violation_text, has_violation
 from roamcheck.checker.sweeps.stores.cluster_stores import CachedStore, ClusterStore
 from roamcheck.checker.sweeps.stores.frames import spark_schema
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
@@ -46,9 +46,9 @@ MAX_WAVES = 256  # at a time; each has a thread
 BACKLOG = 1.5  # tasks per slot: one waits when a slot is free, or makes Spark add an executor
 POLL_SECONDS = 0.5
 RECEIPT = pa.field("receipt", pa.string())  # one item of `Receipts`, as JSON
-# By a task's index in its wave: its timings, its executor's version of Hypothesis, and whether it
-# has found a violation.
-Receipts = dict[int, tuple[Timings, str | None, bool]]
+# By a task's index in its wave: its timings, its executor's version of Hypothesis, whether it has
+# found a violation, and the text that announces one.
+Receipts = dict[int, tuple[Timings, str | None, bool, str | None]]
 FILE = pa.schema([("file", pa.binary())])
 
 
@@ -107,8 +107,9 @@ def run_on_spark(
                 check_interrupt()
                 for wave in [wave for wave in waves if wave.has_ended]:
                     tasks = waves.pop(wave)
-                    for index, (timings, hypothesis, is_violated) in wave.result().items():
+                    for index, (timings, hypothesis, is_violated, news) in wave.result().items():
                         store.has_violation |= is_violated
+                        store.announce(news)
                         store.note_executor(hypothesis)
                         queue.finish(tasks[index], timings)
                         done += sum(count for count, _ in timings)
@@ -135,7 +136,12 @@ def prepare_wave(
         for index in (index for batch in indices for index in batch["id"].to_pylist()):
             rows, timings = run_task(tasks[index], kept_process(run_id, execute), schema)
             output = rows if folder is None else write_or_send(rows, *folder)
-            receipt = timings, hypothesis_version(), has_violation([rows])
+            receipt = (
+                timings,
+                hypothesis_version(),
+                has_violation([rows]),
+                first_violation_text(rows),
+            )
             receipts = [json.dumps([index, receipt])] + [None] * (len(output) - 1)
             yield from output.append_column(RECEIPT, pa.array(receipts)).to_batches()
 

@@ -85,6 +85,7 @@ class Store(ABC):
     memo: tuple[object, dict[object, Any]] | None = None  # a revision, and results for it
     hypothesis: str | None = None  # the driver's version, if the rows depend on it
     has_violation = False  # whether one is known to be stored, even if Spark can read no more
+    has_announced = False
 
     @cached_property
     def slots(self) -> int:
@@ -104,6 +105,12 @@ class Store(ABC):
     def inputs_checksum(self) -> str:
         """A hash of what the rows depend on. The store must have been prepared."""
         return signature((self.manifest() or {}).get("asked"))
+
+    def announce(self, violation: str | None) -> None:
+        """Tell of the sweep's first violation at once. Its report may be hours away."""
+        if violation is not None and not self.has_announced:
+            self.has_announced = True
+            LOG.warning("%s; still sweeping (Ctrl-C stops)", violation)
 
     def note_executor(self, hypothesis: str | None) -> None:
         if self.hypothesis is not None and hypothesis not in self.hypothesis_versions:

@@ -103,7 +103,8 @@ class AnyDeployment:
     def test_package_model_is_swept_reported_and_replayed(self, spark, master_args):
         before = session_state(spark)
         swept = command(*SWEEP, "--out", Path("out").absolute().as_uri(), *master_args)
-        assert (swept.returncode, swept.stderr) == (1, "")
+        assert swept.returncode == 1
+        assert swept.stderr.endswith("stops)\n")  # the announcement, and nothing from Spark
         command(*SWEEP, "--out", "plain", "--master", "none")
         assert stable_rows(Path("out")) == stable_rows(Path("plain"))
 

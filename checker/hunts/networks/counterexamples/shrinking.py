@@ -19,6 +19,7 @@ from typing import NamedTuple, Protocol
 
 from roamcheck.checker.core.support.halving import blocks
 from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.support.winding_up import shrinking
 from roamcheck.checker.graphs.adjacency import Graph, Link, editable, links_of, literal
 from roamcheck.checker.graphs.edits import Edited, contractions, deletions, fewer_links, is_drawable
 from roamcheck.checker.hunts.networks.pauses import (
@@ -36,6 +37,7 @@ RUNS_PER_PAIR = 25  # of nodes, in such a hunt; the runs of a tiny network soon 
 FINAL_BUDGET = 10_000  # for dropping steps
 NODE_COST = 8  # steps, for building a node and for trying its moves that are not enabled
 SMALL = 8  # nodes. A hunt among these costs less than a few edits of a large run.
+QUICKLY_COMPILED = 32  # nodes. With more, it is quicker to go on shrinking than to confirm a run.
 MOST_DISCOUNT = 8  # on the steps of a failure that needs a long pause, or it would get few tries
 SCHEDULES = 12  # new ones for each small candidate, once nothing else helps
 
@@ -87,14 +89,18 @@ class Shrinker:
         self.fewest_nodes = fewest_nodes
         self.failure = run.failure
         self.original = self.best = run
-        self.is_hurried = False  # if so, it stops once the graph is small enough to be compiled
         self.enough_nodes = 0  # edits stop at so few
         self.budget = EDIT_BUDGET
         self.seeds = count()
         self.discount = 1
 
     def result(self) -> FastRun:
-        """Return a small run whose leading failure is alike. After an interrupt, it goes on."""
+        """Return a small run whose leading failure is alike. After a stop, the best so far."""
+        with shrinking(is_too_large=lambda: len(self.best.graph) > QUICKLY_COMPILED):
+            self.minimize()
+        return self.best
+
+    def minimize(self) -> None:
         if len(self.best.graph) > SMALL:
             self.hunt(range(self.fewest_nodes, SMALL + 1), SHORT_HUNT_BUDGET)
         self.shorten_pauses()
@@ -105,7 +111,6 @@ class Shrinker:
         self.shorten_pauses()
         self.budget = FINAL_BUDGET
         self.apply([fewer_steps])
-        return self.best
 
     def shorten_pauses(self) -> None:
         """This bisects, so it needs no budget."""
@@ -116,7 +121,7 @@ class Shrinker:
         self.discount = min(max(1, most_periods(self.steps) // FEWEST_PERIODS), MOST_DISCOUNT)
 
     def is_small_enough(self) -> bool:
-        return len(self.best.graph) <= (SMALL if self.is_hurried else self.enough_nodes)
+        return len(self.best.graph) <= self.enough_nodes
 
     def cost(self, run: FastRun) -> int:
         return run.length // self.discount + NODE_COST * len(run.graph)

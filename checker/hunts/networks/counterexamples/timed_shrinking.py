@@ -49,6 +49,14 @@ class TimedShrinker(Shrinker):
         self.quick_spans = [n for n in QUICK_SPANS if is_late and 2 * n * timing.span < calm]
 
     def result(self) -> FastRun:
+        best = super().result()
+        if not self.quick_spans:
+            return best
+        # A stop has come while the candidates got only a short time to converge.
+        self.failure = self.original.failures[0]
+        return self.verified() or self.original
+
+    def minimize(self) -> None:
         while self.quick_spans:
             self.failure = replace(self.failure, is_suspected=True)
             self.reduce(self.quick_spans[0])
@@ -57,11 +65,10 @@ class TimedShrinker(Shrinker):
                 self.best = verified
                 self.quick_spans.clear()
                 self.close_sooner()
-                return self.best
+                return
             self.best = self.original
             del self.quick_spans[0]
         self.reduce(None)
-        return self.best
 
     def close_sooner(self) -> None:
         """Let a lasso turn punctual soon after its last move: drawn delays repeat no state.

@@ -18,6 +18,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import product
 from math import inf
+from time import monotonic
 from typing import Any, Final
 
 from roamcheck import __version__
@@ -30,7 +31,7 @@ from roamcheck.checker.sweeps.jobs import Batch, Job, JobList, finding_key, sign
 from roamcheck.checker.sweeps.plans.rows import JobLimits
 from roamcheck.checker.sweeps.plans.scenarios.jobs import Axes, config_to_json, load_protocols
 from roamcheck.checker.sweeps.plans.scenarios.worker import config_columns
-from roamcheck.checker.sweeps.plans.sweep import Plan
+from roamcheck.checker.sweeps.plans.sweep import Plan, epoch_time
 from roamcheck.checker.sweeps.runners.pipeline import ProgressCallback, in_turns, run_batches
 from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.checker.sweeps.seeds import Seeds, seed_ranges
@@ -52,6 +53,9 @@ WINDOWS = 16
 # Estimates, until some jobs have been timed.
 SECONDS_PER_SEED = 0.005
 SECONDS_PER_FINDING = 0.3
+# The seeds use up `--seconds`, so the last stage's failures get a share of that on top.
+OVERTIME_SHARE = 0.1
+MIN_OVERTIME = 5.0  # seconds
 LABEL_COLUMNS: Final = ("mutant", *SETTINGS)
 
 
@@ -66,11 +70,13 @@ class HuntPlan(Plan):
         (seeds,) = seed_ranges(self.limits.seeds)
         jobs = list(self.jobs)
         tried: set[str] = set()  # a finding that ends in an error is repeated only by `--resume`
+        overtime = deadline + max(OVERTIME_SHARE * (deadline - monotonic()), MIN_OVERTIME)
 
         def run_beside(
-            findings: Iterable[Job], batches: list[Batch], phase: str, until: float = inf
+            findings: Iterable[Job], batches: list[Batch], phase: str, until: float = overtime
         ) -> bool:
-            due = {job.key: Batch(job) for job in findings if job.key not in tried}
+            timed = (replace(job, shrink_until=epoch_time(overtime)) for job in findings)
+            due = {job.key: Batch(job) for job in timed if job.key not in tried}
             batches = [*due.values(), *batches]
             has_finished = run_batches(
                 store, batches, self.execute, lambda text: on_progress(f"{phase}: {text}"), until
@@ -99,6 +105,8 @@ class HuntPlan(Plan):
             ]
         run_beside(findings, [], "shrink")
         run_beside(jobs_for_missing_traces(jobs, seeds, tally(store), most), [], "shrink")
+        if deadline < inf:
+            self.wind_up(store, on_progress)
         if not is_time_up:
             return True
         # This comes last, so that a hunt that is killed still lacks seeds, and cannot pass.
@@ -107,6 +115,23 @@ class HuntPlan(Plan):
         fewest = min(runs, default=1)
         store.amend({SEEDS: max(1, fewest)})
         return fewest > 0
+
+    def wind_up(self, store: Store, on_progress: ProgressCallback) -> None:
+        counts = tally(store)
+        shown = {
+            (row["number"], entry["property"])
+            for row in counts.findings
+            for entry in row["verdicts"]
+        }
+        jobs = list(self.jobs)
+        due: list[Batch] = []
+        # `--resume` chooses the lowest seeds too, and so replaces these rows unless it fills a gap.
+        for kind in sorted(counts.lowest, key=lambda k: (k.is_suspected, counts.lowest[k])):
+            if (kind.number, kind.property) not in shown:
+                shown.add((kind.number, kind.property))
+                job = finding_job(jobs[kind.number], counts.lowest[kind][0], kind.property)
+                due += store.stored().missing(Batch(replace(job, shrink_until=0)))
+        run_batches(store, due, self.execute, lambda text: on_progress(f"confirm: {text}"))
 
     def export(self, store: Store) -> None:
         store.export_violations()

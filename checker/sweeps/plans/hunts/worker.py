@@ -12,10 +12,10 @@ from typing import Generic, cast
 
 from roamcheck import __version__
 from roamcheck.checker.core.storage.filenames import safe_stem
+from roamcheck.checker.core.support.winding_up import unfinished_shrinkings
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.hunts.evidence import Evidence, RunFacts, identity
 from roamcheck.checker.hunts.interface import F, Failure, HuntRun, R, SeedHunter
-from roamcheck.checker.papers.hunts.blame import own_failures
 from roamcheck.checker.papers.hunts.findings import ScenarioHunter, SeedFinding
 from roamcheck.checker.papers.hunts.hunt import Hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
@@ -123,6 +123,7 @@ class SeedWorker(ReportsDeaths, SharesSetup, Generic[R, F]):
 
     def finding_columns(self, number: int, seed: int, name: str) -> JobRow:
         hunter = self.hunter_for(number, seed)
+        unfinished = unfinished_shrinkings()
         with hunter.guarded():
             run = hunter.run(seed).led_by(name)
             if not run.failures or run.failures[0].property != name:
@@ -136,11 +137,13 @@ class SeedWorker(ReportsDeaths, SharesSetup, Generic[R, F]):
         for entry in row["traces"]:
             entry["cause"] = finding.cause.key
         model = names.get("protocol") or names["network"]
+        # No file is ever overwritten, so leave the usual name to the trace that `--resume` makes.
+        suffix = ".early" if unfinished_shrinkings() > unfinished else ""
         return {
             **row,
             **kind_columns(run),
             "runs": None,
-            "scenario": safe_stem(f"{number}.{model}.{finding.name}.{seed}"),
+            "scenario": safe_stem(f"{number}.{model}.{finding.name}.{seed}{suffix}"),
             "cause_key": finding.cause.key,
             "cause_text": finding.cause.text,
             "cause_readings": [f"{k}={v}" for k, v in finding.cause.readings],
@@ -182,13 +185,11 @@ class HuntWorker(SeedWorker[BrokerRun, SeedFinding]):
             run = judge.run(seed)
             # Within the block, because the guards may repeat calls of earlier seeds at its end.
             lines = coverage.printed(KNOWN_PROTOCOLS[self.hunts[number].config.protocol])
-            blame = None
-            own = run.failures
-            if hunter.hunt.regressions and run.failures:
-                own = own_failures(hunter, run)
-                blame = "own" if own else "inherited"
-                run = replace(run, failures=own or run.failures)
-        facts = judge.facts(replace(run, failures=own))
+        facts = judge.facts(run)
+        run = replace(run, failures=run.failures or run.inherited)
+        blame = None
+        if hunter.hunt.regressions and run.failures:
+            blame = "inherited" if run.inherited else "own"
         row = seed_columns(run) | size_columns(run) | fact_columns(seed, facts, judge.warnings())
         assert run.peaks is not None
         row |= cast(JobRow, run.peaks._asdict())

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from roamcheck import Inject, Network, Node, Program, search
+from roamcheck.checker.core.support import winding_up
 from roamcheck.checker.explorer.sampling.shrinking import _Shrinker
 from support.commands import press_ctrl_c
 from support.commands import roamcheck as command
@@ -80,6 +81,7 @@ def test_ctrl_c_ends_the_shrinking_and_keeps_the_violation(monkeypatch):
     def lacks_three(log):
         return len(log.got) < 2 or 3 not in log.got
 
+    monkeypatch.setattr(winding_up, "MIN_SHRINKING_SECONDS", 0)
     monkeypatch.setattr(_Shrinker, "delete_chunk", lambda _: press_ctrl_c())
     result = search(logs(lacks_three), strategy="random", first=True)
     found = result["lacks_three"]

@@ -1,0 +1,110 @@
+"""Keep a failure that has been found, although Ctrl-C, SIGTERM or `--seconds` stops the search.
+
+Two kinds of work lie between a failing run and its report, and a stop treats them differently:
+
+* `shrinking` is optional. A stop ends the block quietly, and the caller goes on with its best run.
+* `confirming` makes the trace. It sees no stop, except a second signal.
+
+Both change what `check_interrupt` does, so they also govern any search that runs within them. The
+innermost block decides. The stop stays pending, and the first poll outside them raises it.
+"""
+
+from __future__ import annotations
+
+import mmap
+import os
+import signal
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
+from time import monotonic
+
+from .interrupts import STOP_SIGNALS, THREAD, is_stop_requested, never
+from .time_limit import never_forced
+
+# Even after a stop. The first cuts are the largest, and save more in the replay than they cost.
+MIN_SHRINKING_SECONDS = 1.0
+
+
+@contextmanager
+def hurry_when(condition: Callable[[], bool]) -> Iterator[None]:
+    """Add a reason to end any shrinking in the block, such as the deadline of another process."""
+    outer = THREAD.is_hurried
+    THREAD.is_hurried = lambda: condition() or outer()
+    try:
+        yield
+    finally:
+        THREAD.is_hurried = outer
+
+
+def must_hurry() -> bool:
+    return is_stop_requested() or THREAD.is_hurried()
+
+
+@contextmanager
+def shrinking(is_too_large: Callable[[], bool] = never) -> Iterator[None]:
+    """End the block at a stop, but not while the best run `is_too_large` to be confirmed."""
+    earliest = monotonic() + MIN_SHRINKING_SECONDS
+    try:
+        with _polling(lambda: must_hurry() and monotonic() >= earliest and not is_too_large()):
+            yield
+    except KeyboardInterrupt:
+        if is_too_large() or not must_hurry():  # no later poll would raise this one again
+            raise
+        THREAD.unfinished_shrinkings += 1
+
+
+def unfinished_shrinkings() -> int:
+    """Return how many a stop has ended in this thread. Their results depend on timing."""
+    return THREAD.unfinished_shrinkings
+
+
+@contextmanager
+def confirming() -> Iterator[None]:
+    with never_forced(), _polling(never):
+        yield
+
+
+class StopRelay:
+    """Passes a stop on to forked processes, so that they return their best runs instead of dying.
+
+    Create it before the forks, which share its flags.
+    """
+
+    HURRY = 0  # the parent has been stopped
+    HAS_FAILURE = 1  # a child has begun to shrink
+
+    def __init__(self) -> None:
+        self.flags = mmap.mmap(-1, 2)
+        self.parent = os.getpid()
+
+    def in_child(self) -> AbstractContextManager[None]:
+        """Leave the signals to the parent: a terminal sends them to the whole process group."""
+
+        def is_hurried() -> bool:  # only a shrinker asks
+            self.flags[self.HAS_FAILURE] = True
+            return bool(self.flags[self.HURRY])
+
+        if os.getpid() != self.parent:  # Windows cannot fork
+            for number in STOP_SIGNALS:
+                signal.signal(number, signal.SIG_IGN)
+        return hurry_when(is_hurried)
+
+    def awaiting(self, has_failure: bool = False) -> AbstractContextManager[None]:
+        """Let the polls pass a stop on. They raise it only if there is no failure to wait for."""
+
+        def must_stop() -> bool:
+            self.flags[self.HURRY] = must_hurry()
+            return is_stop_requested() and not self.flags[self.HAS_FAILURE]
+
+        self.flags[self.HAS_FAILURE] = has_failure
+        return _polling(must_stop)
+
+
+@contextmanager
+def _polling(must_stop: Callable[[], bool]) -> Iterator[None]:
+    outer = THREAD.must_stop
+    THREAD.must_stop = must_stop
+    try:
+        yield
+    finally:
+        THREAD.must_stop = outer

@@ -170,18 +170,17 @@ def init_example(file: str | None, name: str) -> None:
 
 def init_variant(file: str, algorithm: str) -> None:
     from roamcheck.checker.papers.variants.starter import (
-        SCENARIO,
         find_algorithm,
         starter,
         starter_base,
+        starter_commands,
     )
 
     module = find_algorithm(algorithm)
     write_new_file(file, starter(module))
-    option = f"--protocol {shell_command(file)}"
     report.say(f"wrote {file}, a variant of {starter_base(module)}; edit, check and hunt it:")
-    report.say(f"  roamcheck check {SCENARIO} {option} --strict")
-    report.say(f"  roamcheck hunt {option} --regressions --seconds 60")
+    for command in starter_commands(module, shell_command(file)):
+        report.say(f"  {command}")
 
 
 def write_new_file(file: str, text: str) -> None:

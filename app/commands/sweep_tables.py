@@ -109,6 +109,8 @@ def print_warnings(
     verdict: SweepVerdict | HuntsVerdict, is_quiet: bool, is_asked: bool = False
 ) -> None:
     """Print the warnings: on standard error if a gate asks for them, and else as a section."""
+    if isinstance(verdict, SweepVerdict) and not is_quiet:
+        print_unreached(verdict)
     notices = verdict.notices
     if is_asked or verdict.gate.is_strict or verdict.gate.accept:
         for notice in notices:
@@ -127,6 +129,13 @@ def print_warnings(
         alike.setdefault(key, []).append(notice.shown)
     for first, *others in alike.values():
         print_text(f"warning: {first}" + (f" (and {len(others):,} like it)" if others else ""))
+
+
+def print_unreached(verdict: SweepVerdict) -> None:
+    for variant, entries in verdict.unreached.items():
+        print_title(f"unreached in every configuration of {variant}")
+        for entry in entries:
+            print_text(str(entry), INDENT)
 
 
 def room(most: int = MAX_PRINTED_ROWS) -> int:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cached_property, partial
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, Self
 
@@ -39,6 +39,7 @@ from roamcheck.model.runtime.log import NodeConfig, log_codec
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.recording import tracer_restored
 from roamcheck.spec.properties import is_required
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
 
@@ -50,7 +51,9 @@ from .presenter.labels import assumed, readings_label, readings_text
 from .presenter.trace import PubSubPresenter
 
 if TYPE_CHECKING:
-    from roamcheck.nodes.guards.functions import FunctionGuards
+    from roamcheck.checker.core.verdicts.unreached import Unreached
+
+    from .variants.usage import VariantUsage
 
 ALTERNATIVES = (
     ("in_flight", "doubtful"),
@@ -59,6 +62,7 @@ ALTERNATIVES = (
     ("bounce", "atomic"),
 )
 ALTERNATIVE_LOSSES = 10
+OTHER_SCENARIO = "choose a scenario and readings that call its code"
 
 
 @dataclass(frozen=True, repr=False)
@@ -70,6 +74,7 @@ class ScenarioSystem(System):
     algorithms: Mapping[str, ModuleType] | None = None  # instrumented copies
     random_losses: frozenset[Channel] | None = None  # if set, these lose without a budget
     other_protocol: Notice | None = None  # if the options omit what the scenario failed with
+    reports_usage: bool = True  # whether a search says which functions of a variant never ran
 
     @property
     def name(self) -> str:
@@ -255,6 +260,9 @@ class ScenarioBuilder(ModelBuilder):
         self.system = system
         # Counts the outcomes of the pseudocode's conditions; None unless `prepare` set it.
         self.coverage: GuardCoverage | None = None
+        # Only a search asks for this. A replay or a hunt's finding is one run, and no pass.
+        self.watches_usage = False
+        self.usage: VariantUsage | None = None
 
     @cached_property
     def compiled(self) -> tuple[Model, World]:
@@ -263,9 +271,14 @@ class ScenarioBuilder(ModelBuilder):
         if self.coverage is not None:
             system = replace(system, algorithms=self.coverage.algorithms)
         world = system.new_world()
+        build_model = partial(build, world, system.config.properties)
+        if world.is_variant and self.watches_usage:
+            from .variants.usage import VariantUsage
+
+            self.usage = VariantUsage(world)
         # Subscribers attach while the initial state is built, which may run a replacement.
         with model_errors(system.name) if world.is_variant else nullcontext():
-            model = build(world, system.config.properties)
+            model = build_model() if self.usage is None else self.usage.watch(build_model)
         if system.random_losses is not None:
             lossy = {world.slot[channel] for channel in system.random_losses}
             steps = (
@@ -282,8 +295,12 @@ class ScenarioBuilder(ModelBuilder):
         return can_repeat(self.system.new_world, steps, first, last)
 
     def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
-        with self.system.imports():
-            result = use(*self.compiled)
+        with self.system.imports(), tracer_restored():
+            try:
+                result = use(*self.compiled)
+            finally:
+                if self.usage is not None:
+                    self.usage.recorder.stop_monitoring()
             self.verify()
         if self.keeps_model and self.guards:  # any later change is the caller's
             self.original_guards.rebase()
@@ -317,7 +334,15 @@ class ScenarioBuilder(ModelBuilder):
         _, world = self.compiled
         return measures(world)
 
+    def called_functions(self) -> Sequence[str]:
+        return () if self.usage is None else sorted(self.usage.called())
+
+    def add_called_functions(self, keys: Sequence[str]) -> None:
+        if self.usage is not None:
+            self.usage.called_elsewhere.update(keys)
+
     def prepare(self, uses: Uses) -> None:
+        self.watches_usage = self.system.reports_usage
         # A mutant replaces the modules that would be counted.
         if uses.guard_counts and self.system.mutant is None:
             self.coverage = GuardCoverage()
@@ -336,7 +361,9 @@ class ScenarioBuilder(ModelBuilder):
         return warnings
 
     def review(self) -> ScenarioReview:
-        return ScenarioReview(self.system, self.guards, self.coverage, self.input_warnings)
+        return ScenarioReview(
+            self.system, self.guards, self.coverage, self.input_warnings, self.usage
+        )
 
 
 @dataclass(frozen=True)
@@ -345,6 +372,7 @@ class ScenarioReview(Review):
     guards: FunctionGuards | None
     coverage: GuardCoverage | None
     input_warnings: Sequence[Notice]
+    usage: VariantUsage | None
 
     def all_verdicts(self, verdicts: Mapping[str, Verdict]) -> dict[str, Verdict]:
         """Return a verdict for each selected property, including those that do not apply."""
@@ -364,6 +392,11 @@ class ScenarioReview(Review):
         yield from self.input_warnings
         if self.guards is not None:
             yield from self.guards.warnings()
+        if self.usage is not None:
+            if exploration is None:
+                yield from self.usage.warnings(f"{OTHER_SCENARIO}, or raise --examples")
+            elif exploration.complete:
+                yield from self.usage.warnings(f"{OTHER_SCENARIO}, or hunt")
         # Only a complete search shows that a move never fires.
         if model is None or exploration is None or not exploration.complete:
             return
@@ -381,6 +414,12 @@ class ScenarioReview(Review):
                 "the protocol can run forever while the remaining moves wait for quiescence;"
                 " eventual-quiescence does not cover that execution",
             )
+
+    def unreached(self, model: Model, exploration: Exploration) -> Iterator[Unreached]:
+        return self.unsampled()
+
+    def unsampled(self) -> Iterator[Unreached]:
+        return iter(()) if self.usage is None else self.usage.notes()
 
     def uncovered_guards(self) -> dict[str, list[str]] | None:
         """Return the pseudocode conditions that were never true, never false or never evaluated, or

@@ -23,13 +23,16 @@ class Observations:
     """This process's observations on `model`, which is the latest one of `builder`."""
 
     def __init__(self, model: Model, builder: ModelBuilder | None) -> None:
-        """Only a user's network makes observations, so any other `builder` is ignored."""
+        """Any `builder` but a network's observes only which functions are called."""
         self.model = model
+        self.other_builder = None if isinstance(builder, NetworkBuilder) else builder
         self.builder = builder if isinstance(builder, NetworkBuilder) else None
         self.compiler = None if self.builder is None else self.builder.compiler
 
     def collect(self) -> list[Observation]:
         """Return them all. Raises ModelError if the user's code has a hidden dependency."""
+        if self.other_builder is not None:
+            return [("called", key) for key in self.other_builder.called_functions()]
         if self.builder is None or self.compiler is None:
             return []
         result: list[Observation] = [("event", *seen) for seen in sorted(self.compiler.events_seen)]
@@ -56,6 +59,9 @@ class Observations:
 
     def merge(self, observations: Iterable[Sequence[str]]) -> None:
         """Add what `collect` has returned in another process."""
+        if self.other_builder is not None:
+            keys = [each[1] for each in observations if each[0] == "called"]
+            self.other_builder.add_called_functions(keys)
         builder = self.builder
         compiler = self.compiler
         if builder is None or compiler is None:

@@ -129,6 +129,8 @@ def make_result(
     unreached: tuple[Unreached, ...] = ()
     if model is not None and exploration is not None and exploration.complete:
         unreached = tuple(review.unreached(model, exploration))
+    elif stats.sampling is not None:
+        unreached = tuple(review.unsampled())
     vacuous = [Notice(Code.TIGHT_BOUND, str(entry)) for entry in unreached if entry.is_vacuous]
     return Result(
         system,

@@ -321,7 +321,7 @@ class Result:
         warnings: Doubts about the verdicts. Each is a string with a `code` and a `subject`.
             `passes_strict` says whether any is serious.
         unreached: The code and the faults that never came into play. Only a complete search knows
-            them.
+            them, but a random one lists the functions of a variant that it has not called.
         audit: The test of a `holds` on live objects. None if nothing holds, or if it was turned
             off.
         warning_traces: Executions that show what is warned of.

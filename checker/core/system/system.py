@@ -295,6 +295,14 @@ class ModelBuilder(ABC):
     @abstractmethod
     def review(self) -> Review: ...
 
+    def called_functions(self) -> Sequence[str]:
+        """Return keys for the user's functions that have run, if the review depends on those."""
+        return ()
+
+    def add_called_functions(self, keys: Sequence[str]) -> None:
+        """Add what `called_functions` has returned in another process."""
+        return
+
     def measures(self) -> tuple[Measure, ...]:
         """Return the state metrics that a guided search maximizes."""
         return ()
@@ -317,6 +325,10 @@ class Review(ABC):
 
     def unreached(self, model: Model, exploration: Exploration) -> Iterator[Unreached]:
         """Yield the code and the faults that a complete search did not exercise."""
+        return iter(())
+
+    def unsampled(self) -> Iterator[Unreached]:
+        """Yield the code that a random search did not exercise."""
         return iter(())
 
     def guard_bounds(self) -> list[str]:

@@ -27,9 +27,9 @@ def unjudged_deadline_warnings(properties: Iterable[Property], tool: str) -> Ite
 
 @record(frozen=True, slots=True)
 class Unreached:
-    """Lines that never ran, a handler that a bound always cut off, or a fault without effect."""
+    """Code that never ran, a handler that a bound always cut off, or a fault without effect."""
 
-    kind: Literal["lines", "cut-off", "fault"]
+    kind: Literal["lines", "function", "cut-off", "fault"]
     text: str
     file: str | None = None
     line: int | None = None
@@ -59,9 +59,9 @@ class MissedRange(NamedTuple):
     function: str
     is_whole: bool
 
-    def entry(self) -> Unreached:
+    def entry(self, doubt: str = "") -> Unreached:
         part = "this line of " if self.first == self.last else "these lines of "
-        text = f"{'' if self.is_whole else part}{self.function} never ran"
+        text = f"{'' if self.is_whole else part}{self.function} never ran{doubt}"
         return Unreached("lines", text, self.file, self.first, self.last)
 
 

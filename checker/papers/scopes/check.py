@@ -29,6 +29,7 @@ from roamcheck.checker.papers.hunts.monitor import NEVER_AT_REST
 from roamcheck.checker.papers.hunts.system import review_mutants
 from roamcheck.checker.papers.normal.form import Reduction
 from roamcheck.checker.papers.variants.unreached import VariantLines, never_run
+from roamcheck.checker.papers.variants.usage import VariantUsage
 from roamcheck.checker.scopes.verdict import STORED_NAME, ScopesStats, open_verdict, stats_of
 from roamcheck.model.papers.own_properties import NO_SUBJECT
 from roamcheck.model.papers.properties import NOTHING_DUE, SUBSCRIBER_PREDICATES
@@ -68,6 +69,7 @@ def check_scopes(
 
     search = ScopeSearch(system.hunt, keep, options, observe=progress)
     recorders: list[VariantLines] = []
+    usage: VariantUsage | None = None  # of all scopes so far, since they get one verdict
     is_interrupted = False
     try:
         with defer_interrupts():
@@ -78,6 +80,9 @@ def check_scopes(
                     pass
                 if search.latest is not None and (lines := search.latest[0].lines):
                     recorders.append(lines)
+                    earlier = () if usage is None else usage.called()
+                    usage = VariantUsage(search.latest[0].world, lines)
+                    usage.called_elsewhere.update(earlier)
     except KeyboardInterrupt:
         is_interrupted = True
     scopes = search.results
@@ -92,12 +97,17 @@ def check_scopes(
             bounds = stats.bounds if isinstance(verdict, Holds) else None
             properties[name] = PropertyResult(verdict, bounds=bounds)
     unfired = unfired_moves(system.hunt, scopes) if stats.complete else ()
+    warnings = [*caveats(scopes), *unfired_caveats(system, unfired)]
+    unreached = never_run(recorders) if stats.complete else ()
+    if usage is not None and stats.complete:
+        warnings += usage.warnings("choose --kinds, --brokers and readings that call its code")
+        unreached = (*usage.notes(unreached), *unreached)
     result = ResultOfScopes(
         system,
         STORED_NAME,
         properties,
         stats=stats,
-        warnings=(*caveats(scopes), *unfired_caveats(system, unfired)),
+        warnings=tuple(warnings),
         disagreements=tuple(search.disagreements),
         findings=tuple(findings),
         failing_runs={},
@@ -105,7 +115,7 @@ def check_scopes(
         shrunk_runs=len(findings),
         scopes=tuple(scopes),
         unfired=unfired,
-        unreached=never_run(recorders) if stats.complete else (),
+        unreached=unreached,
     )
     return result.gated(Gate.of(options.strict, options.accept))
 

@@ -172,11 +172,11 @@ class LinkedVariant(VariantModules):
 
     def called_functions(self) -> tuple[str, ...]:
         """Return the names of the replaced functions that have run, and those of the new ones."""
-        names = {
-            getattr(self.replacements[module, name], "__name__", name) if module == OWN else name
-            for module, name in self.called
-        }
-        return tuple(sorted(names))
+        return tuple(sorted({*map(self.shown_name, self.called)}))
+
+    def shown_name(self, function: Function) -> str:
+        module, name = function
+        return getattr(self.replacements[function], "__name__", name) if module == OWN else name
 
     def guard(self, name: Function) -> Callable[..., Any]:
         """Return the function that stands for `name` in the variant."""

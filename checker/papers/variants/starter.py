@@ -11,12 +11,25 @@ from roamcheck.spec.protocols import ALGORITHMS, PROTOCOLS
 
 # The base of a starter is the first of these that uses the algorithm.
 BASES = ("mft-pubsub", "mft-pubsub-r", "modular", "modular-2016", *PROTOCOLS)
-SCENARIO = "publisher-roams"  # each of those passes it in strict mode
+# The arguments of a check that the base passes in strict mode, and that calls as many functions of
+# the algorithm as a small scenario can. The printed algorithms fail most scenarios with a move.
+USUAL_CHECK = "client-to-fresh-partition"
+CHECKS = {
+    "alg6_bmig": "broker-migration-publish --world ideal",
+    "rp16_alg1_static": "subscribe-then-unsubscribe",
+    "rp16_alg2_dynamic_clients": "subscribe-then-unsubscribe",
+    "rp16_alg3_dynamic_brokers": "merge-at-leaders",
+    "mftr_alg2_events": "publish-while-cut",
+    "single_matching": "publisher-roams",
+}
+READINGS = {"single_matching": "matching=first-broker"}  # without which nothing calls the module
 HEADER = '''\
-"""A variant of {base}, with a copy of {module}. Edit any function below.
+"""A variant of {base}, with a copy of {module}. Edit any function below, and then run:
 
-Check it with `roamcheck check {scenario} --protocol THIS_FILE.py --strict`, or in any other
-scenario. A comment such as `l.16` gives the line of the pseudocode.
+    {check}
+    {hunt}
+
+A comment such as `l.16` gives the line of the pseudocode.
 `{module}.NAME` is the original function.
 """
 
@@ -43,6 +56,17 @@ def _numbered() -> list[tuple[str, str]]:
 def starter_base(module: str) -> str:
     """Return the protocol that a starter of this algorithm varies."""
     return next(b for b in BASES if any(m == module for m, _ in used_functions(PROTOCOLS[b])))
+
+
+def starter_commands(module: str, file: str) -> tuple[str, str]:
+    """Return a check and a hunt that run the starter's code. `file` is quoted for the shell."""
+    options = f"--protocol {file}"
+    if module in READINGS:
+        options += f" --reading {READINGS[module]}"
+    return (
+        f"roamcheck check {CHECKS.get(module, USUAL_CHECK)} {options} --strict",
+        f"roamcheck hunt {options} --regressions --seconds 60",
+    )
 
 
 def starter(module: str) -> str:
@@ -74,6 +98,7 @@ def starter(module: str) -> str:
         elif not isinstance(node, ast.Expr) and not lines[node.lineno - 1].startswith("NOT_MOD"):
             blocks.append("\n".join(lines[node.lineno - 1 : node.end_lineno]))
     blocks.append(f'protocol = variant(\n    "{base}",\n    replace={{\n{"".join(pairs)}    }},\n)')
-    header = HEADER.format(base=base, module=module, scenario=SCENARIO)
+    check, hunt = starter_commands(module, "THIS_FILE.py")
+    header = HEADER.format(base=base, module=module, check=check, hunt=hunt)
     preamble = header + "".join(standard) + "\n" * bool(standard)
     return "\n\n\n".join([preamble + "\n".join(sorted(imports)), *blocks]) + "\n"

@@ -19,6 +19,7 @@ import pyarrow as pa
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.core.verdicts.gate import Gate, warnings_json
+from roamcheck.checker.core.verdicts.unreached import Unreached
 from roamcheck.checker.sweeps.plans.rows import OUTCOMES, GateFacts
 from roamcheck.checker.sweeps.plans.sweep import NETWORK, PROBABILITY, Plan
 from roamcheck.checker.sweeps.runners.answers import stored_conclusion
@@ -32,6 +33,7 @@ from roamcheck.nodes.notices import Code, Notice
 
 from .migration import reporting_damage, sweep_manifest
 from .overview import FAILING, SETTINGS
+from .unreached import unreached_code
 
 if TYPE_CHECKING:
     from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
@@ -118,6 +120,7 @@ class SweepVerdict:
     kind: str = NETWORK
     asked: Row = field(default_factory=dict)
     failures: Sequence[Failure] = ()
+    unreached: Mapping[str, Sequence[Unreached]] = field(default_factory=dict)  # by variant
 
     @cached_property
     def doubts(self) -> list[Notice]:
@@ -245,7 +248,13 @@ def judge_sweep(store: Store, gate: Gate, plan: Plan | None = None) -> SweepVerd
         missing = max(missing, count * entries - len(configurations))
     failures = [each for _, own in parts for each in own if each.number in configurations]
     return SweepVerdict(
-        gate, configurations, missing, kind=kind, asked=manifest["asked"], failures=failures
+        gate,
+        configurations,
+        missing,
+        kind=kind,
+        asked=manifest["asked"],
+        failures=failures,
+        unreached=unreached_code(store, {row.get("protocol") or "" for row in rows}),
     )
 
 
@@ -329,7 +338,7 @@ def drop_refuted(scopes: Sequence[Configuration]) -> None:
     def is_refuted(notice: Notice) -> bool:
         if notice.code is Code.VACUOUS:
             return any(notice.subject in each.tested for each in closed)
-        is_refutable = notice.code in (Code.UNUSED_MOVE, Code.NO_HOP)
+        is_refutable = notice.code in (Code.UNUSED_MOVE, Code.UNUSED_FUNCTION, Code.NO_HOP)
         return is_refutable and any(notice not in e.notices for e in closed)
 
     for scope in scopes:

@@ -101,6 +101,8 @@ class ScenarioChecker(JobChecker):
             algorithms=lines.algorithms,
             selected=self.selected,
             other_protocol=job.payload.other_protocol,
+            # Each configuration has an exhaustive job, which knows what a few runs may miss.
+            reports_usage=job.seed is None,
         )
 
     def warm_search(self, system: System) -> WarmSearch:

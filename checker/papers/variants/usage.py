@@ -1,0 +1,95 @@
+"""Which functions of a variant a scenario or a scope has run.
+
+If it has run none, its pass is that of the base, and gets a warning. Few scenarios need all of
+them, so the others only get a note. A hunt can reach each one, and is stricter: `hunts/reach.py`.
+
+Memoization hides no call, since each world links the variant anew and starts with empty tables.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
+from types import CodeType
+from typing import Any, NamedTuple, TypeVar, cast
+
+from roamcheck.checker.core.verdicts.unreached import Unreached
+from roamcheck.model.papers.world import World
+from roamcheck.nodes.handler_code import HandlerFunction, handler_functions
+from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.recording import Recorder, recorded, traced
+
+from .linking import LinkedVariant
+from .unreached import called_methods, step_functions
+
+T = TypeVar("T")
+
+
+class WholeMethod(HandlerFunction):
+    """A method that is watched only until its first call, since tracing is slow."""
+
+    def line_groups(self) -> Iterator[frozenset[int]]:
+        yield self.executable_lines
+
+
+class OwnFunction(NamedTuple):
+    name: str
+    code: CodeType | None  # a callable object has none
+
+
+class VariantUsage:
+    """The calls in one world. Properties do not count: they run whatever the protocol does.
+
+    A replacement reports its own calls. The user's classes are not copied, so their methods are
+    traced: by the `recorder` that the world already has, or else by one that is installed here.
+    """
+
+    def __init__(self, world: World, recorder: Recorder | None = None) -> None:
+        variant = self.variant = cast(LinkedVariant, world.algorithms)
+        self.methods = handler_functions(called_methods(world))
+        self.recorder = recorder or Recorder(WholeMethod(m.code, None) for m in self.methods)
+        if recorder is None and self.methods:
+            vars(world)["react"] = partial(self.watch, world.react)
+        # The keys are the same in every process.
+        self.functions = {m.key: OwnFunction(m.code.co_qualname, m.code) for m in self.methods}
+        for name in step_functions(world):
+            code = getattr(variant.replacements[name], "__code__", None)
+            self.functions[".".join(name)] = OwnFunction(variant.shown_name(name), code)
+        self.called_elsewhere: set[str] = set()  # in another scope or process
+
+    def watch(self, function: Callable[..., T], *arguments: Any) -> T:
+        return cast(T, recorded(self.recorder, traced, function, *arguments))
+
+    def called(self) -> set[str]:
+        """Return the keys of the functions that have run. One may serve under several keys."""
+        replacements = self.variant.replacements
+        addresses = {id(replacements[name]) for name in self.variant.called}
+        keys = {".".join(name) for name, f in replacements.items() if id(f) in addresses}
+        keys.update(key for key, _ in self.recorder.lines)
+        if self.recorder.has_gaps:  # a debugger must not change the exit code of a sound check
+            keys.update(method.key for method in self.methods)
+        return self.functions.keys() & (keys | self.called_elsewhere)
+
+    def uncalled(self) -> list[OwnFunction]:
+        return [self.functions[key] for key in self.functions.keys() - self.called()]
+
+    def warnings(self, remedy: str) -> Iterator[Notice]:
+        if self.functions and not self.called():
+            names = names_of(self.uncalled())
+            text = f"the variant is untested, since {', '.join(names)} never ran; {remedy}"
+            yield Notice(Code.UNUSED_FUNCTION, text, names[0] if len(names) == 1 else None)
+
+    def notes(self, listed: Sequence[Unreached] = ()) -> Iterator[Unreached]:
+        """Name the uncalled functions, unless the warning or the `listed` lines do."""
+        places = {(each.file, each.line) for each in listed}
+        names = names_of(
+            each
+            for each in self.uncalled()
+            if each.code is None or (each.code.co_filename, each.code.co_firstlineno) not in places
+        )
+        if self.called():
+            yield from (Unreached("function", f"the variant's {name} never ran") for name in names)
+
+
+def names_of(functions: Iterable[OwnFunction]) -> list[str]:
+    return sorted({each.name for each in functions})

@@ -1,0 +1,140 @@
+"""A scenario or a scope that runs none of a variant's code does not pass in strict mode."""
+
+import ast
+import shlex
+import sys
+from pathlib import Path
+
+import pytest
+
+import roamcheck
+from roamcheck.checker.core.engines.compiled.storage.manifest import MANIFEST, read_checkpoint
+from roamcheck.checker.core.networks.observations import Observations
+from roamcheck.checker.core.system.system import Uses
+from roamcheck.checker.core.verdicts.gate import Gate
+from roamcheck.checker.papers.variants.starter import starter
+from roamcheck.checker.sweeps.report.verdict import judge_sweep
+from roamcheck.checker.sweeps.stores.local_store import LocalStore
+from roamcheck.spec.protocols import ALGORITHMS
+from support.commands import roamcheck as run
+
+pytestmark = [pytest.mark.integration, pytest.mark.in_ci]
+UNUSED = ["unused-function"]
+# By how much of Algorithm 6 they call. The second calls on_bmig, but not is_closer.
+NONE, SOME, ALL = "publisher-roams", "merge-at-leaders", "broker-migration"
+OPEN = """\
+from dataclasses import dataclass
+from roamcheck import variant
+from roamcheck.spec.state import Broker, Subscriber
+
+@dataclass(frozen=True)
+class Linking(Broker):
+    def linked(self, *arguments):
+        return super().linked(*arguments)
+
+@dataclass(frozen=True)
+class Taking(Subscriber):
+    def accepted(self, e):
+        return super().accepted(e)
+
+def named(i: Broker):
+    return i.me not in i.neighbours
+
+watching = variant("mft-pubsub", always=[named])
+linking = variant(watching, broker=Linking)
+taking = variant(linking, subscriber=Taking)
+"""
+
+
+@pytest.fixture(autouse=True)
+def files(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("mine.py").write_text(starter("alg6_bmig"))
+    Path("opened.py").write_text(OPEN)
+
+
+def usage(result):
+    return [each.code for each in result.warnings], len(result.unreached)
+
+
+@pytest.mark.parametrize("module", ALGORITHMS)
+def test_suggested_check_passes_until_the_functions_raise(module):
+    _, check, _ = run("init", "--variant", module, "new.py").stdout.splitlines()
+    _, *words = shlex.split(check)
+    assert run(*words).returncode == 0
+    tree = ast.parse(Path("new.py").read_text())
+    for node in tree.body:
+        if isinstance(node, ast.FunctionDef):
+            node.body = ast.parse("raise RuntimeError").body
+    Path("new.py").write_text(ast.unparse(tree))
+    assert run(*words).returncode == 1
+
+
+@pytest.mark.parametrize(
+    ("scenario", "expected"), [(NONE, (UNUSED, 0)), (SOME, ([], 1)), (ALL, ([], 0))]
+)
+def test_every_search_warns_of_none_and_notes_some(scenario, expected):
+    for options in (
+        {},
+        {"engine": "reference"},
+        {"checkpoint": "kept", "workers": 2},
+        {"checkpoint": "kept", "resume": True},
+    ):
+        assert usage(roamcheck.check(scenario, protocol="mine.py", **options)) == expected
+    assert usage(roamcheck.search(scenario, protocol="mine.py", examples=10)) == expected
+
+
+def test_only_strict_mode_fails():
+    words = "check", NONE, "--protocol=mine.py"
+    gates = [], ["--strict"], ["--strict", "--accept=unused-function"]
+    assert [run(*words, *gate).returncode for gate in gates] == [0, 3, 0]
+
+
+def test_unfinished_check_claims_nothing():
+    assert usage(roamcheck.check(SOME, protocol="mine.py", max_states=1)) == ([], 0)
+
+
+def test_calls_of_another_process_count():
+    builder = roamcheck.check(ALL, protocol="mine.py", checkpoint="kept").system.builder()
+    builder.prepare(Uses(reach=True))
+    model, _ = builder.compiled
+    assert [each.code for each in builder.review().warnings(model, None)] == UNUSED
+    _, stored = read_checkpoint(Path("kept", MANIFEST))
+    Observations(model, builder).merge(stored["observations"])
+    assert not [*builder.review().warnings(model, None)]
+
+
+@pytest.mark.skipif(sys.gettrace() is not None, reason="another tool is tracing")
+@pytest.mark.parametrize(
+    ("name", "scenario", "expected"),
+    [
+        ("watching", NONE, ([], 0)),
+        ("linking", NONE, (UNUSED, 0)),
+        ("linking", SOME, ([], 0)),
+        ("taking", NONE, ([], 1)),
+    ],
+)
+def test_methods_count_and_properties_do_not(name, scenario, expected):
+    assert usage(roamcheck.check(scenario, protocol=f"opened.py:{name}")) == expected
+
+
+def swept(*words):
+    done = run("sweep", *words, "--master=none", "--out=swept")
+    assert done.returncode == 0, done.stdout + done.stderr
+    return judge_sweep(LocalStore(Path("swept")), Gate.of(True, "unused-move"))
+
+
+@pytest.mark.parametrize(("other", "warnings", "notes"), [(NONE, 1, 1), (ALL, 0, 0)])
+def test_sweep_notes_what_no_scenario_runs(other, warnings, notes):
+    verdict = swept(SOME, other, "--protocol=mine.py", "--seeds=2", "--examples=1")
+    assert sum(each.code in UNUSED for each in verdict.doubts) == warnings
+    assert len(verdict.unreached) == notes
+
+
+@pytest.mark.parametrize(("brokers", "code"), [("1", 3), ("1-2", 0)])
+def test_one_scope_that_runs_the_code_is_enough(brokers, code):
+    Path("links.py").write_text(starter("mftr_alg4_links"))
+    words = "--protocol=links.py", f"--brokers={brokers}", "--concurrent-moves=1"
+    words += ("--kinds=link-down,merge",)
+    assert run("check", *words, "--strict", "--accept=unused-move").returncode == code
+    assert swept(*words).exit_code == code

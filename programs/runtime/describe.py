@@ -114,6 +114,7 @@ class Witness:
         self.seconds = 0.0  # by which that call advanced the clock
         self.started: list[Timer] = []  # in that call
         self.raised: dict[str, str] = {}  # by task, how it failed in that call
+        self.fatal: set[int] = set()  # those errors, by address, which puts off no finalizer
 
     def now(self) -> int:
         return int(self.program._loop.clock.time.now)
@@ -156,6 +157,7 @@ class Witness:
                 for task in running
                 if task._exception is not None
             }
+            self.fatal = {object.__hash__(task._exception) for task in running if task.done()}
             self.name_tasks()
 
     def unfinished_tasks(self) -> list[asyncio.Task[Any]]:

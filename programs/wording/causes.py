@@ -15,10 +15,10 @@ import asyncio
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import pairwise
-from types import FrameType, ModuleType
-from typing import Any
+from traceback import walk_tb
+from types import FrameType, ModuleType, TracebackType
+from typing import Any, NamedTuple
 
-from roamcheck.checker.core.verdicts.failures import Cause
 from roamcheck.checker.core.wording.changes import SourceLine
 from roamcheck.checker.core.wording.line_watch import LineWatch, address, is_container, line_of
 from roamcheck.nodes.analysis.origins import Origin, origin_of
@@ -52,6 +52,20 @@ class Effect:
     files: Files = ()  # before a write
 
 
+class Raised(NamedTuple):
+    """An exception, at the innermost line of the user's that it has passed."""
+
+    kind: str
+    summary: str
+    function: str
+    line: SourceLine
+
+    @property
+    def site(self) -> tuple[str, SourceLine]:
+        """What the repeats of an error share. Their messages may count the attempts."""
+        return self.kind, self.line
+
+
 @dataclass
 class Causes:
     """What is known of one call. It refers to nothing of the program."""
@@ -59,7 +73,8 @@ class Causes:
     changes: list[tuple[str, SourceLine]] = field(default_factory=list)
     effects: list[Effect] = field(default_factory=list)
     lines: set[SourceLine] = field(default_factory=set)  # of the user's, that have run
-    last_error: Cause | None = None  # that has passed through the user's code
+    errors: list[Raised] = field(default_factory=list)
+    caught: list[Raised] = field(default_factory=list)  # those that have ended no task
 
     def of_send(self, receiver: str, data: bytes) -> list[SourceLine]:
         """A segment may be one write, or several that were joined."""
@@ -87,7 +102,7 @@ class ProgramWatch(LineWatch):
         self.inherited: dict[int, SourceLine | None] = {}  # by the address of a callback's handle
         self.has_run_callback = False
         self.of_job: list[Effect] = []  # those that await their line
-        self.error_address = 0
+        self.raised: dict[int, Raised] = {}  # by the address of the exception
         self.namespaces: dict[int, dict[str, Any]] = {}  # of the user's modules, by address
 
     @override
@@ -129,22 +144,32 @@ class ProgramWatch(LineWatch):
                 effect.line = self.running
             self.of_job.clear()
         if event == "exception":
-            self.note_error(argument[1], frame)
+            self.note_error(argument[1], argument[2], frame)
         self.cancellations.follow(frame, event, argument)
         self.causes.lines.add(line_of(frame))
         tracer = super().follow(frame, event, argument)
         self.cause = self.running or line_of(frame)
         return tracer
 
-    def note_error(self, error: BaseException, frame: FrameType) -> None:
-        if is_a(error, Exception) and not is_a(error, SIGNALS):
-            # Only its class and its texts, since `str` may run the program's code.
-            message = " ".join(" ".join(each for each in error.args if type(each) is str).split())
-            summary = type(error).__name__ + (message and f": {message}")
-            last = self.causes.last_error
-            if last is None or (address(error), summary) != (self.error_address, last.summary):
-                self.causes.last_error = Cause(summary, frame.f_code.co_name, *line_of(frame))
-            self.error_address = address(error)
+    def note_error(self, error: BaseException, way: TracebackType | None, frame: FrameType) -> None:
+        if not is_a(error, Exception) or is_a(error, SIGNALS):
+            return
+        # Each frame on its way reports it again. The address alone may be that of a freed error.
+        inner = walk_tb(way.tb_next if way else None)
+        if address(error) in self.raised and any(self.is_watched(each) for each, _ in inner):
+            return
+        # Only its class and its texts, since `str` may run the program's code.
+        message = " ".join(" ".join(each for each in error.args if type(each) is str).split())
+        kind = type(error).__name__
+        summary = f"{kind}: {message}" if message else kind
+        self.raised[address(error)] = Raised(kind, summary, frame.f_code.co_name, line_of(frame))
+        self.causes.errors.append(self.raised[address(error)])
+
+    def finish(self, witness: Witness) -> Causes:
+        """Return the causes after the call. The scene names the errors that have ended tasks."""
+        fatal = {*map(self.raised.get, witness.fatal)}
+        self.causes.caught = [error for error in self.causes.errors if error not in fatal]
+        return self.causes
 
     def add_module(self, namespace: dict[str, Any]) -> None:
         """Watch the globals of running code, and those of the user's modules that it names."""

@@ -168,9 +168,14 @@ def connections_text(run: Sequence[TraceStep]) -> str:
 
 def kept_steps(trace: Trace) -> set[int]:
     """Return the steps that are never folded: the deviations, and the last step or the cycle."""
-    end = trace.length - 1 if trace.loop_start is None else trace.loop_start
     deviating = (number for each in trace.deviation_texts for number in each.steps)
-    return {*deviating, *range(end + 1, trace.length + 1)}
+    return {*deviating, *final_steps(trace)}
+
+
+def final_steps(trace: Trace) -> range:
+    """Return the number of the last step, or those of the cycle."""
+    end = trace.length - 1 if trace.loop_start is None else trace.loop_start
+    return range(end + 1, trace.length + 1)
 
 
 def folded(

@@ -17,7 +17,7 @@ from .causes import Causes
 from .steps import lives_around
 
 # By the error of a step. A report asks several times, and each would run the program again.
-EXIT_CAUSES: WeakKeyDictionary[Exception, Cause | None] = WeakKeyDictionary()
+FAILURE_CAUSES: WeakKeyDictionary[Exception, Causes] = WeakKeyDictionary()
 
 
 def causes_in(step: TraceStep, node: str) -> Causes:
@@ -47,9 +47,15 @@ def exit_cause(step: TraceStep) -> Cause | None:
         passed = [*walk_tb(handled.__traceback__)]
         for frame, number in ([each for each in passed if is_users(each[0])] or passed[:1])[-1:]:
             return Cause(summarize(handled), frame.f_code.co_name, frame.f_code.co_filename, number)
+    errors = failure_causes(step, error).errors
+    return Cause(errors[-1].summary, errors[-1].function, *errors[-1].line) if errors else None
+
+
+def failure_causes(step: TraceStep, error: HandlerError) -> Causes:
+    """Return the causes of a program's call that raises, which extends no life."""
     call = error.source
     if not isinstance(call, HandlerCall) or (life := lives_around(step)[0].get(call.name)) is None:
-        return None
-    if error not in EXIT_CAUSES:
-        EXIT_CAUSES[error] = life.failing(call).causes.last_error
-    return EXIT_CAUSES[error]
+        return Causes()
+    if error not in FAILURE_CAUSES:
+        FAILURE_CAUSES[error] = life.failing(call).causes
+    return FAILURE_CAUSES[error]

@@ -92,7 +92,9 @@ def likeness(step: TraceStep, kept: Collection[int]) -> Hashable:
     if step.number in kept or not step.step.kind.is_node_step or changes_data(step):
         return step.number
     before, after = lives_around(step)
-    scenes = [life.scene for name, life in after.items() if life is not before[name]]
+    lives = [life for name, life in after.items() if life is not before[name]]
+    scenes = [life.scene for life in lives]
+    errors = tuple(error.site for life in lives for error in life.causes.caught)
     # Tasks are numbered as they begin, so their names differ from round to round.
     places = tuple(wait.place for scene in scenes for wait in scene.waits)
     timers = tuple((timer.seconds, timer.place) for scene in scenes for timer in scene.fired)
@@ -101,7 +103,7 @@ def likeness(step: TraceStep, kept: Collection[int]) -> Hashable:
     choices = tuple(step.presenter.choices(step))
     # A step's own label may tell where a state stores the connection, which varies.
     nodes = tuple(map(step.arguments.get, ("node", "from", "to")))
-    return step.action, nodes, step_end(step), cause, messages, places, timers, choices
+    return step.action, nodes, step_end(step), cause, messages, places, timers, choices, errors
 
 
 def changes_data(step: TraceStep) -> bool:

@@ -41,9 +41,11 @@ from roamcheck.programs.runtime.describe import bytes_text, segment_text
 from roamcheck.programs.segments import Post, Segment
 
 from .deviations import deviation_texts
+from .errors import caught_errors, error_lines, errors_before_failure
 from .folding import folded, is_users_file, served_request
 from .lines import causes_in, exit_cause, with_sending_lines
 from .natural_steps import idle_rounds, natural_folds
+from .reruns import Life
 from .silence import silence_notes
 from .slowness import Advice, slowness_advice
 from .steps import (
@@ -125,6 +127,9 @@ class ProgramPresenter(NodePresenter):
         tasks += [f"{INDENT}{name}: {OVERLAP}" for name in paused]
         with self.rerunning():
             tasks += [INDENT + line for line in cut_starts(trace)]
+            for name, node in programs_in(trace.model, trace.vectors[0]).items():
+                errors = error_lines(name, Life.of(node).causes.caught)
+                tasks[:0] = [f"{INDENT}{line}" for line in errors]
         heading = super().start_lines(trace)
         if tasks and not heading:
             heading = ["   0  the programs start"]
@@ -234,6 +239,14 @@ class ProgramPresenter(NodePresenter):
             return f"{brief}, and pauses" if pauses(step) else brief
 
     @override
+    def displayed_changes(self, step: TraceStep) -> list[SlotChange]:
+        changes = super().displayed_changes(step)
+        if step.error is None:
+            return changes
+        with self.rerunning():
+            return [*changes, *errors_before_failure(step)]
+
+    @override
     def with_lines(self, step: TraceStep, changes: Iterable[SlotChange]) -> list[SlotChange]:
         """A program may change state only through a server, so its messages get lines too."""
         with self.rerunning():
@@ -257,6 +270,8 @@ class ProgramPresenter(NodePresenter):
             return super().runtime_changes(step)
         with self.rerunning():
             tasks = [*task_changes(step)]
+            if not self.is_stored:  # JSON has no lines of code, and stays as releases wrote it
+                tasks[:0] = caught_errors(step, self.transcript.trace if self.transcript else None)
         return [*tasks, *super().runtime_changes(step)]
 
     @override

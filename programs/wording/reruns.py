@@ -156,4 +156,4 @@ class Life:
             # Keep the program for the next scene, once starting afresh has become costly.
             if len(self.history) > MANY_INPUTS:
                 self.reruns[:] = [Rerun(program, witness, self.history, count_collections())]
-            return witness.scene(watch.cancellations.texts()), watch.causes
+            return witness.scene(watch.cancellations.texts()), watch.finish(witness)

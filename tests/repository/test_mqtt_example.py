@@ -256,6 +256,85 @@ def test_a_malformed_packet_is_the_clients_fault(steps, error):
         on_example(f"a connect limits; {steps}", 5)
 
 
+def raw_connect(level, flags, tail="", properties=""):
+    """Return a step in which "b" connects. `tail` follows its client id."""
+    if level == 5:
+        properties = f"{len(properties) // 2:02x}{properties}"
+    body = f"00044d515454 {level:02x} {flags:02x} 1000 {properties} 000162 {tail}"
+    return f"b hex {mqtt.packet(mqtt.CONNECT, bytes.fromhex(body)).hex()}"
+
+
+# By the fault, the protocol level and the steps.
+BAD_CONNECTS = {
+    f"{name}, level {level}": (level, raw_connect(level, *fields))
+    for level in (4, 5)
+    for name, fields in {
+        "reserved flag": (0x03,),
+        "will QoS without a will": (0x0A,),
+        "will retain without a will": (0x22,),
+        "missing user": (0x82,),
+        "missing password": (0xC2, "000175"),
+        "user without its flag": (0x02, "000175"),
+        "user is not UTF-8": (0x82, "0001ff"),
+        "null character": (0x82, "000100"),
+    }.items()
+} | {
+    "password without a user": (4, raw_connect(4, 0x42, "000170")),
+    "repeated property": (5, raw_connect(5, 2, properties="17011701")),
+    "receive maximum of 0": (5, raw_connect(5, 2, properties="210000")),
+    "neither yes nor no": (5, raw_connect(5, 2, properties="1702")),
+}
+MALFORMED = BAD_CONNECTS | {  # mosquitto 2.0.11 tolerates these three
+    "DUP at QoS 0": (4, "b connect; b pub t x 0 0 dup"),
+    "reason code in 3.1.1": (4, "b connect; b hex 4003 0001 00"),
+    "ping with a body": (4, "b connect; b hex c001 00"),
+}
+
+
+@pytest.mark.parametrize("name", MALFORMED)
+def test_what_the_standard_forbids_is_malformed(name):
+    level, steps = MALFORMED[name]
+    with pytest.raises(mqtt.Malformed):
+        on_example(steps, level)
+
+
+@pytest.mark.needs("mosquitto")
+@pytest.mark.in_ci
+@pytest.mark.sampled_in_ci
+@pytest.mark.parametrize("name", BAD_CONNECTS)
+def test_mosquitto_refuses_the_same_connects(name):
+    level, steps = BAD_CONNECTS[name]
+    assert on_mosquitto(steps, level) == [(steps, "b", CLOSED)]
+
+
+def test_mqtt_5_allows_a_password_without_a_user():
+    ((_, _, reply),) = on_example(raw_connect(5, 0x42, "0001ff"), 5)
+    assert reply == mqtt.packet(mqtt.CONNACK, bytes(3))
+
+
+@pytest.mark.parametrize(
+    ("packet", "is_published"),
+    [("e000", False), ("e00100", False), ("e00104", True), ("e00180", True), ("e0029300", True)],
+)
+def test_only_a_normal_disconnect_discards_the_will(packet, is_published):
+    log = on_example(f"a connect; a sub w=0; b connect will; b hex {packet}", 5)
+    assert (encode(5, "b", "pub", "w", "b") in [reply for _, _, reply in log]) == is_published
+
+
+@pytest.mark.in_ci
+@pytest.mark.parametrize("role", ["receiver", "sender"])
+def test_qos_0_may_lose_a_message(role):
+    model = load(EXAMPLES / "mqtt_client.py", params={"role": role, "qos": 0})
+    check(model, deviations=1).assert_holds()
+
+
+@pytest.mark.in_ci
+def test_qos_0_may_not_always_lose_it(tmp_path):
+    model = edited_client(tmp_path, "receiver", "self.got.append(body.read())", "pass", qos=0)
+    with pytest.raises(AssertionError, match="all_arrive"):
+        check(model, deviations=0).assert_holds()
+
+
 @pytest.mark.in_ci
 @pytest.mark.parametrize("role", ["receiver", "sender"])
 def test_the_written_example_passes(tmp_path, role):
@@ -279,11 +358,11 @@ FAULTS = {
 }
 
 
-def edited_client(folder, role, old, new):
+def edited_client(folder, role, old, new, qos=2):
     roamcheck("init", "--example", "mqtt", cwd=folder)
     path = folder / "mqtt_client.py"
     path.write_text(path.read_text().replace(old, new))
-    return load(path, params={"role": role})
+    return load(path, params={"role": role, "qos": qos})
 
 
 @pytest.mark.in_ci

@@ -14,8 +14,14 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.verdicts.unreached import MissedRange, Unreached, missed_by_both
+from roamcheck.checker.core.verdicts.unreached import (
+    MissedRange,
+    Unreached,
+    far_limit,
+    missed_by_both,
+)
 from roamcheck.model.compiler.durations import format_microseconds
+from roamcheck.nodes.limits.reading import Limit
 from roamcheck.nodes.notices import Code, Notice
 
 # So many runs all miss what happens in every third with a chance below 1%.
@@ -77,9 +83,10 @@ class RunFacts:
     unfired_timer: int = 0  # the longest for which it has ended too soon, in microseconds
     held: int = 0  # for how long all properties had held at its end
     outlasts_timers: bool = False
-    # Of a variant's code. These count only as far as every run states them.
+    # Of the user's code. These count only as far as every run states them.
     missed_lines: Sequence[MissedRange] = ()
     unused: Sequence[Notice] = ()
+    far_limits: Sequence[Limit] = ()
 
     def to_text(self) -> str:
         return json.dumps({name: encoded(value) for name, value in vars(self).items() if value})
@@ -92,6 +99,8 @@ class RunFacts:
             values["unfinished"] = Unfinished(*values["unfinished"])
         if "missed_lines" in values:
             values["missed_lines"] = [MissedRange(*each) for each in values["missed_lines"]]
+        if "far_limits" in values:
+            values["far_limits"] = [*map(Limit.stored, values["far_limits"])]
         return cls(**values)
 
 
@@ -162,6 +171,7 @@ class Evidence:
     outlasts_timers: bool = False
     missed_lines: Sequence[MissedRange] = ()
     unused: Sequence[Notice] = ()
+    far_limits: Sequence[Limit] = ()
     peaks: Peaks | None = None
 
     def add(self, seed: int, facts: RunFacts, runs: int = 1) -> None:
@@ -210,21 +220,25 @@ class Evidence:
         if not self.runs:
             self.missed_lines = other.missed_lines
             self.unused = other.unused
+            self.far_limits = other.far_limits
         if self.missed_lines != other.missed_lines:
             self.missed_lines = missed_by_both(self.missed_lines, other.missed_lines)
         self.unused = [each for each in self.unused if each in other.unused]
+        still_far = {limit.place for limit in other.far_limits}
+        self.far_limits = [limit for limit in self.far_limits if limit.place in still_far]
 
     def add_peaks(self, peaks: Peaks | None) -> None:
         if peaks is not None:
             self.peaks = Peaks(*map(max, peaks, self.peaks or peaks))
 
     def unreached_lines(self, *, has_failed: bool, inherited: int) -> tuple[Unreached, ...]:
-        """Return the variant's lines that no run has reached, unless a failure may be why.
+        """Return the limits and lines that no run has reached, unless a failure may be why.
 
         The runs with an `inherited` failure count only as far as they were judged.
         """
         doubt = ", or went unjudged" if inherited else ""
-        return () if has_failed else tuple(each.entry(doubt) for each in self.missed_lines)
+        lines = (each.entry(doubt) for each in self.missed_lines)
+        return () if has_failed else (*map(far_limit, self.far_limits), *lines)
 
     def add_unfinished(self, seed: int, run: Unfinished) -> None:
         if self.smallest is None or (run.rank, seed) < (self.smallest[1].rank, self.smallest[0]):

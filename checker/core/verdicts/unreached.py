@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Literal, NamedTuple
+from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from roamcheck.checker.core.support.facts import Fact
 from roamcheck.model.interface import Property
 from roamcheck.nodes.analysis.origins import short_path
 from roamcheck.nodes.notices import Code, Notice
 from roamcheck.nodes.records import record
+
+if TYPE_CHECKING:
+    from roamcheck.nodes.limits.reading import Limit
 
 MAX_SHOWN = 8  # JSON lists all
 
@@ -27,9 +30,9 @@ def unjudged_deadline_warnings(properties: Iterable[Property], tool: str) -> Ite
 
 @record(frozen=True, slots=True)
 class Unreached:
-    """Code that never ran, a handler that a bound always cut off, or a fault without effect."""
+    """Code that never ran or was always cut off, a fault without effect, or a far limit."""
 
-    kind: Literal["lines", "function", "cut-off", "fault"]
+    kind: Literal["lines", "function", "cut-off", "fault", "limit"]
     text: str
     file: str | None = None
     line: int | None = None
@@ -48,6 +51,11 @@ class Unreached:
             return self.text
         span = "" if self.last_line in (None, self.line) else f"-{self.last_line}"
         return f"{short_path(self.file)}:{self.line}{span}: {self.text}"
+
+
+def far_limit(limit: Limit) -> Unreached:
+    text = f"nothing came near the limit {limit.value:,}; lower it in the model to test it"
+    return Unreached("limit", text, limit.file, limit.line, limit.line)
 
 
 class MissedRange(NamedTuple):
@@ -80,7 +88,8 @@ def unreached_lines(unreached: Sequence[Unreached]) -> Iterator[str]:
     if not unreached:
         return
     yield Fact("unreached", "", "unreached:")
-    for entry in sorted(unreached, key=lambda entry: not entry.is_vacuous)[:MAX_SHOWN]:
+    ranked = sorted(unreached, key=lambda entry: (not entry.is_vacuous, entry.kind != "limit"))
+    for entry in ranked[:MAX_SHOWN]:
         yield Fact("unreached", str(entry), f"  {entry}")
     if len(unreached) > MAX_SHOWN:
         rest = f"and {len(unreached) - MAX_SHOWN} more; --json lists all"

@@ -1,0 +1,99 @@
+"""Hold the limits of some code against the states that its nodes reach.
+
+To trace each comparison would slow every step. So a limit is held against the attributes that its
+expression reads. In doubt it counts as near, since the note that it is far must be true.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterable, Iterator
+from math import inf
+from typing import Any
+
+from roamcheck.nodes.inspection import (
+    contents_of,
+    is_a,
+    own_dict,
+    stored_attribute,
+    tuple_fields,
+)
+
+from .reading import Limit
+
+CONTAINERS = (list, tuple, set, frozenset, dict, deque)
+TEXTS = (str, bytes, bytearray)
+DEPTH = 3  # as in a table of rows, each with a queue
+
+
+class Gauge:
+    """`seen` and `near` hold positions in `limits`, so that processes can unite them."""
+
+    def __init__(self, limits: Iterable[Limit]) -> None:
+        self.limits = [limit for limit in limits if limit.attributes]
+        self.seen: set[int] = set()  # some node has had one of their attributes
+        self.near: set[int] = set()
+
+    def open_limits(self, kind: type) -> list[int]:
+        """Return the limits of which a node of this class could show something new."""
+        return [
+            index
+            for index, limit in enumerate(self.limits)
+            if index not in self.near and limit.owner in ("", kind.__name__)
+        ]
+
+    def observe(self, node: object) -> None:
+        for index in self.open_limits(type(node)):
+            limit = self.limits[index]
+            total = 0.0  # the code may add its attributes up
+            for name in limit.attributes:
+                if parts := [*named(node, name, DEPTH)]:
+                    self.seen.add(index)
+                    total += max(extent(part, limit.is_size, DEPTH) for part in parts)
+            # No state shows a number that has just wrapped, or a batch that has just been sent.
+            if total >= limit.value - 1:
+                self.near.add(index)
+
+    def far(self) -> list[Limit]:
+        """Return the limits that nothing has come near, one for each line and value."""
+        near = {self.limits[index].place for index in self.near}
+        seen = {self.limits[index].place: self.limits[index] for index in sorted(self.seen)}
+        return [seen[place] for place in sorted(seen.keys() - near)]
+
+
+def attributes(value: Any) -> dict[str, Any]:
+    kind = type(value)
+    if names := tuple_fields(kind):
+        return dict(zip(names, value, strict=True))
+    if kind.__module__ == "builtins":
+        return {}
+    slots = (name for base in kind.__mro__ for name in vars(base).get("__slots__", ()))
+    return {name: stored_attribute(value, name) for name in slots} | {**own_dict(value)}
+
+
+def members(container: Any) -> Iterable[Any]:
+    return dict.values(container) if is_a(container, dict) else contents_of(container)
+
+
+def named(value: Any, name: str, depth: int) -> Iterator[Any]:
+    """Yield the attribute of this name, of a node or else of the objects that it holds."""
+    own = attributes(value)
+    if name in own:
+        yield own[name]
+    elif depth:
+        for part in members(value) if is_a(value, CONTAINERS) else own.values():
+            if type(part) not in (str, int):
+                yield from named(part, name, depth - 1)
+
+
+def extent(value: Any, is_size: bool, depth: int) -> float:
+    """Return the greatest length or number in a value, or `inf` if that cannot be told."""
+    if is_a(value, CONTAINERS):
+        parts = [*members(value)]
+        inner = (extent(p, is_size, depth - 1) for p in parts if depth and type(p) is not str)
+        return max([len(parts) if is_size else 0, *inner])
+    if type(value) in TEXTS:
+        return len(value) if is_size else 0
+    if value is None or (is_size and (depth < DEPTH or type(value) is int)):
+        return 0
+    return abs(value) if type(value) in (int, bool) else inf  # such as a time, or a symbolic number

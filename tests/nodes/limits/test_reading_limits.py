@@ -1,0 +1,87 @@
+"""The reader finds a limit however it is written, and a pass names those that are far."""
+
+import importlib
+import sys
+
+import pytest
+
+from roamcheck.nodes.limits.reading import limits_of_nodes
+
+MODEL = """
+from collections import deque
+from dataclasses import dataclass, replace
+from types import SimpleNamespace
+from typing import NamedTuple
+from roamcheck import Inject, Network, Node
+SIZE, BITS = 20, 8
+TABLE = {{"size": 21}}
+SPACE = SimpleNamespace(size=22)
+@dataclass(frozen=True, slots=True)
+class Settings:
+    depth: int = 23
+class Options(NamedTuple):
+    width: int = 24
+def trim(items, most=25):
+    return items[-most:]
+def is_full(items, most):
+    return len(items) >= most
+class Ring:
+    def __init__(self, room):
+        self.room, self.items = room, []
+    def add(self, item):
+        self.items = [*self.items, item][: self.room]
+class Base(Node):
+    most = 99
+    def __init__(self, given=98, default=27, settings=Settings(), options=None):
+        self.log, self.count, self.code, self.counts = [], 0, 0, {{}}
+        {setup}
+    def receive(self, sender, message):
+        self.log.append(message)
+        self.count += 1
+        {step}
+class Peer(Base):
+    most = 26
+def model():
+    return Network({{"a": Peer(28, options=Options(29))}}, moves=[Inject("a", "go")] * 3)
+"""
+SIZES = [
+    ("", "if len(self.log) > 19: pass", 19),
+    ("", "self.log = self.log[-SIZE:]", 20),
+    ("", "size = len(self.log); self.code = size == TABLE['size']", 21),
+    ("", "self.code = SPACE.size - len(self.log)", 22),
+    ("self.settings = settings", "del self.log[self.settings.depth :]", 23),
+    ("", "self.log = trim(self.log)", 25),
+    ("", "self.code = is_full(self.log, self.most)", 26),
+    ("self.log = deque(maxlen=default)", "", 27),
+    ("self.log = deque([], given)", "", 28),
+    ("self.size = options.width", "assert len(self.log) < self.size", 29),
+    ("self.settings = Settings(30)", "del self.log[self.settings.depth :]", 30),
+]
+LIMITS = [
+    *((setup, step, [(value, "log")]) for setup, step, value in SIZES),
+    ("self.ring = Ring(2 * SIZE)", "self.ring.add(message)", [(40, "items")]),
+    ("", "self.count &= (1 << BITS) - 1", [(256, "count")]),
+    ("", "self.count = (self.count + 1) % 2**32", [(2**32, "count")]),
+    ("", "self.counts[1] = min(self.counts.get(1, 0) + 1, 15)", [(15, "counts")]),
+    ("self.credit = SIZE", "self.credit -= 1", [(20,)]),
+    ("", "if self.code == 404: self.code = 0", [(404,)]),
+    ("", "self.set_timer('beat', 30); message[4]", []),
+]
+
+
+@pytest.fixture
+def load(tmp_path, monkeypatch):
+    def load(setup, step):
+        (tmp_path / "limited.py").write_text(MODEL.format(setup=setup, step=step))
+        monkeypatch.syspath_prepend(tmp_path)
+        return importlib.import_module("limited").model()
+
+    yield load
+    sys.modules.pop("limited", None)
+
+
+@pytest.mark.in_ci
+@pytest.mark.parametrize(("setup", "step", "expected"), LIMITS)
+def test_a_limit_is_read_with_what_it_bounds(setup, step, expected, load):
+    limits = limits_of_nodes(load(setup, step).nodes.values())
+    assert [(each.value, *each.attributes) for each in limits] == expected

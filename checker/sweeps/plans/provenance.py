@@ -34,7 +34,7 @@ def planned_jobs(manifest: Mapping[str, Any]) -> PlannedJobs | None:
     if PLANNED in manifest:
         planned: PlannedJobs = manifest[PLANNED]
         return planned
-    if manifest["format"] != formats.SWEEP or manifest["kind"] not in (HUNT, SCOPES):
+    if manifest["format"] != formats.SWEEP_7 or manifest["kind"] not in (HUNT, SCOPES):
         return None
     asked = manifest["asked"]
     keys = [entry["key"] for entry in asked["configurations"]]

@@ -57,6 +57,7 @@ DEVIATIONS = "deviations"  # a sweep of the executions of one model; see `answer
 MODELS = "models"  # in a manifest, the titles of several Python models; see `several.py`
 CURRENT_FORMATS = (
     formats.SWEEP,
+    formats.SWEEP_7,
     formats.SWEEP_6,
     formats.SWEEP_5,
     formats.SWEEP_4,
@@ -296,9 +297,9 @@ def parse_manifest(text: str, where: str) -> dict[str, Any]:
 
 
 def is_same_release(manifest: Mapping[str, Any]) -> bool:
-    return bool(
-        manifest["format"] in CURRENT_FORMATS and manifest["asked"].get("version") == version()
-    )
+    """A build between two releases has the number of the first, but may draw other runs."""
+    is_written_today = manifest["format"] in (formats.SWEEP, formats.SWEEP_2)
+    return is_written_today and manifest["asked"].get("version") == version()
 
 
 def require_same_inputs(

@@ -75,6 +75,7 @@ def test_replaced_rows_are_refused(kind, tmp_path, monkeypatch):
         for path in tmp_path.glob("*/sweep.json"):
             manifest = json.loads(path.read_text())
             del manifest["planned"]
+            manifest["format"] = "roamcheck-sweep/7"
             path.write_text(json.dumps(manifest))
         assert run("report own") == 2
         assert run("report other") != 2

@@ -382,6 +382,9 @@ class ModelAssertions:
         if isinstance(self._question, AnyHunt):
             for line in cast("SeedResult[Any]", result).omissions():
                 yield OMITTED, escape_controls(f"{self.system.name}: {as_keywords(line)}")
+        else:
+            for entry in (each for each in result.unreached if each.kind in ("limit", "function")):
+                yield OMITTED, escape_controls(f"{self.system.name}: {entry}")
         has_strict_mode = not isinstance(self._question, Sample)
         if has_strict_mode and self._verdict.strict().why_not_holds(name):
             yield DOUBTFUL, name

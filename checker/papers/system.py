@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
@@ -273,8 +273,9 @@ class ScenarioBuilder(ModelBuilder):
         world = system.new_world()
         build_model = partial(build, world, system.config.properties)
         if world.is_variant and self.watches_usage:
-            from .variants.usage import VariantUsage
+            from .variants.usage import VariantUsage, gauge_limits
 
+            gauge_limits(world)
             self.usage = VariantUsage(world)
         # Subscribers attach while the initial state is built, which may run a replacement.
         with model_errors(system.name) if world.is_variant else nullcontext():
@@ -334,12 +335,16 @@ class ScenarioBuilder(ModelBuilder):
         _, world = self.compiled
         return measures(world)
 
-    def called_functions(self) -> Sequence[str]:
-        return () if self.usage is None else sorted(self.usage.called())
+    def observations(self) -> list[tuple[str, ...]]:
+        if self.usage is None or self.guards is None:
+            return []
+        with self.system.imports():
+            warnings = [("doubt", each.label, str(each)) for each in self.guards.warnings()]
+        return [*self.usage.observations(), *warnings]
 
-    def add_called_functions(self, keys: Sequence[str]) -> None:
+    def merge(self, observations: Iterable[Sequence[str]]) -> None:
         if self.usage is not None:
-            self.usage.called_elsewhere.update(keys)
+            self.usage.merge(observations)
 
     def prepare(self, uses: Uses) -> None:
         self.watches_usage = self.system.reports_usage
@@ -391,7 +396,7 @@ class ScenarioReview(Review):
         """
         yield from self.input_warnings
         if self.guards is not None:
-            yield from self.guards.warnings()
+            yield from dict.fromkeys(self.guards.warnings())  # other processes repeat them
         if self.usage is not None:
             if exploration is None:
                 yield from self.usage.warnings(f"{OTHER_SCENARIO}, or raise --examples")

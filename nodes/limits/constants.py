@@ -56,7 +56,7 @@ class Constants:
         scan.add("", (*self.roots, *map(type, self.roots)))
         scan.add("", [(each.args, each.kwargs) for each in blueprints])
         self.objects = [*scan.visited.values()]
-        own = (each for each in scan.code.values() if origin_of(each[1]) is Origin.USER)
+        own = (each for each in scan.code.values() if is_users(each[1]))
         self.functions, _ = parse_functions(own)
         self.live = {id(f.__code__): f for f in self.objects if type(f) is FunctionType}
         # The real arguments, by the address of the code that gets them.
@@ -179,6 +179,12 @@ class Constants:
             passed = bound(call, positional)
             arguments.append(Expression(passed[name], caller) if name in passed else omitted)
         return found + (arguments or [omitted])
+
+
+def is_users(namespace: Mapping[str, Any]) -> bool:
+    """The guards treat the base classes of `pubsub` as a user's code, but nobody can edit them."""
+    is_bundled = str(namespace.get("__name__")).startswith("roamcheck.")
+    return origin_of(namespace) is Origin.USER and not is_bundled
 
 
 def fields(holders: Sequence[Any], name: str) -> list[Any]:

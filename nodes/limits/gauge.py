@@ -54,6 +54,15 @@ class Gauge:
             if total >= limit.value - 1:
                 self.near.add(index)
 
+    def observations(self) -> list[tuple[str, ...]]:
+        return [("limit", str(n), "near" if n in self.near else "far") for n in sorted(self.seen)]
+
+    def merge(self, index: str, distance: str) -> None:
+        """Add one of the `observations` of another gauge of the same limits."""
+        self.seen.add(int(index))
+        if distance == "near":
+            self.near.add(int(index))
+
     def far(self) -> list[Limit]:
         """Return the limits that nothing has come near, one for each line and value."""
         near = {self.limits[index].place for index in self.near}

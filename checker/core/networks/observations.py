@@ -23,7 +23,7 @@ class Observations:
     """This process's observations on `model`, which is the latest one of `builder`."""
 
     def __init__(self, model: Model, builder: ModelBuilder | None) -> None:
-        """Any `builder` but a network's observes only which functions are called."""
+        """Any `builder` but a network's keeps its own observations."""
         self.model = model
         self.other_builder = None if isinstance(builder, NetworkBuilder) else builder
         self.builder = builder if isinstance(builder, NetworkBuilder) else None
@@ -32,7 +32,7 @@ class Observations:
     def collect(self) -> list[Observation]:
         """Return them all. Raises ModelError if the user's code has a hidden dependency."""
         if self.other_builder is not None:
-            return [("called", key) for key in self.other_builder.called_functions()]
+            return self.other_builder.observations()
         if self.builder is None or self.compiler is None:
             return []
         result: list[Observation] = [("event", *seen) for seen in sorted(self.compiler.events_seen)]
@@ -52,6 +52,7 @@ class Observations:
             result += [("line", key, str(line)) for key, line in sorted(recorder.lines)]
             result += [("disturbed", *message) for message in sorted(recorder.disturbed)]
             result += [("gaps",)] if recorder.has_gaps else []
+            result += recorder.gauge.observations() if recorder.gauge else []
         if (cut_offs := self.compiler.cut_offs) is not None:
             result += [("made", *call) for call in sorted(cut_offs.made)]
             result += [("inside", *call) for call in sorted(cut_offs.inside)]
@@ -60,8 +61,7 @@ class Observations:
     def merge(self, observations: Iterable[Sequence[str]]) -> None:
         """Add what `collect` has returned in another process."""
         if self.other_builder is not None:
-            keys = [each[1] for each in observations if each[0] == "called"]
-            self.other_builder.add_called_functions(keys)
+            self.other_builder.merge(observations)
         builder = self.builder
         compiler = self.compiler
         if builder is None or compiler is None:
@@ -89,6 +89,8 @@ class Observations:
                     recorder.lines.add((function, int(line)))
                 case "disturbed", cause, sender, receiver if recorder:
                     recorder.disturbed.add((cause, sender, receiver))
+                case "limit", index, distance if recorder and recorder.gauge:
+                    recorder.gauge.merge(index, distance)
                 case ("gaps",) if recorder:
                     recorder.has_gaps = True
                 case "made", *call if cut_offs:

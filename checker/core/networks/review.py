@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from roamcheck.checker.core.hooks import NetworkHooks
 from roamcheck.checker.core.system.system import OtherMeaning, Review
-from roamcheck.checker.core.verdicts.unreached import Unreached
+from roamcheck.checker.core.verdicts.unreached import Unreached, far_limit
 from roamcheck.checker.core.verdicts.verdict import Exploration
 from roamcheck.model.compiler.guards import NetworkGuards
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
@@ -95,6 +95,8 @@ class NetworkReview(Review):
         gaps = SearchGaps(self.compiler, model, exploration, symmetric)
         yield from gaps.handlers()
         yield from gaps.faults()
+        if self.recorder.gauge is not None:
+            yield from map(far_limit, self.recorder.gauge.far())
         hooks = NetworkHooks.of(self.system.network)
         shown = (f for f in self.handler_functions if not hooks.hides_file(f.code.co_filename))
         yield from missed_lines(shown, self.recorder)

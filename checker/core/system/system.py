@@ -13,7 +13,7 @@ from __future__ import annotations
 import json
 import os
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import field, replace
 from hashlib import sha256
@@ -295,12 +295,12 @@ class ModelBuilder(ABC):
     @abstractmethod
     def review(self) -> Review: ...
 
-    def called_functions(self) -> Sequence[str]:
-        """Return keys for the user's functions that have run, if the review depends on those."""
-        return ()
+    def observations(self) -> list[tuple[str, ...]]:
+        """Return what the review needs of the steps that this process has run."""
+        return []
 
-    def add_called_functions(self, keys: Sequence[str]) -> None:
-        """Add what `called_functions` has returned in another process."""
+    def merge(self, observations: Iterable[Sequence[str]]) -> None:
+        """Add the `observations` of another process."""
         return
 
     def measures(self) -> tuple[Measure, ...]:

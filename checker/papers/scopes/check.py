@@ -80,9 +80,9 @@ def check_scopes(
                     pass
                 if search.latest is not None and (lines := search.latest[0].lines):
                     recorders.append(lines)
-                    earlier = () if usage is None else usage.called()
+                    earlier = () if usage is None else usage.observations()
                     usage = VariantUsage(search.latest[0].world, lines)
-                    usage.called_elsewhere.update(earlier)
+                    usage.merge(earlier)
     except KeyboardInterrupt:
         is_interrupted = True
     scopes = search.results

@@ -31,6 +31,7 @@ from roamcheck.checker.papers.normal.names import BrokerSymmetry
 from roamcheck.checker.papers.normal.premises import Premises
 from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.papers.variants.unreached import VariantLines
+from roamcheck.checker.papers.variants.usage import gauge_limits
 from roamcheck.model.compiler.layout import BUDGET, GROUND, HALF_OPEN, has_tag
 from roamcheck.model.interface import Disabled, Footprint, Slot, State, Step, StepKey, StepKind
 from roamcheck.model.papers import moves
@@ -104,6 +105,8 @@ class ScopeModel:
             second_world = self.system.new_world()
         self.guards: FunctionGuards | None = getattr(world.algorithms, "guards", None)
         self.lines = world.lines = None if self.guards is None else VariantLines(world)
+        if self.guards is not None:
+            gauge_limits(world)
         self.symmetry = BrokerSymmetry([*world.broker], world.names)
         self.premises = Premises(
             world,

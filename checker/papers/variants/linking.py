@@ -31,6 +31,7 @@ from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.nodes.guards.mutation_guard import MutationGuard
 from roamcheck.nodes.guards.reachability import CachedFunction
 from roamcheck.nodes.guards.watches import read_cell
+from roamcheck.nodes.limits.gauge import Gauge
 from roamcheck.nodes.notices import Code, Notice
 from roamcheck.spec.messages import EVENT_MESSAGES, Mig, Turn
 from roamcheck.spec.own import OWN
@@ -139,6 +140,7 @@ class LinkedVariant(VariantModules):
     ) -> None:
         self.definition = definition
         self.replacements = replacements
+        self.gauge = Gauge(())
         self.called: set[Function] = set()
         self.imports = imports
         self.set_order = set_order
@@ -202,7 +204,13 @@ class LinkedVariant(VariantModules):
         # A hunt of a network collects only the warnings that go through `warn`.
         warn = self.guards.caveats.add if self.owes_by_routes else self.guards.warn
         supervisor = Supervisor(
-            protocol, self.run, self.guarded.values(), warn, self.owes_by_routes, self.is_stateless
+            protocol,
+            self.run,
+            self.guarded.values(),
+            warn,
+            self.owes_by_routes,
+            self.is_stateless,
+            self.gauge_state,
         )
         handler = supervisor.handler
         without_filters = (*EVENT_MESSAGES, *protocol.returns, Mig, Turn)
@@ -229,6 +237,10 @@ class LinkedVariant(VariantModules):
         ledger = Ledger(acts.clients, supervisor)
         handlers = {cls: partial(ledger.handle, f) for cls, f in acts.subscriber_handlers.items()}
         return replace(acts, clients=ledger, accept=ledger.accept, subscriber_handlers=handlers)
+
+    def gauge_state(self, state: object) -> None:
+        if self.gauge.limits:
+            self.gauge.observe(state)
 
     def is_stateless(self) -> bool:
         """Return whether the variant's properties can reach nothing that they could change."""

@@ -41,7 +41,9 @@ class Supervisor:
         warn: Callable[[Notice], None],
         owes_by_routes: bool,
         is_stateless: Callable[[], bool],
+        gauge_state: Callable[[object], None],
     ) -> None:
+        self.gauge_state = gauge_state
         self.is_stateless = is_stateless
         self.owes_by_routes = owes_by_routes
         self.run = run
@@ -189,6 +191,7 @@ class Supervisor:
                 f"the new state of {before.me} is a {type(after).__name__}, not a {cls.__name__};"
                 " copy a state with dataclasses.replace, and name its class in variant(...)"
             )
+        self.gauge_state(after)
         changes = {}
         for name, _ in own_fields(after):
             value = getattr(after, name)

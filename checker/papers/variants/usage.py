@@ -13,9 +13,11 @@ from functools import partial
 from types import CodeType
 from typing import Any, NamedTuple, TypeVar, cast
 
-from roamcheck.checker.core.verdicts.unreached import Unreached
+from roamcheck.checker.core.verdicts.unreached import Unreached, far_limit
 from roamcheck.model.papers.world import World
 from roamcheck.nodes.handler_code import HandlerFunction, handler_functions
+from roamcheck.nodes.limits.gauge import Gauge
+from roamcheck.nodes.limits.reading import read_limits
 from roamcheck.nodes.notices import Code, Notice
 from roamcheck.nodes.recording import Recorder, recorded, traced
 
@@ -70,6 +72,21 @@ class VariantUsage:
             keys.update(method.key for method in self.methods)
         return self.functions.keys() & (keys | self.called_elsewhere)
 
+    def observations(self) -> list[tuple[str, ...]]:
+        calls = [("called", key) for key in sorted(self.called())]
+        return [*calls, *self.variant.gauge.observations()]
+
+    def merge(self, observations: Iterable[Sequence[str]]) -> None:
+        """Add those of another scope or process."""
+        for observation in observations:
+            match observation:
+                case "called", key:
+                    self.called_elsewhere.add(key)
+                case "limit", index, distance:
+                    self.variant.gauge.merge(index, distance)
+                case "doubt", label, text:
+                    self.variant.guards.warn(Notice.stored(label, text))
+
     def uncalled(self) -> list[OwnFunction]:
         return [self.functions[key] for key in self.functions.keys() - self.called()]
 
@@ -80,7 +97,8 @@ class VariantUsage:
             yield Notice(Code.UNUSED_FUNCTION, text, names[0] if len(names) == 1 else None)
 
     def notes(self, listed: Sequence[Unreached] = ()) -> Iterator[Unreached]:
-        """Name the uncalled functions, unless the warning or the `listed` lines do."""
+        """Name the far limits, and the uncalled functions that no warning or `listed` line does."""
+        yield from map(far_limit, self.variant.gauge.far())
         places = {(each.file, each.line) for each in listed}
         names = names_of(
             each
@@ -89,6 +107,13 @@ class VariantUsage:
         )
         if self.called():
             yield from (Unreached("function", f"the variant's {name} never ran") for name in names)
+
+
+def gauge_limits(world: World) -> None:
+    """From now on, hold each state of a broker or subscriber against the variant's limits."""
+    variant = cast(LinkedVariant, world.algorithms)
+    classes = filter(None, (world.protocol.broker, world.protocol.subscriber))
+    variant.gauge = Gauge(read_limits([*classes, *variant.replacements.values()]))
 
 
 def names_of(functions: Iterable[OwnFunction]) -> list[str]:

@@ -2,10 +2,13 @@
 
 import importlib
 import sys
+from dataclasses import dataclass
 
 import pytest
 
+from roamcheck import Inject, Network, check, variant
 from roamcheck.nodes.limits.reading import limits_of_nodes
+from roamcheck.spec.repaired import mftr_alg2_events as events
 
 MODEL = """
 from collections import deque
@@ -85,3 +88,53 @@ def load(tmp_path, monkeypatch):
 def test_a_limit_is_read_with_what_it_bounds(setup, step, expected, load):
     limits = limits_of_nodes(load(setup, step).nodes.values())
     assert [(each.value, *each.attributes) for each in limits] == expected
+
+
+def far_lines(result):
+    return [each.line for each in result.unreached if each.kind == "limit"]
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("step", "is_far"),
+    [
+        ("self.log = self.log[-SIZE:]", True),
+        ("self.count %= 65_535", True),
+        ("self.log = self.log[-3:]", False),
+        ("self.count %= 3", False),  # it has wrapped, although no state has 3
+        ("assert len(message) < 1_500", False),  # no attribute shows how long they were
+    ],
+)
+def test_a_pass_names_only_a_limit_that_was_far(step, is_far, load):
+    result = check(load("", step), strict=True)
+    result.assert_holds()
+    line = MODEL.splitlines().index("        {step}") + 1
+    assert far_lines(result) == ([line] if is_far else [])
+
+
+@dataclass(frozen=True)
+class Mote:
+    modulus: int
+    number: int = 0
+
+    def receive(self, sender, message):
+        return Mote(self.modulus, (self.number + 1) % self.modulus)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(("modulus", "notes"), [(256, 1), (3, 0)])
+def test_a_frozen_node_has_its_limit_in_a_field(modulus, notes):
+    result = check(Network({"a": Mote(modulus)}, moves=[Inject("a", "go")] * 3))
+    assert len(far_lines(result)) == notes
+
+
+def capped(i, z, m, rules):
+    assert len(i.queue("s1")) < 64
+    return events.on_pub(i, z, m, rules)
+
+
+@pytest.mark.integration
+def test_a_check_of_a_variant_names_its_limit():
+    protocol = variant("mft-pubsub-r", replace={events.on_pub: capped})
+    result = check("client-then-broker", protocol=protocol)
+    assert far_lines(result) == [capped.__code__.co_firstlineno + 1]

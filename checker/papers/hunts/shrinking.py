@@ -12,7 +12,7 @@ The budget counts steps, not seconds, so the result is the same on every machine
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import combinations, pairwise
 from operator import indexOf
@@ -39,6 +39,7 @@ RANDOM_STEP_BUDGET = 6_000
 DELAYS = (0, 0, 1, 2, 4, 30, 30)  # steps before a move: it comes at once, soon, or at rest
 # Of an endless run. Every candidate is run to the limit of patience again, so more would pile up.
 KEPT_CALM_STEPS = 40
+MAX_REMEMBERED_STEPS = 100_000  # in all candidates; the budget does not count skipped steps
 T = TypeVar("T")
 
 
@@ -57,6 +58,11 @@ class Script(NamedTuple):
     def choices(self) -> list[int]:
         """Return the positions of the environment's steps."""
         return [k for k, each in enumerate(self.steps) if is_choice(each.step)]
+
+    def key(self) -> Hashable:
+        """Tell apart the candidates of one run. The order of a table affects the schedule."""
+        tables = self.setup.parents, self.setup.subscribers, self.setup.publishers
+        return tuple(tuple(table.items()) for table in tables), tuple(self.steps)
 
     def is_long(self) -> bool:
         return len(self.choices()) > LONG
@@ -79,6 +85,18 @@ class Script(NamedTuple):
             sum(not each.at_rest for each in choices),
             len(self.steps),
         )
+
+
+class Reproduction(NamedTuple):
+    """A candidate's run that fails alike, with the steps that it has really taken."""
+
+    run: BrokerRun
+    script: Script
+
+
+class Attempt(NamedTuple):
+    cost: int  # in steps
+    found: Reproduction | None = None
 
 
 def shrink(
@@ -113,19 +131,41 @@ def message_label(message: object) -> tuple[str, ...]:
     return type(message).__name__, *names
 
 
+def scripted_steps(run: BrokerRun) -> Sequence[RunStep]:
+    is_endless = run.failure is not None and run.failure.is_suspected
+    return run.steps[: calm_start(run) + KEPT_CALM_STEPS] if is_endless else run.steps
+
+
+class RecordingBrokers(RunningBrokers):
+    """Keeps what preceded each step, so that a failing candidate need not run a second time."""
+
+    def __init__(self, hunter: Hunter, setup: Setup) -> None:
+        super().__init__(hunter.rules, hunter.checks, setup)
+        # The step's channel, and whether the network was at rest. Only a failure needs labels.
+        self.before: list[tuple[Sequence[object], bool]] = []
+
+    def take(self, step: RunStep) -> bool:
+        channel = self.value(step[1:]) if step[0] in ("deliver", "lose") else ()
+        was_at_rest = not self.enabled
+        if not super().take(step):
+            return False
+        self.before.append((channel, was_at_rest))
+        return True
+
+    def script(self, run: BrokerRun) -> Script:
+        steps = []
+        for step, (channel, was_at_rest) in zip(scripted_steps(run), self.before, strict=False):
+            message = message_label(channel[0]) if channel else ()
+            steps.append(ScriptStep(step, message, was_at_rest and is_move(step)))
+        return Script(run.setup, steps)
+
+
 def script_of(hunter: Hunter, run: BrokerRun) -> Script:
     """Repeat a run to see its messages. Most runs pass, so they do not record theirs."""
-    network = hunter.start(run.setup)
-    steps = []
-    end = len(run.steps)
-    if run.failure is not None and run.failure.is_suspected:
-        end = calm_start(run) + KEPT_CALM_STEPS
-    for step in run.steps[:end]:
-        channel = network.value(step[1:]) if step[0] in ("deliver", "lose") else ()
-        message = message_label(channel[0]) if channel else ()
-        steps.append(ScriptStep(step, message, is_move(step) and not network.enabled))
+    network = RecordingBrokers(hunter, run.setup)
+    for step in scripted_steps(run):
         network.take(step)
-    return Script(run.setup, steps)
+    return network.script(run)
 
 
 # ---- schedules -----------------------------------------------------------------------------------
@@ -179,11 +219,14 @@ class Shrinker:
         self.hunter = hunter
         self.accepts = accepts
         self.kind = run.failure.kind()
-        self.budget = STEP_BUDGET
         self.random = Random(0)
         self.random_schedules = 0
         self.run = run
-        self.best = self.script_of(run)
+        self.best = script_of(hunter, run)
+        self.budget = STEP_BUDGET - len(self.best.steps)
+        # Each phase ends with a pass in which no edit helps, and the next begins with the same.
+        self.attempts: dict[Hashable, Attempt] = {}
+        self.remembered_steps = 0
 
     def minimize(self) -> None:
         assert self.run.failure is not None
@@ -219,31 +262,43 @@ class Shrinker:
     def improve(self, candidate: Script) -> None:
         """Adopt the candidate if it still fails, and is smaller."""
         for random in (None, *[self.random] * self.random_schedules):
-            if run := self.failing_run(candidate, random):
-                script = self.script_of(run)
-                if script.size() < self.best.size() and self.accepts(script):
-                    self.run = run
-                    self.best = script
-                    return
+            found = self.reproduce(candidate, random)
+            if found and found.script.size() < self.best.size() and self.accepts(found.script):
+                self.run, self.best = found
+                return
 
-    def failing_run(self, script: Script, random: Random | None = None) -> BrokerRun | None:
+    def reproduce(self, script: Script, random: Random | None = None) -> Reproduction | None:
+        """A remembered attempt is charged again, so the memory has no effect on the result."""
         check_interrupt()
-        network = self.hunter.start(script.setup)
+        attempt = self.remembered(script) if random is None else self.execute(script, random)
+        self.budget -= attempt.cost
+        return attempt.found
+
+    def remembered(self, script: Script) -> Attempt:
+        key = script.key()
+        attempt = self.attempts.get(key)
+        if attempt is None:
+            if self.remembered_steps > MAX_REMEMBERED_STEPS:
+                self.attempts.clear()
+                self.remembered_steps = 0
+            attempt = self.attempts[key] = self.execute(script, None)
+            self.remembered_steps += len(script.steps)
+        return attempt
+
+    def execute(self, script: Script, random: Random | None) -> Attempt:
+        network = RecordingBrokers(self.hunter, script.setup)
         if random is None:
             follow_messages(network, script)
         else:
             follow_moves(network, script, random)
         network.settle()
-        self.budget -= len(network.steps) + len(script.setup.parents)
+        cost = len(network.steps) + len(script.setup.parents)
         name, _ = self.kind
         if name not in network.failures or network.failures[name].kind() != self.kind:
-            return None
-        return network.run().led_by(name)
-
-    def script_of(self, run: BrokerRun) -> Script:
-        script = script_of(self.hunter, run)
-        self.budget -= len(script.steps)
-        return script
+            return Attempt(cost)
+        run = network.run().led_by(name)
+        taken = network.script(run)
+        return Attempt(cost + len(taken.steps), Reproduction(run, taken))
 
     def compact_names(self) -> None:
         """Number each kind of name from 1, unless the failure depends on the names."""
@@ -255,10 +310,9 @@ class Shrinker:
             renaming = dict(zip(sorted(names), compact, strict=True))
             if names is events and len(events) > 9:  # a queue would read e1, e19, e38, …
                 renaming = {event: f"e{number}" for number, event in enumerate(events, 1)}
-            run = self.failing_run(renamed(self.best, renaming))
-            if run and self.accepts(script := self.script_of(run)):
-                self.best = script
-                self.run = run
+            found = self.reproduce(renamed(self.best, renaming))
+            if found and self.accepts(found.script):
+                self.run, self.best = found
 
 
 # ---- edits ---------------------------------------------------------------------------------------

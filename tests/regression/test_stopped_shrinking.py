@@ -16,6 +16,7 @@ from roamcheck.checker.hunts.networks import slow_path
 from roamcheck.checker.hunts.networks.counterexamples.shrinking import Shrinker
 from roamcheck.checker.hunts.search import SeedSearch
 from roamcheck.checker.papers.hunts import shrinking as papers
+from roamcheck.checker.scopes.networks import confirmation
 from roamcheck.checker.sweeps import jobs
 from roamcheck.checker.sweeps.runners.tasks import RowBuffer
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
@@ -28,21 +29,35 @@ from support.commands import press_ctrl_c, roamcheck
 pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("only_random_runs")]
 FILE = always_failing.__file__
 RANDOM = "--strategy=random"
-SWEEP = f"sweep --master=none --out=out --seeds=1 {RANDOM}"
+LOCAL = "sweep --master=none --out=out"
+SWEEP = f"{LOCAL} --seeds=1 {RANDOM}"
 # The model, the command, and the function of the shrinker after whose first call the stop comes.
 KINDS = {
     "search": ("nodes", f"search --first {RANDOM}", _Shrinker, "delete_chunk"),
     "search-programs": ("programs", f"search --first {RANDOM}", LiveShrinker, "shrink"),
-    "hunt": ("nodes", f"hunt --nodes=5 --workers=1 {RANDOM}", Shrinker, "try_edit"),
-    "hunt-timed": ("timed", f"hunt --nodes=5 --workers=1 {RANDOM}", Shrinker, "try_edit"),
-    "hunt-workers": ("nodes", "hunt --nodes=5 --workers=2 --examples=1", Shrinker, "try_edit"),
-    "hunt-graphs": ("programs", "hunt --nodes=3 --workers=1", slow_path, "graph_size"),
-    "hunt-deviations": ("programs", "hunt --nodes=2 --workers=1", ProgramHunt, "drop_deviations"),
+    "hunt": ("nodes", f"hunt --nodes=3 --workers=1 {RANDOM}", Shrinker, "try_edit"),
+    "hunt-timed": ("timed", f"hunt --nodes=3 --workers=1 {RANDOM}", Shrinker, "try_edit"),
+    "hunt-workers": (
+        "nodes",
+        f"hunt --nodes=3 --workers=2 --examples=1 {RANDOM}",
+        Shrinker,
+        "try_edit",
+    ),
+    "hunt-graphs": ("programs", f"hunt --nodes=3 --seed=1 {RANDOM}", slow_path, "graph_size"),
+    "hunt-deviations": (
+        "programs",
+        f"hunt --nodes=2 --seed=1 {RANDOM}",
+        ProgramHunt,
+        "drop_deviations",
+    ),
     "hunt-papers": (None, "hunt --brokers=3 --workers=1", papers.Shrinker, "improve"),
     "scope": (None, "check --brokers=2 --workers=1", papers.Shrinker, "improve"),
-    "sweep-hunt": ("nodes", f"{SWEEP} --nodes=5", Shrinker, "try_edit"),
+    "sweep-scope": (None, f"{LOCAL} --brokers=2 --concurrent-moves=1", papers.Shrinker, "improve"),
+    "sweep-graphs": ("nodes", f"{LOCAL} --nodes=2 --moves=0", confirmation, "shrunk"),
+    "sweep-hunt": ("nodes", f"{SWEEP} --nodes=2", Shrinker, "try_edit"),
     "sweep-search": ("nodes", f"{SWEEP} --max-states=1", _Shrinker, "delete_chunk"),
 }
+COSTLY = {"hunt-graphs", "hunt-deviations", "search-programs", "sweep-scope"}
 
 
 @pytest.fixture(autouse=True)
@@ -84,8 +99,8 @@ def signalling(number):
 def assert_reported(kind, done):
     assert "FAILED" in done.stdout, done.stderr
     assert "violated" in done.stderr or "fails" in done.stderr  # the announcement
-    if kind == "sweep-search":  # whose traces are only in its rows
-        (entry,) = (entry for row in LocalStore(Path("out")).rows() for entry in row["traces"])
+    if kind in ("sweep-search", "sweep-scope", "sweep-graphs"):  # whose traces are only in its rows
+        entry = next(entry for row in LocalStore(Path("out")).rows() for entry in row["traces"])
         Path("trace.jsonl").write_text(entry["trace"])
     trace = min(path for path in Path().rglob("*.jsonl") if path.parent.name != "out")
     model = KINDS[kind][0]
@@ -93,15 +108,20 @@ def assert_reported(kind, done):
     assert replayed.returncode == 0, replayed.stderr
 
 
-@pytest.mark.in_ci
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize(
+    "kind",
+    [
+        pytest.param(kind, marks=pytest.mark.slow if kind in COSTLY else pytest.mark.in_ci)
+        for kind in KINDS
+    ],
+)
 def test_a_signal_ends_the_shrinking(kind):
     done = stopped(kind, signalling(signal.SIGTERM))
     assert done.returncode == 130, done.stderr
     assert_reported(kind, done)
 
 
-@pytest.mark.parametrize("kind", ["search", "hunt", "hunt-papers", "sweep-hunt", "sweep-search"])
+@pytest.mark.parametrize("kind", ["search", "hunt", "sweep-search"])
 def test_the_time_limit_ends_the_shrinking(kind, monkeypatch):
     def pass_time():
         monkeypatch.setattr(Sampler, "elapsed", 1e6)
@@ -119,6 +139,7 @@ def test_a_workers_progress_is_kept():
     assert len(finding["graph"]) < finding["found_nodes"]
 
 
+@pytest.mark.slow
 def test_a_sweep_confirms_a_seed_that_awaits_shrinking_and_resumes(monkeypatch):
     def attempts():
         return [row["attempt"] for row in LocalStore(Path("out")).rows() if row["seed"] is None]

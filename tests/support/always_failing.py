@@ -15,7 +15,8 @@ class Peer(Node):
 
     def receive(self, sender, message):
         self.heard += 1
-        self.send(sender, message)
+        if self.heard < 3:
+            self.send(sender, message)
 
 
 class Sleeper(Program):

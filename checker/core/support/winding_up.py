@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from time import monotonic
 
-from .interrupts import STOP_SIGNALS, THREAD, is_stop_requested, never
+from .interrupts import STOP_SIGNALS, THREAD, PolledLimit, is_stop_requested, never
 from .time_limit import never_forced
 
 # Even after a stop. The first cuts are the largest, and save more in the replay than they cost.
@@ -43,6 +43,7 @@ def must_hurry() -> bool:
 @contextmanager
 def shrinking(is_too_large: Callable[[], bool] = never) -> Iterator[None]:
     """End the block at a stop, but not while the best run `is_too_large` to be confirmed."""
+    must_hurry()  # by which a `StopRelay` learns of the failure
     earliest = monotonic() + MIN_SHRINKING_SECONDS
     try:
         with _polling(lambda: must_hurry() and monotonic() >= earliest and not is_too_large()):
@@ -50,7 +51,11 @@ def shrinking(is_too_large: Callable[[], bool] = never) -> Iterator[None]:
     except KeyboardInterrupt:
         if is_too_large() or not must_hurry():  # no later poll would raise this one again
             raise
-        THREAD.unfinished_shrinkings += 1
+        note_unfinished()
+
+
+def note_unfinished() -> None:
+    THREAD.unfinished_shrinkings += 1
 
 
 def unfinished_shrinkings() -> int:
@@ -64,7 +69,7 @@ def confirming() -> Iterator[None]:
         yield
 
 
-class StopRelay:
+class StopRelay(PolledLimit):
     """Passes a stop on to forked processes, so that they return their best runs instead of dying.
 
     Create it before the forks, which share its flags.
@@ -77,16 +82,23 @@ class StopRelay:
         self.flags = mmap.mmap(-1, 2)
         self.parent = os.getpid()
 
-    def in_child(self) -> AbstractContextManager[None]:
-        """Leave the signals to the parent: a terminal sends them to the whole process group."""
+    def poll(self) -> bool:
+        return bool(self.flags[self.HURRY])
+
+    def in_child(self, ends_search: bool = False) -> AbstractContextManager[None]:
+        """Leave the signals to the parent: a terminal sends them to the whole process group.
+
+        With `ends_search`, a stop also interrupts the search that would go on after a failure.
+        """
 
         def is_hurried() -> bool:  # only a shrinker asks
             self.flags[self.HAS_FAILURE] = True
-            return bool(self.flags[self.HURRY])
+            return self.poll()
 
         if os.getpid() != self.parent:  # Windows cannot fork
             for number in STOP_SIGNALS:
                 signal.signal(number, signal.SIG_IGN)
+            THREAD.time_limit = self if ends_search else None
         return hurry_when(is_hurried)
 
     def awaiting(self, has_failure: bool = False) -> AbstractContextManager[None]:

@@ -17,6 +17,7 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.replay import build_trace, execute_step
 from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.support.winding_up import shrinking
 from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.verdicts.findings import path_to_failure
@@ -80,7 +81,8 @@ def follow(
     name = str(found.property)
     if (path := path_like(found, model)) is None:
         return None
-    path = shrunk(builder, model, name, path)
+    with shrinking():
+        path = shrunk(builder, model, name, path)
     result = make_result(builder, STORED_NAME, model, {name: Violated(path)}, Stats(complete=False))
     trace = result[name].trace
     return None if trace is None else (result, refreshed_timers(trace))

@@ -7,14 +7,16 @@ import json
 from abc import abstractmethod
 from collections.abc import Sequence
 from contextlib import ExitStack, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import ClassVar, Final, NamedTuple
 
 from roamcheck import __version__
 from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.results.out_of_time import R
 from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.core.support.options import EngineOptions, SamplingOptions, require_integer
+from roamcheck.checker.core.support.winding_up import note_unfinished
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.verdict import Violated
@@ -191,10 +193,7 @@ class JobChecker(ReportsDeaths, KeepsModels):
             result = check_system(self.load(job), options=options, diagnoses=False)
         else:
             result = self.search(job, self.limits.sampling(job.seed))
-        # The engine has caught Ctrl-C. Raise it again, so that no partial result is stored.
-        if result.stats.interrupted:
-            raise KeyboardInterrupt
-        return result
+        return worth_storing(result)
 
     def search(self, job: Job, options: SamplingOptions) -> Result:
         """Search with the tables of the configuration's earlier seeds, if they can be used."""
@@ -255,6 +254,19 @@ def gate_columns(result: Result) -> JobRow:
     )
     columns: JobRow = {"exit_code": int(result.exit_code), "gate_facts": facts.to_text()}
     return columns | warning_columns(result.warnings)
+
+
+def worth_storing(result: R) -> R:
+    """Raise the Ctrl-C that an engine has caught, unless the result has a violation to keep.
+
+    Its row is then provisional, so `--resume` repeats the job.
+    """
+    if result.stats.interrupted:
+        result = replace(result, stats=replace(result.stats, interrupted=False))
+        if result.exit_code is not ExitCode.VIOLATED:
+            raise KeyboardInterrupt
+        note_unfinished()
+    return result
 
 
 def result_columns(result: Result, description: Row, saves_traces: bool = True) -> JobRow:

@@ -32,7 +32,14 @@ from roamcheck.nodes.errors import UsageError
 
 from .hunts.plan import LABEL_COLUMNS, labels, variant_checksums
 from .hunts.results import write_findings
-from .rows import DEFAULTS, JobLimits, error_columns, exception_columns, result_columns
+from .rows import (
+    DEFAULTS,
+    JobLimits,
+    error_columns,
+    exception_columns,
+    result_columns,
+    worth_storing,
+)
 from .scenarios.jobs import Axes, config_to_json, load_protocols
 from .scenarios.worker import config_columns
 from .sweep import Plan
@@ -99,8 +106,7 @@ class ScopeChecker(ScopeWorker):
 
 
 def scope_columns(result: ListsScopes, saves_traces: bool = True) -> JobRow:
-    if result.stats.interrupted:  # so that no partial result is stored
-        raise KeyboardInterrupt
+    result = worth_storing(result)
     row = result_columns(result, result.system_json(), saves_traces)
     for entry in row["traces"]:
         if finding := result.finding(entry["property"]):

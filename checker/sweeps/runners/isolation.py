@@ -50,14 +50,13 @@ class JobProcess:
         """Return the rows of the first jobs: at least one, and those that begin in time."""
         if isinstance(self.execute, KeepsModels) and forks.CAN_FORK:
             self.execute.take_process()
-        with self.relay.in_child() if self.relay else nullcontext():
+        with self.relay.in_child(ends_search=True) if self.relay else nullcontext():
             if isinstance(self.execute, SharesSetup):
                 return self.execute.run_together(begun_within(SECONDS_PER_SETUP, jobs))
             return [run_job(self.execute, job) for job in begun_within(SECONDS_PER_CALL, jobs)]
 
     def call(self, jobs: Sequence[Job]) -> list[Row]:
-        # The search of a scope may go on for hours after it has shrunk a failure.
-        with self.relay.awaiting() if self.relay and not jobs[0].is_large else nullcontext():
+        with self.relay.awaiting() if self.relay else nullcontext():
             return self.child(jobs)
 
     def run(self, job: Job) -> Row:

@@ -26,6 +26,12 @@ WIDER_BOUNDS = {"moves": 6, "overlap": 2, "events": 12}
 # Many protocols allow duplicates and reordering, whose shorter traces would bury the real bug.
 SEVERITY = {"service_resumes": 2, "no_loss": 1}
 UNUSED_BROKERS = "brokers has no effect beside a graph; a hunt takes --nodes instead"
+ROLES = {
+    **dict.fromkeys(("detach", "announce", "migrate", "link_down", "link_flap", "crash"), "break"),
+    **dict.fromkeys(("attach", "depart", "link_back", "merge"), "mend"),
+    "publish": "event",
+    "subscribe": "filter",
+}
 REMARK = {"is_remark": True}  # see `scoped`
 
 
@@ -38,6 +44,7 @@ class PubSubNetwork(ComparableNetwork, GuardHooks, NetworkHooks):
     has_default_overlap: bool = field(default=False, metadata=REMARK)
     has_graph: bool = field(default=False, metadata=REMARK)
     unused_brokers: int | None = field(default=None, metadata=REMARK)  # if the graph has others
+    unstated: tuple[str, ...] = field(default=(), metadata=REMARK)  # parameters
     kinds: tuple[str, ...] = field(default=(), metadata=REMARK)
 
     @override
@@ -134,6 +141,23 @@ class PubSubNetwork(ComparableNetwork, GuardHooks, NetworkHooks):
             # Races multiply the states. Never add a broker: a design for one would fail with two.
             settings["brokers"] = min(len(world.parents), 3 if "migrate" in self.kinds else 2)
         return settings
+
+    @override
+    def default_bounds(self, given: Collection[str]) -> Sequence[str]:
+        unstated = {*self.unstated}.difference(given)
+        names = ["events", *(["moves"] if self.kinds else []), "subscribers"]
+        # Each further filter takes a move, and an event on a topic of its own.
+        if "subscribe" in self.kinds and unstated >= {"moves", "topics"}:
+            names.append("filters")
+        return [name for name in names if name in unstated]
+
+    @override
+    def crowd_sizes(self) -> Mapping[str, int]:
+        return {"subscribers": 1, "filters": 2}
+
+    @override
+    def move_role(self, function: str) -> str:
+        return ROLES.get(function, "input")
 
     @override
     def wider_settings(self, given: Collection[str] = ()) -> Mapping[str, object]:

@@ -109,6 +109,22 @@ class NetworkHooks(Hooks):
         """
         return {}
 
+    def default_bounds(self, given: Collection[str]) -> Sequence[str]:
+        """Return the parameters that bound a run only by the library's default."""
+        return ()
+
+    def crowd_sizes(self) -> Mapping[str, int]:
+        """Return the bounds on what exists at once. A model may be written for just so many."""
+        return {}
+
+    def move_role(self, function: str) -> str:
+        """Return what a function of `may` is to a burst.
+
+        A "break" takes a peer or a link away, and a "mend" brings it back. An "event" publishes
+        on the topic in its last argument, a "filter" adds one, and all else is an "input".
+        """
+        return "input"
+
     def wider_settings(self, given: Collection[str] = ()) -> Mapping[str, object]:
         """Return the parameters that suit a hunt, if the network has bounds meant for `check`."""
         return {}

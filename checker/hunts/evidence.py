@@ -59,6 +59,17 @@ class Peaks(NamedTuple):
         )
 
 
+class RunSize(NamedTuple):
+    """The `Peaks` of a user's network. A sweep stores them as `events` and `moves`."""
+
+    most_events: int = 0  # publications, or `Inject`s
+    most_moves: int = 0  # with the faults
+
+    def describe(self) -> str:
+        events = f"{plural(self.most_events, 'event')} and " if self.most_events else ""
+        return f"at most {events}{plural(self.most_moves, 'move')} in a run"
+
+
 @dataclass(frozen=True, kw_only=True)
 class RunFacts:
     """What one run contributes to the warnings, and to whether the hunt passes.

@@ -206,7 +206,9 @@ class GraphHunt(HuntedGraphs, AnyHunt, OfNetwork):
     def load(self) -> GraphSystem:
         from roamcheck.checker.hunts.networks.system import load_network_hunt
 
-        return load_network_hunt(self.target, **self.graph_keywords(), **self.run_keywords())
+        keywords = self.graph_keywords() | self.run_keywords()
+        is_default = "nodes" not in self.asked.given and self.nodes == HUNTED_SIZES
+        return load_network_hunt(self.target, has_default_nodes=is_default, **keywords)
 
     def search(self, system: Any, **options: Any) -> SeedResult[Any]:
         from roamcheck.checker.hunts.networks.search import GraphSearch

@@ -2,11 +2,10 @@
 
 import pytest
 
-from roamcheck import load, pubsub
+from roamcheck import hunt, load, pubsub
 from roamcheck.checker.hunts.networks.system import load_network_hunt
 from roamcheck.checker.scopes.networks.system import load_graph_scopes
 from roamcheck.checker.sweeps.plans.assumptions import stated_phrases
-from roamcheck.nodes.errors import UsageError
 
 pytestmark = pytest.mark.integration
 protocol = pubsub.model(pubsub.Broker, pubsub.Subscriber, brokers=1)
@@ -26,10 +25,18 @@ def inspected(graph=None, size=2):
 
 
 @each_loader
-def test_default_number_of_brokers_is_refused_unless_it_is_true(loader):
-    with pytest.raises(UsageError, match="brokers"):
-        loader(protocol, nodes="1-2", params={"brokers": 1})
+def test_default_number_of_brokers_is_warned_of_unless_it_is_true(loader):
+    system = loader(protocol, nodes="1-2", params={"brokers": 1})
+    assert "unused-setting:brokers" in [each.label for each in system.warnings]
+    assert "brokers" not in system.heading()[0]
     assert not loader(protocol, nodes="1", params={"brokers": 1}).param_warnings
+
+
+@pytest.mark.parametrize("count", [1, 2])
+def test_without_nodes_a_hunt_has_the_stated_brokers(count):
+    result = hunt(protocol, params={"brokers": count}, examples=1, properties="no_phantom")
+    assert result.to_json()["hunt"]["nodes"] == [count, count]
+    assert not result.system.param_warnings
 
 
 def test_a_stored_graph_still_loads_beside_it():

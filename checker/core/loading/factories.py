@@ -21,6 +21,7 @@ BOOLEANS = {"true": True, "false": False}
 NOT_PARSED = (ValueError, SyntaxError, TypeError, MemoryError, RecursionError)
 VARIADIC = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
 GRAPH = "graph"  # the parameter that roamcheck itself may supply
+SIZE_PARAMETER = "size_parameter"  # on a library's function, it names that which counts the nodes
 
 
 class ParamText(str):

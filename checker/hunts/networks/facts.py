@@ -51,6 +51,7 @@ class RunReview:
         if (exercise := run.exercise) is not None:
             facts = replace(
                 facts,
+                far_limits=exercise.far_limits,
                 observed=exercise.warnings,
                 supported=sorted(exercise.supported.difference(Shortfall.ALL)),
                 shortfalls=sorted([*facts.shortfalls, *exercise.supported & {*Shortfall.ALL}]),

@@ -34,6 +34,7 @@ class GraphFinding(Finding):
     graph: Graph
     moves: int  # with the faults
     check_options: tuple[str, ...]  # with which `check` looks for a shortest trace
+    has_bursts: bool = False  # its bounds are then far too wide for `check`
 
     def priority(self) -> tuple[bool, int, int, int]:
         length = 0 if self.trace is None else self.trace.length
@@ -59,7 +60,7 @@ class GraphFinding(Finding):
         """
         system = self.result.system
         assert isinstance(system, NetworkSystem)
-        return self.seed is None or system.network.latency is None
+        return self.seed is None or (system.network.latency is None and not self.has_bursts)
 
     def check_command(self) -> list[str]:
         target = self.result.system.trace_files.required_target

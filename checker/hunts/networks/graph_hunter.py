@@ -2,39 +2,46 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, suppress
+from copy import deepcopy
 from dataclasses import replace
+from functools import partial
 from random import Random
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, TypeVar
 
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.support.collector import gc_disabled
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.graphs.drawing import MAX_NODES
+from roamcheck.checker.hunts.bursts import is_bursty
 from roamcheck.checker.hunts.evidence import RunFacts, distinct
 from roamcheck.checker.hunts.interface import SeedHunter
 from roamcheck.model.compiler.user_code import function_moves
 from roamcheck.model.network import BARE_MOVES, Network, is_bare
 from roamcheck.nodes.class_caches import forget_classes
-from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.nodes.guards.purity import Guards
+from roamcheck.nodes.limits.gauge import Gauge
 from roamcheck.nodes.notices import Notice
 
+from .burst_settings import Burst, BurstSettings
 from .counterexamples.confirmation import confirm_run, trace_of_beginning
 from .counterexamples.shrinking import SMALL, Shrinker
 from .counterexamples.timed_shrinking import TimedShrinker
 from .coverage.exercise import exercise_of
 from .execution.launcher import Launcher, why_not_fast
+from .execution.running_network import RunningNetwork
 from .execution.watching import NeedsGuards, audit
 from .facts import RunReview
 from .findings import GraphFinding, cause_of, check_options, moves_of
 from .long_runs import FEW_NODES_SIZES, LONGEST_RUN_SIZES, MOST_ROUNDS, has_few_nodes, rounds_of
 from .pauses import long_exchange
 from .runs import FastRun
+from .scheduler.bursts import BurstMaker
 from .scheduler.fast_hunter import FastHunter, driver_for
-from .scheduler.plans import plan_of
+from .scheduler.plans import TABLES, UNIFORM, plan_of
 from .slow_path import (
     SearchedRun,
     failure_of,
@@ -46,12 +53,15 @@ from .slow_path import (
 from .system import GraphSystem
 
 GraphRun: TypeAlias = FastRun | SearchedRun
+T = TypeVar("T")
 
 SHRUNK_PER_KIND = 2  # fewer than for a scenario, since each takes seconds
 SMALLEST_NODES = range(3, 7)  # the smallest graphs: up to the hunt's least size, within these
 SEARCHED_SHARE = 1 / 16  # of those; a search costs as much as a hundred runs
 # Caches keep the closures and classes of each graph alive. To refill them costs about one run.
 RUNS_PER_RELEASE = 64
+BURST_SIZES = 2  # a run with bursts draws from so many of the hunt's lowest sizes
+TRIALS = 24  # of `why_no_crowd`; they are made only after a failure
 AUDIT_INTERVAL = 8  # seeds; an audit repeats every call of a handler
 
 
@@ -71,6 +81,8 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         least = min(max(self.hunt.nodes[0], SMALLEST_NODES[0]), SMALLEST_NODES[-1])
         # A clock starves no timer.
         self.smallest = range(least + 1 if system.network.latency is None else 0)
+        self.gauge = Gauge(system.limits)
+        self.crowd_notes: dict[str, str] = {}  # see `why_no_crowd`
         self.runs = 0
         self.set_warnings: dict[frozenset[int], list[Notice]] = {}  # by how much code was scanned
 
@@ -108,11 +120,74 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         if self.is_timed and has_few_nodes(seed):
             sizes = sizes[:FEW_NODES_SIZES]
         with gc_disabled():  # a run keeps nearly all that it allocates, until it ends
-            try:
-                return self.one_run(sizes, seed, self.fast.launcher)
-            except NeedsGuards as doubt:
-                launcher = self.fast.launcher.with_guards(str(doubt))
+            return self.launched(partial(self.any_run, sizes, seed))
+
+    def launched(self, work: Callable[[Launcher], T]) -> T:
+        """Do it on live nodes, and if that is in doubt, again under the guards."""
+        try:
+            return work(self.fast.launcher)
+        except NeedsGuards as doubt:
+            launcher = self.fast.launcher.with_guards(str(doubt))
+        return work(launcher)
+
+    def any_run(self, sizes: range, seed: int, launcher: Launcher) -> GraphRun:
+        """Make bursts if it is the seed's turn. If they cannot be judged, make a usual run."""
+        settings = self.system.bursts
+        if settings is None or not is_bursty(seed, settings.period):
             return self.one_run(sizes, seed, launcher)
+        rng = Random(f"bursts {seed}")
+        burst = settings.draw(seed, rng)
+        gauge = deepcopy(self.gauge)  # a run that is given up has tested no limit
+        run = self.burst_run(burst, rng, launcher, gauge)
+        note = ""
+        if run is None or run.failures:
+            for name in burst.bounds.keys() & settings.crowds:
+                note = self.why_no_crowd(settings, name)
+        # A limit of steps that suits the usual runs must not leave the hunt unfinished.
+        if run and not note and (run.failures or not (run.is_out_of_steps or run.rest_timed_out)):
+            self.gauge = gauge
+            return run
+        usual = self.one_run(sizes, seed, launcher)
+        if not note or usual.exercise is None:
+            return usual
+        return replace(usual, exercise=replace(usual.exercise, notes=(note,)))
+
+    def burst_run(
+        self, burst: Burst, rng: Random, launcher: Launcher, gauge: Gauge
+    ) -> FastRun | None:
+        """Return None if the model refuses the wider bounds, which its user has not asked for."""
+        hunt = self.hunt.widened(burst.bounds)
+        with suppress(*((ModelError, UsageError) if burst.bounds else ())):
+            graph, network, refusals = hunt.draw_network(hunt.nodes[:BURST_SIZES], rng)
+            if why_not_fast(network) is not None:
+                return None
+            running = launcher.start(network, graph, rng)
+            with running.guarding():
+                running.report_to(gauge)
+                plan = replace(UNIFORM, timers=rng.choice(TABLES["timers"]))
+                driver = driver_for(running, plan, rng, self.fast.limits(running))
+                BurstMaker(driver, burst.limit).disturb(burst.pattern)
+                driver.settle()
+            run = driver.record()
+            exercise = exercise_of(running, run, launcher.latest_code, hunt)
+            if run.failures:
+                audit_nodes(running)
+            return replace(run, exercise=exercise, refusals=refusals, burst_bounds=burst.bounds)
+        return None
+
+    def why_no_crowd(self, settings: BurstSettings, name: str) -> str:
+        """A model for one subscriber fails with two, so no limit is why it fails with many."""
+        size = settings.crowds[name] + 1
+        burst = settings.crowd(name, size)
+
+        def fails(launcher: Launcher) -> bool:
+            runs = (self.burst_run(burst, Random(k), launcher, Gauge(())) for k in range(TRIALS))
+            return any(run is None or run.failures for run in runs)
+
+        if name not in self.crowd_notes:
+            note = f"many {name} are untested, since the model fails with {name}={size}"
+            self.crowd_notes[name] = note if self.launched(fails) else ""
+        return self.crowd_notes[name]
 
     def one_run(self, sizes: range, seed: int, launcher: Launcher) -> GraphRun:
         """Draw a graph, start its nodes, disturb them, let them settle, and judge the run."""
@@ -133,6 +208,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
 
         plan = plan_of(self.hunt.strategy, seed, rng)
         with running.guarding():  # the monitors judge each step, and end the run if one fails
+            running.report_to(self.gauge)
             driver = driver_for(running, plan, rng, fast.limits(running))
             driver.disturb()
             driver.settle()
@@ -140,13 +216,14 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
 
         if exchange := long_exchange(run):  # now that its length is known, try again
             running = launcher.start(self.hunt.network(graph), graph, rng)
+            with running.guarding():
+                running.report_to(self.gauge)
             second = fast.random_run(running, seed, rng, exchange)
             run = replace(second, reached=run.reached | second.reached)
         exercise = exercise_of(running, run, launcher.latest_code, self.hunt)
         run = replace(run, exercise=exercise, refusals=refusals)
         if run.failures or not seed % AUDIT_INTERVAL:
-            with running.guarding():
-                audit(running.state[name].node for name in running.layout.nodes)
+            audit_nodes(running)
         return with_search(self.hunt, run, seed) if is_searched and not run.failures else run
 
     def why_always_guarded(self) -> str | None:
@@ -165,7 +242,8 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         if isinstance(run, SearchedRun):
             return shrink_by_searches(self.hunt, run)
         kind = Shrinker if run.timing is None else TimedShrinker
-        return kind(self.fast.like(run), run, self.hunt.shrunk_sizes()[0]).result()
+        shrunk = kind(self.fast.like(run), run, self.hunt.shrunk_sizes()[0]).result()
+        return replace(shrunk, burst_bounds=run.burst_bounds)
 
     def trace_unfinished(self, run: FastRun) -> Trace | None:
         """Return how a run that does not end begins, unless its graph is too large to compile.
@@ -182,7 +260,8 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         return trace_of_beginning(self.hunt.system(run.graph), run, self.hunt.strategy)
 
     def confirm(self, run: GraphRun) -> GraphFinding:
-        hunt = self.hunt
+        bounds = run.burst_bounds if isinstance(run, FastRun) else None
+        hunt = self.hunt.widened(bounds)
         leading = run.failures[0]
         if isinstance(run, SearchedRun):
             result = result_of_failures(hunt, run)
@@ -201,8 +280,14 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
             result=result,
             graph=run.graph,
             moves=len(moves),
+            has_bursts=bounds is not None,
             check_options=check_options(hunt, run.graph, leading.property, len(moves)),
         )
+
+
+def audit_nodes(running: RunningNetwork) -> None:
+    with running.guarding():
+        audit(running.state[name].node for name in running.layout.nodes)
 
 
 def require_compilable(network: Network, run: FastRun) -> None:

@@ -12,7 +12,9 @@ from enum import Enum
 from typing import NamedTuple
 
 from roamcheck.checker.graphs.adjacency import Graph
+from roamcheck.checker.hunts.evidence import RunSize
 from roamcheck.checker.hunts.interface import HuntRun
+from roamcheck.nodes.limits.reading import Limit
 from roamcheck.nodes.notices import Code, Notice
 
 from .long_runs import USUAL_ROUNDS
@@ -153,6 +155,9 @@ class Exercise:
     supported: frozenset[Notice]  # warnings that something never happens
     refuted: frozenset[Notice]  # likewise
     hops: Mapping[Notice, bool]  # see `hop_claims`
+    size: RunSize
+    far_limits: Sequence[Limit]  # in all runs of this process so far
+    notes: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -192,6 +197,7 @@ class FastRun(HuntRun):
     waits: Mapping[Notice, bool] = field(default_factory=dict)  # whether it avoids each `Shortfall`
     clock_seed: int = 0  # see `nodes/clock.py`; 0 if the run has read no clock
     refusals: tuple[Refusal, ...] = ()  # as in `DrawnNetwork`
+    burst_bounds: Mapping[str, int] | None = None  # if it has bursts, the parameters that it sets
     timing: Timing | None = None
     exercise: Exercise | None = None  # only for the run of a seed
     convergence: float | None = None  # in seconds, the least `converges_within` that it meets

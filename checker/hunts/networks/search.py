@@ -84,6 +84,7 @@ class GraphResult(SeedResult[GraphFinding]):
         yield from self.omissions()
         if self.exercised is not None and not self.findings:
             yield self.exercised.line()
+            yield from (Fact("note", text) for text in sorted(self.exercised.notes))
             if self.exercised.young_runs:
                 yield truncated_pause_note(plural(self.exercised.young_runs, "run"))
         if self.wider_settings:
@@ -220,6 +221,9 @@ class GraphSearch(SeedSearch[GraphRun, GraphFinding, GraphResult]):
             exercised=self.exercised if self.obstacle is None else None,
             warning_traces={} if interrupted else self.unfinished_traces(),
             wider_settings={} if result.findings or interrupted else self.system.wider_settings,
+            unreached=self.evidence.unreached_lines(
+                has_failed=bool(self.failing_runs), inherited=0
+            ),
             searched_runs=self.searched,
             slow_path=self.obstacle,
             guarded_because=self.guarded_because,

@@ -59,6 +59,10 @@ class NetworkHunt:
     max_steps: int | None = None
     import_context: Project | None = None  # as in `NetworkSystem`
 
+    def widened(self, bounds: Mapping[str, int] | None) -> NetworkHunt:
+        """Return the hunt with the `burst_bounds` of a run."""
+        return replace(self, params={**self.params, **bounds}) if bounds else self
+
     def draw(self, sizes: range, rng: Random) -> Graph:
         return draw_graph(sizes, rng) if self.topology is None else self.topology.draw(sizes, rng)
 

@@ -28,6 +28,7 @@ from roamcheck.checker.explorer.sampling.search import search_system
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.graphs.edits import graph_size, is_drawable, smaller_graphs
 from roamcheck.checker.hunts.interface import Failure, HuntRun
+from roamcheck.model.network import ALL
 from roamcheck.nodes.errors import ModelError, ReplayMismatch, UsageError
 from roamcheck.nodes.notices import Notice
 from roamcheck.nodes.values.set_order import AgreeingOrders
@@ -40,6 +41,7 @@ from .settings import NetworkHunt, Refusal
 from .system import system_for
 
 NODES_PER_SEARCH = 24  # a search has as many runs as make up this, so all sizes take alike
+SEARCHED_MOVES = 10  # with more, runs share hardly any memoized step, so a search makes fewer
 STEPS_PER_NODE = 40  # of a searched run: enough for a few rounds of timers
 SHRINKING_TRIES = 32  # forward runs on each smaller graph
 SEARCH_BUDGET = 25_000  # steps, for shrinking
@@ -122,10 +124,13 @@ def sampled_run(
     hunt: NetworkHunt, system: NetworkSystem, graph: Graph, origin: SearchOrigin
 ) -> SearchedRun:
     """Its runs are short, and may starve a link. So they judge no property that needs an end."""
+    examples = NODES_PER_SEARCH // len(graph)
+    if SEARCHED_MOVES < system.network.at_most < ALL:
+        examples = int(examples * SEARCHED_MOVES / system.network.at_most)
     options = SamplingOptions(
         # Hypothesis begins each test with its simplest examples, and these searches are short.
         strategy="random" if hunt.strategy == "random" else "swarm",
-        examples=max(1, NODES_PER_SEARCH // len(graph)),
+        examples=max(1, examples),
         max_steps=hunt.max_steps or max(DEFAULT_RUN_LENGTH, STEPS_PER_NODE * len(graph)),
         seed=origin.seed,
         compare=0,

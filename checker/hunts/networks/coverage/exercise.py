@@ -24,6 +24,7 @@ from roamcheck.checker.core.networks.warnings import (
     unrequested_failures,
 )
 from roamcheck.checker.graphs.topology import Topology
+from roamcheck.checker.hunts.evidence import RunSize
 from roamcheck.checker.hunts.networks.execution.actions import MOVE_MAKERS, Key, shape_of
 from roamcheck.checker.hunts.networks.execution.launcher import ModelCode
 from roamcheck.checker.hunts.networks.execution.running_network import RunningNetwork
@@ -109,7 +110,11 @@ def exercise_of(
     warnings = [*observed_warnings(running, classes), *map(relapse_warning, run.relapsing)]
     if not hunt.selected:
         warnings += unrequested_failures(layout.net, layout.guards.texts)
+    calls = (name for action, _, name in taken if action == "call")
+    events = actions["inject"] + sum(hooks.move_role(name) == "event" for name in calls)
     return Exercise(
+        size=RunSize(events, count_moves(layout.net, run)),
+        far_limits=() if running.gauge is None else running.gauge.far(),
         moves=Counter(filter(None, (hooks.shown_move(move_name(key), key[1]) for key in taken))),
         faults=faults,
         budgets={FAULT_NAMES[action]: n for action, n in running.actions.fault_budgets().items()},

@@ -88,13 +88,9 @@ def ignores(hunt: NetworkHunt, sample: NetworkSystem, place: Callable[[object], 
 def param_warnings(hunt: NetworkHunt, samples: Sequence[NetworkSystem]) -> tuple[Notice, ...]:
     """Return those of the samples, and one for each number that the graph displaces.
 
-    In `graph = graph or line(size)`, a size counts only without a graph. A library knows that of
-    its own parameters, and refuses their other values too, so they raise UsageError.
+    In `graph = graph or line(size)`, a size counts only without a graph.
     """
-    for sample in samples:
-        for warning in sample.unused_params().values():
-            raise UsageError(str(warning))
-    warnings = [*samples[0].param_warnings]
+    warnings = [*dict.fromkeys(each for sample in samples for each in sample.param_warnings)]
     factory = hunt.factory
     if missing_params(factory.function, hunt.params):  # it has no network without a graph
         return tuple(warnings)

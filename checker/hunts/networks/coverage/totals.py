@@ -9,6 +9,7 @@ from typing import Any
 from roamcheck.checker.core.support.facts import Fact
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.elapsed import format_seconds
+from roamcheck.checker.hunts.evidence import RunSize
 from roamcheck.checker.hunts.networks.runs import Exercise
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.network import ALL
@@ -28,6 +29,8 @@ class Exercised:
     most_faults: Counter[str] = field(default_factory=Counter)  # in one run
     budgets: dict[str, float] = field(default_factory=dict)  # the largest, if graphs differ in it
     handlers: Counter[str] = field(default_factory=Counter)
+    largest: RunSize = field(default_factory=RunSize)
+    notes: set[str] = field(default_factory=set)
     longest_pause: int = 0  # as in `FastRun`
     young_runs: int = 0  # in which a long pause was truncated; the name is released
 
@@ -37,6 +40,8 @@ class Exercised:
         self.most_faults |= Counter(exercise.faults)
         for name, limit in exercise.budgets.items():
             self.budgets[name] = max(limit, self.budgets.get(name, 0))
+        self.largest = RunSize(*map(max, self.largest, exercise.size))
+        self.notes.update(exercise.notes)
         self.handlers.update(exercise.handlers)
         self.longest_pause = max(self.longest_pause, pause)
         self.young_runs += pause_was_truncated
@@ -54,6 +59,8 @@ class Exercised:
             uses = ", ".join(map(self.use_of, sorted(self.budgets)))
             parts.append(f"{plural(self.faults.total(), 'fault')} (in one run, {uses})")
         text = " and ".join(parts) or "no move and no fault"
+        if self.moves or self.largest.most_events:
+            text += f"; {self.largest.describe()}"
         if not self.longest_pause or not parts:
             return Fact("exercised", text)
         if self.is_timed:
@@ -67,6 +74,7 @@ class Exercised:
             "moves": dict(sorted(self.moves.items())),
             "faults": dict(sorted(self.faults.items())),
             "most_faults": {name: self.most_faults[name] for name in sorted(self.budgets)},
+            **self.largest._asdict(),
             "fault_budgets": {
                 name: None if limit == ALL else limit
                 for name, limit in sorted(self.budgets.items())

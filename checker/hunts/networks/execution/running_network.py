@@ -35,7 +35,9 @@ from roamcheck.model.text import stable_str
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.learned import RebuildWith
+from roamcheck.nodes.limits.gauge import Gauge
 from roamcheck.nodes.recording import BY_BUDGET
+from roamcheck.nodes.snapshot import is_snapshot, node_class
 from roamcheck.nodes.values.identity import identity
 
 from .actions import Actions, Key
@@ -64,6 +66,7 @@ class RunningNetwork:
     """
 
     guarded_because: str | None = None  # as in `FastRun`
+    gauge: Gauge | None = None
     # It is told of each step: what has changed, and what of that a property can see.
     listener: Callable[[set[Part], set[Part]], None] | None = None
 
@@ -249,8 +252,22 @@ class RunningNetwork:
         self.state = state
         self.version += 1
         self.is_cut_off = False
+        if self.gauge is not None:
+            self.measure(self.gauge, changed)
         if self.listener is not None:
             self.listener(changed, visible)
+
+    def report_to(self, gauge: Gauge) -> None:
+        """Show the gauge all nodes, and from now on each that changes."""
+        if len(gauge.near) < len(gauge.limits) and not self.has_ended:
+            self.gauge = gauge
+            self.measure(gauge, self.layout.nodes)
+
+    def measure(self, gauge: Gauge, parts: Iterable[Part]) -> None:
+        for name in self.layout.nodes.keys() & parts:
+            node = self.state[name].node
+            if gauge.open_limits(node_class(node)):
+                gauge.observe(node.restore() if is_snapshot(node) else node)
 
     def catch_up(self) -> None:
         """Call the invariants that have skipped the latest steps."""

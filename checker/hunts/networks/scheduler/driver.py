@@ -127,10 +127,13 @@ class Driver(ABC):
             elif retries and not self.has_rest_move:
                 retries -= 1
                 left += 1
+        self.rest_at_end()
+
+    def rest_at_end(self) -> None:
         if self.has_rest_move:
             self.stop_faults()
             # If a property needs rest, the run's end waits for that anyway.
-            self.rest(waits_long=not running.monitors.needs_rest)
+            self.rest(waits_long=not self.running.monitors.needs_rest)
 
     def settle(self) -> None:
         """End the run fairly, without further optional moves."""

@@ -44,6 +44,7 @@ class FastHunter:
     def like(self, run: FastRun) -> FastHunter:
         """Return a hunter whose runs last as long as this one, and read its choices alike."""
         hunter = self.for_rounds(run.rounds)
+        hunter.hunt = self.hunt.widened(run.burst_bounds)
         hunter.start_choices = run.start_choices
         hunter.launcher = self.launcher.like(run)
         return hunter

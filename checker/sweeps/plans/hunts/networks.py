@@ -16,7 +16,6 @@ from roamcheck.checker.core.networks.system import unchecked_json, unchecked_lin
 from roamcheck.checker.core.storage.resume import SOURCES
 from roamcheck.checker.distributed_search.shipping import ShippedTarget, ship
 from roamcheck.checker.hunts.networks.coverage.costs import measure_costs
-from roamcheck.checker.hunts.networks.coverage.exercise import count_moves
 from roamcheck.checker.hunts.networks.coverage.graph_use import built_links
 from roamcheck.checker.hunts.networks.coverage.totals import truncated_pause_note
 from roamcheck.checker.hunts.networks.findings import GraphFinding
@@ -48,6 +47,7 @@ from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.checker.sweeps.seeds import Seeds
 from roamcheck.checker.sweeps.stores.store import HUNT
 from roamcheck.model.rubric import Rubric, rubric_of
+from roamcheck.nodes.limits.reading import Limit
 
 from .plan import HuntPlan, hunt_limits
 from .worker import SeedWorker, fact_columns, seed_columns
@@ -62,6 +62,7 @@ class GraphWorker(SeedWorker[GraphRun, GraphFinding]):
     bounds: Mapping[str, Any]  # further keywords of `load_network_hunt`
     first_seed: int = 0
     libraries: dict[str, str] = field(default_factory=dict)
+    limits: dict[int, Sequence[Limit]] = field(default_factory=dict)  # as the driver has read them
     hunters: dict[int, GraphHunter] = field(default_factory=dict)  # only the latest
     comparing: dict[GraphHunter, GraphHunter] = field(default_factory=dict)  # see `hunter_for`
 
@@ -71,7 +72,12 @@ class GraphWorker(SeedWorker[GraphRun, GraphFinding]):
         require_libraries(self.libraries)
         target, context = self.targets[index].unpack()
         return load_network_hunt(
-            target, params=as_params(point), world=world, import_context=context, **self.bounds
+            target,
+            params=as_params(point),
+            world=world,
+            import_context=context,
+            limits=self.limits.get(number),
+            **self.bounds,
         )
 
     def hunter(self, number: int) -> GraphHunter:
@@ -115,9 +121,8 @@ class GraphWorker(SeedWorker[GraphRun, GraphFinding]):
         if run.exercise is not None:
             row["supported"] = sorted(map(str, run.exercise.supported))
             row["refuted"] = sorted(map(str, run.exercise.refuted))
-        if isinstance(run, SearchedRun):
-            return row
-        return row | {"moves": count_moves(hunter.system.network, run)}
+            row["events"], row["moves"] = run.exercise.size
+        return row
 
     def details(self, number: int, finding: GraphFinding) -> JobRow:
         return {
@@ -133,6 +138,8 @@ def notes_on(run: GraphRun) -> Iterator[str]:
     """Yield the limits that `hunt` states in its footer. They do not fail strict mode."""
     if run.refusals:
         yield refused_note()
+    if run.exercise is not None:
+        yield from run.exercise.notes
     if run.pause_was_truncated:
         yield truncated_pause_note("some runs")
     if run.unchecked and not run.is_out_of_steps:
@@ -180,6 +187,7 @@ def plan_network_hunts(
     for number, (_, index) in enumerate(product(settings, range(len(targets)))):
         with naming_errors(targets[index], targets):
             systems.append(worker.load(number))
+        worker.limits[number] = systems[-1].limits
         title = titles[index] if len(targets) > 1 else None
         names.append(name_columns(systems[-1], names_world=len(worlds) > 1, title=title))
     first = systems[0]

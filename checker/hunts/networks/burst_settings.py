@@ -1,0 +1,128 @@
+"""`BurstSettings`: whether the hunt of a network makes bursts, and which bounds those may raise.
+
+A library's default bounds are parameters of the model's function. A run with bursts simply sets
+them, so its trace stores them, and replays as any other.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from inspect import signature
+from random import Random
+from typing import Any, NamedTuple
+
+from roamcheck.checker.core.hooks import NetworkHooks
+from roamcheck.checker.core.loading.factories import function_of
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.hunts import bursts
+from roamcheck.model.network import ALL, Network, kind_of
+from roamcheck.nodes.errors import ModelError, UsageError
+from roamcheck.nodes.limits.reading import Limit
+
+from .scheduler.bursts import Pattern
+from .scheduler.driver import UNLIMITED_MOVES
+from .settings import NetworkHunt
+
+MAX_BURST_NODES = 12  # if even the smallest graph is larger, a burst would take all steps
+MAX_CROWD_LIMIT = 32  # each subscriber makes every step slower
+SPARE_MOVES = 8  # for those that follow a burst
+# Seeds take these in turn, since a few long runs that are drawn would often leave one out.
+PATTERNS = Pattern.AWAY, Pattern.CYCLE, Pattern.HURRIED, Pattern.AWAY, Pattern.STEADY
+
+
+class Burst(NamedTuple):
+    pattern: Pattern
+    limit: int
+    bounds: Mapping[str, int]  # the parameters that it sets
+
+
+@dataclass(frozen=True)
+class BurstSettings:
+    limits: Sequence[Limit]
+    budgets: Sequence[str]  # the open bounds on moves and events
+    crowds: Mapping[str, int]  # those on subscribers and filters, with their defaults
+    repeats: bool  # whether the bounds leave room to repeat a move
+
+    @property
+    def period(self) -> int:
+        return bursts.PERIOD if bursts.tried_values(self.limits) else bursts.PERIOD_WITHOUT_LIMITS
+
+    def draw(self, seed: int, rng: Random) -> Burst:
+        turns: list[Pattern | str] = [*(PATTERNS if self.repeats else ()), *self.crowds]
+        turn = turns[seed // self.period % len(turns)]
+        if isinstance(turn, str):
+            return self.crowd(
+                turn, rng.choice(crowd_limits(self.limits)) + rng.choice((0, 1, 1, 2))
+            )
+        limit = bursts.draw_limit(self.limits, rng)
+        return Burst(turn, limit, dict.fromkeys(self.budgets, budget_for(limit)))
+
+    def crowd(self, name: str, size: int) -> Burst:
+        bounds = dict.fromkeys(self.budgets, size + SPARE_MOVES)
+        return Burst(Pattern.CROWD, size, bounds | {name: size})
+
+    def widest(self) -> dict[str, int]:
+        bounds = dict.fromkeys(self.budgets, budget_for(bursts.largest_limit(self.limits)))
+        return bounds | {name: crowd_limits(self.limits)[-1] + 2 for name in self.crowds}
+
+    def fact(self) -> str:
+        sizes = ", ".join(f"{size:,} {name}" for name, size in self.widest().items())
+        longest = plural(bursts.longest_burst(bursts.largest_limit(self.limits)), "move")
+        return bursts.burst_fact(self.period, f"up to {sizes or f'{longest} in a row, if allowed'}")
+
+    def to_json(self) -> dict[str, Any]:
+        limits = bursts.tried_values(self.limits)
+        return {"period": self.period, "limits": limits, "bounds": self.widest()}
+
+
+def budget_for(limit: int) -> int:
+    """A run may have two bursts, or a repetition two moves."""
+    return 2 * bursts.longest_burst(limit) + SPARE_MOVES
+
+
+def crowd_limits(limits: Sequence[Limit]) -> list[int]:
+    return [value for value in bursts.tried_values(limits) if value <= MAX_CROWD_LIMIT]
+
+
+def burst_settings(
+    hunt: NetworkHunt, network: Network, limits: Sequence[Limit]
+) -> BurstSettings | None:
+    """`network` is one of the hunt's smallest. Return None if its bounds leave no room."""
+    if hunt.nodes[0] > MAX_BURST_NODES:
+        return None
+    hooks = NetworkHooks.of(network)
+    names = [*open_bounds(hunt, hooks)]
+    sizes = hooks.crowd_sizes()
+    budgets = [name for name in names if name not in sizes]
+    crowds = {name: sizes[name] for name in names if name in sizes and crowd_limits(limits)}
+    repeats = bool(budgets) or has_room(network, limits)
+    return BurstSettings(limits, budgets, crowds, repeats) if repeats or crowds else None
+
+
+def has_room(network: Network, limits: Sequence[Limit]) -> bool:
+    """Under a small bound, the usual runs come as far as a burst could."""
+    values = bursts.tried_values(limits)
+    nodes = network.initial_nodes()[0].values()
+    acts = any(hasattr(kind_of(node), "actions") for node in nodes)
+    if acts or ALL in (network.crashes, network.disconnects, network.partitions):
+        return bool(values) or network.at_most == ALL  # which does not count these
+    if network.at_most == ALL:
+        return bool(network.may)
+    return bool(network.may and values) and network.at_most >= max(values[0], UNLIMITED_MOVES)
+
+
+def open_bounds(hunt: NetworkHunt, hooks: NetworkHooks) -> Iterator[str]:
+    """Yield the library's bounds that the user has not stated, and that a parameter can raise."""
+    function = hunt.factory.function
+    plain = function_of(function)
+    is_library = plain is not None and hooks.hides_file(plain.__code__.co_filename)
+    stated = {*hunt.params, *getattr(function, "keywords", ())}  # of a `partial`
+    if not is_library:  # the default of a wrapper is the user's own
+        stated.update(signature(function).parameters)
+    for name in hooks.default_bounds(stated):
+        with suppress(ModelError, UsageError):  # a wrapper may not pass it on
+            probe = hunt.widened({name: SPARE_MOVES}).system(hunt.sample(hunt.nodes[0]))
+            if name not in NetworkHooks.of(probe.network).default_bounds(stated):
+                yield name

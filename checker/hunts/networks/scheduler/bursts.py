@@ -1,0 +1,203 @@
+"""Make the moves of a run with bursts; `hunts/bursts.py` has the idea.
+
+The usual driver takes each step, so the model's budgets and guards hold as in any run.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from enum import Enum, auto
+from itertools import cycle, islice
+
+from roamcheck.checker.core.hooks import NetworkHooks
+from roamcheck.checker.hunts.bursts import USUAL_LIMITS, draw_length, longest_burst
+from roamcheck.checker.hunts.networks.execution.actions import Key
+from roamcheck.checker.hunts.networks.runs import CRASH_IN_HANDLER, MESSAGE_FAULTS
+
+from .driver import Driver
+
+Kind = tuple[str, str]  # an action, and its function or message
+# By action, as `NetworkHooks.move_role`. Any other move is an "input".
+ROLES = {
+    **dict.fromkeys(("down", "walk", "crash", "block", "fail", "cut", "split"), "break"),
+    **dict.fromkeys(("up", "restart", "heal"), "mend"),
+    **dict.fromkeys((*MESSAGE_FAULTS, "early", CRASH_IN_HANDLER), "fault"),
+}
+UNDONE_BY = {"down": "up", "crash": "restart"}
+PROPOSALS = 4  # for a move that `may` does not write out
+STEPS_PER_REPEAT = 100  # on average; beacons or an endless exchange would take all steps
+
+
+class Pattern(Enum):
+    AWAY = auto()  # inputs while a peer is away, which fill its queue
+    STEADY = auto()  # inputs that are each handled in full, which wrap a number
+    HURRIED = auto()  # inputs with no delivery between them, which fill a window
+    CYCLE = auto()  # a peer leaves and returns, which leaks an entry or wraps a version
+    CROWD = auto()  # many subscribers or filters, which fill a table
+
+
+class BurstMaker:
+    def __init__(self, driver: Driver, limit: int) -> None:
+        self.driver = driver
+        self.limit = limit
+        self.rng = driver.rng
+        self.running = running = driver.running
+        self.end = min(driver.max_steps // 2, STEPS_PER_REPEAT * longest_burst(limit))
+        self.keys: dict[Kind, list[Key]] = {}  # none for a kind whose moves are proposed
+        for key in running.actions.optional:
+            self.keys.setdefault((key[0], key[2]), []).append(key)
+        for actions in driver.proposer.budgets():
+            self.keys |= {(each, ""): [] for each in actions if each not in driver.proposer.listed}
+        self.inputs = self.kinds("input", "event", "filter")
+        self.breaks = self.kinds("break")
+        self.mends = [kind for kind in self.kinds("mend") if self.keys[kind]]
+        self.undoing: list[Key] = []  # chance would seldom propose just these
+        # A limit is mostly one node's, so most runs keep to the first place of each kind of move.
+        self.favourites: dict[Kind, Key] = {}
+        self.is_focused = self.rng.random() < 0.8
+
+    def kinds(self, *roles: str) -> list[Kind]:
+        hooks = NetworkHooks.of(self.running.layout.net)
+        return [
+            (action, name)
+            for action, name in self.keys
+            if (hooks.move_role(name) if action == "call" else ROLES.get(action, "input")) in roles
+        ]
+
+    def disturb(self, pattern: Pattern) -> None:
+        """Take the place of `Driver.disturb`."""
+        self.mend()
+        if self.keys:
+            self.burst(pattern)
+            # Some state is left by one burst, and does harm only in the next.
+            is_cheap = self.limit <= USUAL_LIMITS[-1] and pattern is not Pattern.CROWD
+            if is_cheap and self.rng.random() < 0.25:
+                self.favourites.clear()
+                self.burst(self.rng.choice([Pattern.AWAY, Pattern.HURRIED, Pattern.CYCLE]))
+        self.driver.rest_at_end()
+
+    def burst(self, pattern: Pattern) -> None:
+        rng = self.rng
+        length = draw_length(self.limit, rng)
+        if pattern is Pattern.CROWD:  # the subscribers have come already
+            self.use_all_filters()
+        elif self.breaks and (pattern is Pattern.CYCLE or not self.inputs):
+            self.repeat_break(length)
+        else:
+            self.repeat_input(pattern, length)
+        for _ in range(rng.choice((0, 0, 0, 1, 2, 3))):  # these race with what is now full
+            self.make(rng.choice([*self.keys]))
+            self.driver.walk(self.driver.draw_walk())
+        self.mend()
+        # Does it still work, and does a peer catch up? But a further input can also hide a loss.
+        if pattern in (Pattern.CYCLE, Pattern.CROWD) or rng.random() < 0.5:
+            for kinds in rng.sample([self.breaks, self.kinds("event") or self.inputs], 2):
+                if kinds and self.insist(rng.choice(kinds)):
+                    self.driver.advance(0)
+            self.mend()
+
+    def repeat_input(self, pattern: Pattern, length: int) -> None:
+        rng = self.rng
+        inputs = rng.choice([self.inputs, self.kinds("event") or self.inputs]) or [*self.keys]
+        # A table of distinct messages fills only if they take turns.
+        repeated = rng.sample(inputs, rng.choice((1, 1, 1, len(inputs))))
+        others = [kind for kind in self.inputs if kind not in repeated]
+        obstacles = self.breaks or others  # nothing tells which function takes a peer away
+        if pattern is Pattern.AWAY and obstacles:
+            self.insist(rng.choice(obstacles))
+            if rng.random() < 0.7:  # both ends notice
+                self.driver.advance(0)
+        for kind in islice(cycle(repeated), length):
+            if not self.insist(kind) and not self.enable(kind, others) and len(repeated) == 1:
+                break
+            if pattern is not Pattern.HURRIED:
+                self.driver.advance(0)
+        if pattern is Pattern.AWAY and not self.breaks:  # or which brings it back
+            any(map(self.insist, rng.sample(others, len(others))))
+
+    def enable(self, kind: Kind, others: Sequence[Kind]) -> bool:
+        """Make the move after another that undoes it, as `unsubscribe` does for `subscribe`."""
+        shuffled = self.rng.sample(others, len(others))
+        return any(self.insist(other) and self.insist(kind) for other in shuffled)
+
+    def repeat_break(self, length: int) -> None:
+        rng = self.rng
+        has_input = bool(self.inputs) and rng.random() < 0.4
+        companion = rng.choice(self.inputs) if has_input else None
+        for kind in rng.sample(self.breaks, len(self.breaks)):  # one may have a small budget
+            while length and self.insist(kind):
+                length -= 1
+                self.driver.advance(0)
+                if companion is not None:
+                    self.make(companion)
+                self.mend()
+
+    def use_all_filters(self) -> None:
+        """Take as many as the bounds allow, and then publish an event on each topic."""
+        for kind in self.kinds("filter"):
+            while self.insist(kind):
+                pass
+        self.calm()
+        for kind in self.kinds("event"):
+            keys = self.rng.sample(self.keys[kind], len(self.keys[kind]))
+            for key in {key[1][-1]: key for key in keys}.values():
+                self.driver.move(key)
+                self.driver.advance(0)
+
+    def mend(self) -> None:
+        """Let every peer come or return, and the network rest."""
+        for _ in range(2 * len(self.driver.names)):
+            if not self.mend_one():
+                self.calm()
+                if not self.mend_one():
+                    return
+
+    def mend_one(self) -> bool:
+        for key in self.undoing:
+            if self.driver.move(key):
+                self.undoing.remove(key)
+                return True
+        is_due = any(map(self.driver.move, self.running.due_moves()))
+        return is_due or any(map(self.make, self.mends))
+
+    def insist(self, kind: Kind) -> bool:
+        """Make a move, if need be after a rest."""
+        if len(self.running.steps) >= self.end:
+            return False
+        if self.make(kind):
+            return True
+        self.calm()
+        return self.make(kind)
+
+    def calm(self) -> None:
+        self.driver.advance(0)
+        if self.driver.has_rest_move:
+            self.driver.rest()
+
+    def make(self, kind: Kind) -> bool:
+        running = self.running
+        self.driver.await_renewal()
+        if self.driver.is_over():
+            return False
+        for key in self.candidates(kind):
+            is_refused = key[0] == "call" and running.actions.is_refused(key, running.state)
+            if not is_refused and self.driver.move(key):
+                self.favourites.setdefault(kind, key)
+                if UNDONE_BY.get(key[0]) in running.actions.bare:
+                    self.undoing.append((UNDONE_BY[key[0]], key[1], ""))
+                return True
+        return False
+
+    def candidates(self, kind: Kind) -> list[Key]:
+        """Return some moves of a kind, the preferred ones first."""
+        action, name = kind
+        keys = self.rng.sample(self.keys[kind], len(self.keys[kind]))
+        keys = keys or [*filter(None, (self.driver.propose(action) for _ in range(PROPOSALS)))]
+        if not self.is_focused:
+            return keys
+        if kind in self.favourites:
+            favourite = self.favourites[kind]  # or one like it, so that a crowd comes to one broker
+            others = (key for key in keys if key != favourite)
+            return [favourite, *sorted(others, key=lambda key: len({*key[1]} - {*favourite[1]}))]
+        usual = self.driver.proposer.functions.usual(name) if action == "call" else ()
+        return sorted(keys, key=lambda key: key not in usual)

@@ -165,7 +165,9 @@ def init_example(file: str | None, name: str) -> None:
         from roamcheck.pubsub.hooks import WIDER_BOUNDS
 
         options = " ".join(f"--set {name}={value}" for name, value in WIDER_BOUNDS.items())
-        report.say(f"then hunt races beyond its bounds:\n  roamcheck hunt {quoted} {options}")
+        # Stated bounds leave no room for bursts, so those need a hunt of their own.
+        report.say("then hunt past the limits in its code, and for races:")
+        report.say(f"  roamcheck hunt {quoted}\n  roamcheck hunt {quoted} {options}")
 
 
 def init_variant(file: str, algorithm: str) -> None:

@@ -184,6 +184,7 @@ class Evidence:
     unused: Sequence[Notice] = ()
     far_limits: Sequence[Limit] = ()
     peaks: Peaks | None = None
+    size: RunSize | None = None
 
     def add(self, seed: int, facts: RunFacts, runs: int = 1) -> None:
         """Count some runs with equal facts. `seed` is the lowest of them."""
@@ -210,6 +211,7 @@ class Evidence:
         if other.runs:
             self.add_unreached_code(other)
         self.add_peaks(other.peaks)
+        self.add_size(other.size)
         self.runs += other.runs
         self.cut_off_runs += other.cut_off_runs
         self.restless_runs += other.restless_runs
@@ -241,6 +243,10 @@ class Evidence:
     def add_peaks(self, peaks: Peaks | None) -> None:
         if peaks is not None:
             self.peaks = Peaks(*map(max, peaks, self.peaks or peaks))
+
+    def add_size(self, size: RunSize | None) -> None:
+        if size is not None:
+            self.size = RunSize(*map(max, size, self.size or size))
 
     def unreached_lines(self, *, has_failed: bool, inherited: int) -> tuple[Unreached, ...]:
         """Return the limits and lines that no run has reached, unless a failure may be why.

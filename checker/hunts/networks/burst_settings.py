@@ -27,6 +27,8 @@ from .settings import NetworkHunt
 
 MAX_BURST_NODES = 12  # if even the smallest graph is larger, a burst would take all steps
 MAX_CROWD_LIMIT = 32  # each subscriber makes every step slower
+CROWD_MARGIN = 2  # `len(table) > LIMIT` lets one more in
+EXACT_LAPS = 3  # one lap of the patterns in so many ends exactly at a limit
 SPARE_MOVES = 8  # for those that follow a burst
 # Seeds take these in turn, since a few long runs that are drawn would often leave one out.
 PATTERNS = Pattern.AWAY, Pattern.CYCLE, Pattern.HURRIED, Pattern.AWAY, Pattern.STEADY
@@ -34,7 +36,7 @@ PATTERNS = Pattern.AWAY, Pattern.CYCLE, Pattern.HURRIED, Pattern.AWAY, Pattern.S
 
 class Burst(NamedTuple):
     pattern: Pattern
-    limit: int
+    length: int
     bounds: Mapping[str, int]  # the parameters that it sets
 
 
@@ -51,13 +53,17 @@ class BurstSettings:
 
     def draw(self, seed: int, rng: Random) -> Burst:
         turns: list[Pattern | str] = [*(PATTERNS if self.repeats else ()), *self.crowds]
-        turn = turns[seed // self.period % len(turns)]
+        lap, index = divmod(seed // self.period, len(turns))
+        turn = turns[index]
+        is_exact = lap % EXACT_LAPS == EXACT_LAPS - 1
         if isinstance(turn, str):
-            return self.crowd(
-                turn, rng.choice(crowd_limits(self.limits)) + rng.choice((0, 1, 1, 2))
-            )
+            values = crowd_limits(self.limits)  # to pass the largest is to pass all
+            return self.crowd(turn, rng.choice(values) if is_exact else values[-1] + CROWD_MARGIN)
         limit = bursts.draw_limit(self.limits, rng)
-        return Burst(turn, limit, dict.fromkeys(self.budgets, budget_for(limit)))
+        length = limit if is_exact else bursts.draw_length(limit, rng)
+        if turn is Pattern.CYCLE:  # it rests after each repetition, so every length is judged
+            length = max(length, limit + 2)
+        return Burst(turn, length, dict.fromkeys(self.budgets, budget_for(limit)))
 
     def crowd(self, name: str, size: int) -> Burst:
         bounds = dict.fromkeys(self.budgets, size + SPARE_MOVES)
@@ -65,7 +71,7 @@ class BurstSettings:
 
     def widest(self) -> dict[str, int]:
         bounds = dict.fromkeys(self.budgets, budget_for(bursts.largest_limit(self.limits)))
-        return bounds | {name: crowd_limits(self.limits)[-1] + 2 for name in self.crowds}
+        return bounds | {name: crowd_limits(self.limits)[-1] + CROWD_MARGIN for name in self.crowds}
 
     def fact(self) -> str:
         sizes = ", ".join(f"{size:,} {name}" for name, size in self.widest().items())

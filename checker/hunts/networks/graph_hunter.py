@@ -166,7 +166,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
                 running.report_to(gauge)
                 plan = replace(UNIFORM, timers=rng.choice(TABLES["timers"]))
                 driver = driver_for(running, plan, rng, self.fast.limits(running))
-                BurstMaker(driver, burst.limit).disturb(burst.pattern)
+                BurstMaker(driver, burst.length).disturb(burst.pattern)
                 driver.settle()
             run = driver.record()
             exercise = exercise_of(running, run, launcher.latest_code, hunt)

@@ -142,6 +142,8 @@ def tested_facts(verdict: HuntsVerdict, number: int) -> Iterator[Fact]:
             partly.setdefault(runs, []).append(name)
     for runs, names in partly.items():
         yield Fact("judged", f"{', '.join(names)} in only {runs:,} of {evidence.runs:,} runs")
+    if evidence.size and not counts.has_violation:
+        yield Fact("exercised", evidence.size.describe())
     if evidence.peaks:
         # Where both this configuration and the sweep have failed, the peaks qualify no claim.
         if not (counts.has_violation and counts.cut_short[number]):

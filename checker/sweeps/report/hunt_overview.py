@@ -13,7 +13,7 @@ from roamcheck.checker.core.traces.elapsed import format_seconds
 from roamcheck.checker.core.verdicts.unreached import MAX_SHOWN, Unreached
 from roamcheck.checker.core.wording.display import display_heading
 from roamcheck.checker.hunts.cause_wording import cause_sentence
-from roamcheck.checker.hunts.evidence import Peaks
+from roamcheck.checker.hunts.evidence import Peaks, RunSize
 from roamcheck.checker.hunts.sizes import drawn_bounds, refused_note
 from roamcheck.checker.papers.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.papers.hunts.cost_wording import cost_sentence
@@ -171,14 +171,15 @@ def warning_sentences(hunt: Row) -> list[str]:
 
 def tested_sentences(summary: Summary, hunt: Row) -> Iterator[str]:
     label = hunt["label"]
-    peaks = Peaks(**hunt["exercised"])
+    sizes = hunt["exercised"]
+    peaks = RunSize(**sizes) if "nodes" in summary["asked"] else Peaks(**sizes)
     yield f"{label} has exercised {peaks.describe()}."
     runs = hunt["seeds"] - hunt["errors"]
     whole = runs - hunt["cut_short"]
     if partly := [f"{name} in {n:,}" for name, n in hunt["judged_runs"].items() if 0 < n < whole]:
         yield f"It has judged {' and '.join(partly)} of {plural(runs, 'run')}."
     entry = summary["asked"]["configurations"][hunt["number"]]
-    if misses_long_runs(entry["settings"], peaks.moves):
+    if isinstance(peaks, Peaks) and misses_long_runs(entry["settings"], peaks.moves):
         note = long_run_note(entry["base"], entry["reading_values"], hunt["inherited"])
         yield f"Note for {label}: {note}."
     for entry in hunt["unreached"][:MAX_SHOWN]:

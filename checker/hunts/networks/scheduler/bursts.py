@@ -10,7 +10,7 @@ from enum import Enum, auto
 from itertools import cycle, islice
 
 from roamcheck.checker.core.hooks import NetworkHooks
-from roamcheck.checker.hunts.bursts import USUAL_LIMITS, draw_length, longest_burst
+from roamcheck.checker.hunts.bursts import USUAL_LIMITS, longest_burst
 from roamcheck.checker.hunts.networks.execution.actions import Key
 from roamcheck.checker.hunts.networks.runs import CRASH_IN_HANDLER, MESSAGE_FAULTS
 
@@ -37,12 +37,12 @@ class Pattern(Enum):
 
 
 class BurstMaker:
-    def __init__(self, driver: Driver, limit: int) -> None:
+    def __init__(self, driver: Driver, length: int) -> None:
         self.driver = driver
-        self.limit = limit
+        self.length = length
         self.rng = driver.rng
         self.running = running = driver.running
-        self.end = min(driver.max_steps // 2, STEPS_PER_REPEAT * longest_burst(limit))
+        self.end = min(driver.max_steps // 2, STEPS_PER_REPEAT * longest_burst(length))
         self.keys: dict[Kind, list[Key]] = {}  # none for a kind whose moves are proposed
         for key in running.actions.optional:
             self.keys.setdefault((key[0], key[2]), []).append(key)
@@ -70,7 +70,7 @@ class BurstMaker:
         if self.keys:
             self.burst(pattern)
             # Some state is left by one burst, and does harm only in the next.
-            is_cheap = self.limit <= USUAL_LIMITS[-1] and pattern is not Pattern.CROWD
+            is_cheap = self.length <= USUAL_LIMITS[-1] and pattern is not Pattern.CROWD
             if is_cheap and self.rng.random() < 0.25:
                 self.favourites.clear()
                 self.burst(self.rng.choice([Pattern.AWAY, Pattern.HURRIED, Pattern.CYCLE]))
@@ -78,13 +78,12 @@ class BurstMaker:
 
     def burst(self, pattern: Pattern) -> None:
         rng = self.rng
-        length = draw_length(self.limit, rng)
         if pattern is Pattern.CROWD:  # the subscribers have come already
             self.use_all_filters()
         elif self.breaks and (pattern is Pattern.CYCLE or not self.inputs):
-            self.repeat_break(length)
+            self.repeat_break(self.length)
         else:
-            self.repeat_input(pattern, length)
+            self.repeat_input(pattern, self.length)
         for _ in range(rng.choice((0, 0, 0, 1, 2, 3))):  # these race with what is now full
             self.make(rng.choice([*self.keys]))
             self.driver.walk(self.driver.draw_walk())

@@ -14,7 +14,7 @@ import pyarrow as pa
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.storage.files import write_text
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
-from roamcheck.checker.hunts.evidence import Evidence, Peaks, RunFacts
+from roamcheck.checker.hunts.evidence import Evidence, Peaks, RunFacts, RunSize
 from roamcheck.checker.hunts.interface import SHRUNK_PER_KIND
 from roamcheck.checker.hunts.networks.runs import Shortfall
 from roamcheck.checker.hunts.networks.search import Convergence
@@ -109,9 +109,10 @@ class Tally:
         evidence = self.evidence[number]
         has_failed = any(kind.number == number for kind in self.failures)
         lines = evidence.unreached_lines(has_failed=has_failed, inherited=self.inherited[number])
+        peaks = evidence.peaks or evidence.size
         return {
             "judged_runs": evidence.judged_runs(entry["properties"]),
-            "exercised": evidence.peaks and evidence.peaks._asdict(),
+            "exercised": peaks and peaks._asdict(),
             "unreached": [*map(asdict, lines)],
         }
 
@@ -154,6 +155,11 @@ class Tally:
         for group in groups.aggregate([(name, "max") for name in Peaks._fields]).to_pylist():
             peaks = Peaks(*(group[f"{name}_max"] for name in Peaks._fields))
             self.evidence[group["number"]].add_peaks(peaks)
+        sized = seeds.select(["number", "nodes", "events", "moves"]).drop_null()
+        groups = sized.group_by("number", use_threads=False)
+        for group in groups.aggregate([("events", "max"), ("moves", "max")]).to_pylist():
+            size = RunSize(group["events_max"], group["moves_max"])
+            self.evidence[group["number"]].add_size(size)
         timed = seeds.filter(seeds["convergence"].is_valid())
         for row in timed.select(["number", "convergence", "seed", "nodes"]).to_pylist():
             time = Convergence(seconds=row["convergence"], seed=row["seed"], nodes=row["nodes"])

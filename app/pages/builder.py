@@ -15,7 +15,8 @@ from functools import cached_property
 from typing import NamedTuple
 
 from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.trace import Fold, Trace, TraceStep
+from roamcheck.checker.core.traces.printing import Fold
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.traces.tracking import TrackedMessage, consume_message
 from roamcheck.checker.core.wording.display import LATENESS
 from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph

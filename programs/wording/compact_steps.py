@@ -20,7 +20,8 @@ from itertools import groupby
 from roamcheck.checker.core.presenter.tcp_text import connection_suffix, step_end
 from roamcheck.checker.core.traces.fates import DELIVERED
 from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.trace import Fold, Trace, TraceStep
+from roamcheck.checker.core.traces.printing import Fold
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.traces.tracking import TrackedMessage, track_messages
 from roamcheck.checker.core.verdicts.failures import INDENT
 from roamcheck.checker.core.wording.changes import SourceLine

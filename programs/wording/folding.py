@@ -14,8 +14,9 @@ from roamcheck.checker.core.presenter.fault_text import message_changes
 from roamcheck.checker.core.presenter.presenter import NodePresenter
 from roamcheck.checker.core.traces.fates import DELIVERIES, discarded_sends
 from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.traces.printing import Fold
 from roamcheck.checker.core.traces.queue_changes import queue_changes
-from roamcheck.checker.core.traces.trace import Fold, Trace, TraceStep
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.model.compiler.dialling import sends_of
 from roamcheck.nodes.interface import Close

@@ -21,10 +21,12 @@ from roamcheck.checker.core.presenter.presenter import NodePresenter
 from roamcheck.checker.core.presenter.slot_text import node_lines
 from roamcheck.checker.core.presenter.tcp_text import LinkLine, step_end
 from roamcheck.checker.core.support.collector import gc_disabled
+from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.traces.connection_events import End
 from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.trace import UNFOLDING, Fold, Trace, TraceStep, note_lines
+from roamcheck.checker.core.traces.printing import UNFOLDING, Fold, Presenter
+from roamcheck.checker.core.traces.trace import Trace, TraceStep, note_lines
 from roamcheck.checker.core.verdicts.deviation import DeviationText
 from roamcheck.checker.core.verdicts.failures import INDENT, Cause
 from roamcheck.checker.core.wording.changes import NodeWording, SlotChange, SourceLine
@@ -306,6 +308,12 @@ class ProgramPresenter(NodePresenter):
     def has_rounds(self, trace: Trace) -> bool:
         """A program's news may be in a local variable, so `natural_steps.py` has stricter rules."""
         return False
+
+    @override
+    def explain(self, trace: Trace) -> str:
+        """Fold only in `join`. Steps that read alike may differ in a local variable."""
+        start = map(escape_controls, self.start_lines(trace))
+        return "\n".join([*start, Presenter.explain(self, trace)])
 
     @override
     def natural_folds(self, trace: Trace) -> Sequence[Fold]:

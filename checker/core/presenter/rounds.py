@@ -7,7 +7,7 @@ so a reader can follow each node's state through the whole trace.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from itertools import groupby
 
 from roamcheck.checker.core.support.text import plural
@@ -22,16 +22,9 @@ from roamcheck.checker.core.traces.news import (
     find_news,
     grouped,
 )
+from roamcheck.checker.core.traces.printing import Fold, numbers_of
 from roamcheck.checker.core.traces.reasons import packed
-from roamcheck.checker.core.traces.trace import (
-    UNFOLDING,
-    Fold,
-    Presenter,
-    Trace,
-    TraceStep,
-    note_lines,
-    numbers_of,
-)
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.verdicts.failures import INDENT
 from roamcheck.checker.core.wording.changes import SlotChange, slot_differences
 from roamcheck.checker.core.wording.paths import diff_paths
@@ -110,13 +103,6 @@ def first_few(texts: Sequence[str]) -> str:
     if len(texts) > MAX_CHANGES:
         texts = [*texts[: MAX_CHANGES - 1], f"and {len(texts) - MAX_CHANGES + 1} more"]
     return ", ".join(texts)
-
-
-def folded_text(
-    presenter: Presenter, trace: Trace, folds: Sequence[Fold], start: Iterable[str]
-) -> str:
-    text = presenter.join(trace, [*folded_lines(trace, folds)])
-    return "\n".join([*note_lines(UNFOLDING), *start, text])
 
 
 def folded_lines(trace: Trace, folds: Sequence[Fold]) -> Iterator[list[str]]:

@@ -20,6 +20,8 @@ from .findings import SeedFinding
 from .hunt import Hunt, long_run_note, misses_long_runs
 from .system import HuntSystem
 
+MAX_MOVES = 10  # of a scenario that is printed unasked; each takes about six lines
+
 
 def decisive(hunt: Hunt, findings: Iterable[SeedFinding]) -> list[SeedFinding]:
     """Return the findings that give their properties a verdict."""
@@ -76,6 +78,9 @@ class HuntResult(SeedResult[SeedFinding]):
         finding = self.finding(name) or best_finding(self.findings, name)
         if finding is None or not (is_verbose or finding.blame == "undecided"):
             return text
+        if not is_verbose and (count := len(finding.scenario.moves)) > MAX_MOVES:
+            shows = "`roamcheck hunt` saves it, and the fixture prints it under `pytest -v`"
+            return f"{text}\n\nits scenario has {count:,} moves: {shows}"
         text += f"\n\nits scenario:\n\n{to_toml(finding.scenario)}"
         if finding.blame == "undecided":
             options = f"--protocol {finding.scenario.protocol} --property {name}"

@@ -6,7 +6,7 @@ is chosen by the property. A lost event needs the routes and queues, but no time
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from roamcheck.checker.core.support.text import text_width, wrap_lines
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
@@ -97,13 +97,16 @@ def message_notation(steps: Iterable[TraceStep]) -> Iterator[str]:
     yield from (text for kind, text in MESSAGE_NOTATION.items() if kind in kinds)
 
 
-def brief_conclusion(trace: Trace, config: ScenarioConfig) -> list[str]:
+def brief_conclusion(
+    trace: Trace, config: ScenarioConfig, clip: Callable[[str], str] | None
+) -> list[str]:
     """Return the violation in words, or with its values if its meaning is not known."""
     if trace.violation is None or trace.property not in EXPLAINERS:
-        return trace.conclusion()
+        return trace.conclusion(clip)
     presenter = trace.system.presenter
     sentence, detail = explain_violation(trace, presenter.messages(trace), config)
-    lines = [f"   {trace.outcome}: {sentence} {detail}".rstrip()]
+    line = f"   {trace.outcome}: {sentence} {detail}".rstrip()
+    lines = [clip(line) if clip else line]
     if trace.property == "no-routing-loop" and not is_loop(trace):
         lines.append(f"{INDENT}this is a dead end, which the property forbids too")
     recurrence = presenter.recurrence(trace)

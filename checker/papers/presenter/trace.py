@@ -4,22 +4,19 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, NamedTuple
 
 from roamcheck.checker.core.presenter.export import itf_value
 from roamcheck.checker.core.support.output import HandlerOutput
 from roamcheck.checker.core.support.text import wrap_lines
 from roamcheck.checker.core.traces.fates import DELIVERED, DROPPED, LOST
+from roamcheck.checker.core.traces.folding import MAX_ROWS, Folding, clipped_line, rows
 from roamcheck.checker.core.traces.marks import property_places
-from roamcheck.checker.core.traces.trace import (
-    UNFOLDING,
-    Presenter,
-    Trace,
-    TraceStep,
-    note_lines,
-)
+from roamcheck.checker.core.traces.printing import UNFOLDING, Fold, Presenter
+from roamcheck.checker.core.traces.trace import Trace, TraceStep, note_lines
 from roamcheck.checker.core.traces.tracking import TrackedMessage, track_messages
 from roamcheck.checker.core.verdicts.failures import INDENT
 from roamcheck.checker.core.wording.changes import SlotChange, display_value
@@ -52,16 +49,7 @@ from .changes import (
     diff_states,
     format_slot,
 )
-from .explanations import EXPLAINERS, explain_violation
-from .folding import (
-    MAX_BRIEF_ROWS,
-    MAX_ROWS,
-    clipped,
-    clipped_line,
-    folded_steps,
-    rows,
-    shown_positions,
-)
+from .explanations import EXPLAINERS, explain_violation, violation_subject
 from .own_fields import as_set, as_table, own_names
 from .places import variant_places
 from .scenario import MOVES
@@ -69,8 +57,9 @@ from .story import story, with_place
 
 StepLines = Callable[[TraceStep], list[str]]
 
+MAX_VERBOSE_ROWS = 180  # of a trace that `-v` and `replay` show whole
 MAX_STEPS_WITHOUT_STORY = 20
-STORY_WORDS = 40  # at each end of a paragraph, which may quote a whole queue
+STORY_ROWS = 8  # a longer paragraph quotes a whole queue
 RECURRING_STATE = {
     properties.RECURRING_QUIESCENT: "this state",
     properties.EVENTUALLY_CONSTANT: "the state before the last step",
@@ -204,11 +193,14 @@ class PubSubPresenter(Presenter):
                     lines.algorithm if is_of_first else f"{lines.source} {lines.algorithm}"
                 )
             first, *changes = brief(step, shows_sends=bool(own))
-            return [*cited(clipped_line(first), ", ".join(sources)), *changes]
+            return [
+                *cited(clipped_line(first), ", ".join(sources)),
+                *changes,
+            ]
 
         with HandlerOutput().diverted(runs_own_handlers=True):
-            conclusion = brief_conclusion(trace, self.config)
-            steps, is_folded = self.fitted(trace, brief, with_citation, conclusion, MAX_BRIEF_ROWS)
+            conclusion = partial(brief_conclusion, trace, self.config)
+            steps, is_folded = self.fitted(trace, brief, with_citation, conclusion, MAX_ROWS)
         title = f"notation (algorithms of {next(iter(papers))})" if papers else "notation"
         notation = section(title, [*message_notation(shown), *symbols_in(steps)])
         # In a few steps, the moves are easy to spot.
@@ -222,7 +214,7 @@ class PubSubPresenter(Presenter):
             trace,
             lambda step: [*step_text(step, "")],
             lambda step: [*step_text(step, citation(step, legend.tag))],
-            trace.conclusion(),
+            trace.conclusion,
         )
         lines = introduction(story(trace, self.config), is_folded)
         if entries := [f"{name}  {path}" for name, path in legend.entries()]:
@@ -235,24 +227,36 @@ class PubSubPresenter(Presenter):
         trace: Trace,
         plain: StepLines,
         with_citation: StepLines,
-        conclusion: list[str],
-        max_rows: int = MAX_ROWS,
+        conclusion: Callable[[Callable[[str], str] | None], list[str]],
+        max_rows: int = MAX_VERBOSE_ROWS,
     ) -> tuple[str, bool]:
         """Return the text of the steps and the conclusion, and whether it had to be folded.
 
         The `plain` lines decide that, since each citation takes another run of its step.
         """
         texts = [*map(plain, trace.steps)]
-        if trace.shows_every_step or rows(self.join(trace, texts, conclusion)) <= max_rows:
-            return self.join(trace, [*map(with_citation, trace.steps)], conclusion), False
-        shown = {k: with_citation(trace.steps[k]) for k in sorted(shown_positions(trace, texts))}
-        return self.join(trace, [*folded_steps(trace, shown)], clipped(conclusion)), True
+        whole = conclusion(None)
+        if trace.shows_every_step or rows(self.join(trace, texts, whole).split("\n")) <= max_rows:
+            return self.join(trace, [*map(with_citation, trace.steps)], whole), False
+        lines = [*Folding(trace, texts).lines(with_citation)]
+        return self.join(trace, lines, conclusion(clipped_line)), True
+
+    def focus(self, trace: Trace) -> tuple[str, Sequence[int]]:
+        return violation_subject(trace), ()
+
+    def natural_folds(self, trace: Trace) -> Sequence[Fold]:
+        with HandlerOutput().diverted(runs_own_handlers=True):
+            texts = [[*step_text(step, "")] for step in trace.steps]
+        folding = Folding(trace, texts)
+        if sum(map(rows, texts)) <= MAX_VERBOSE_ROWS or not folding.is_repetitive:
+            return ()
+        return [*folding.folds(folding.shown()).values()]
 
 
 def introduction(paragraphs: list[str], is_folded: bool) -> list[str]:
     if not is_folded:
         return wrap_lines(paragraphs)
-    short = (clipped_line(each, STORY_WORDS) for each in paragraphs)
+    short = (clipped_line(each) if rows([each]) > STORY_ROWS else each for each in paragraphs)
     return wrap_lines([*short, *note_lines(UNFOLDING)])
 
 

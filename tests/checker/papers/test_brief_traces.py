@@ -8,8 +8,8 @@ import pytest
 
 from roamcheck import check, load, replay
 from roamcheck.app.pages.export import view_of
+from roamcheck.checker.core.traces.folding import rows
 from roamcheck.checker.papers.presenter.brief import TOPICS
-from roamcheck.checker.papers.presenter.folding import rows
 from roamcheck.checker.papers.presenter.trace import executed_lines
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec.properties import PROPERTIES
@@ -51,7 +51,7 @@ def test_a_lost_event_shows_routes_and_leaves_timestamps_to_verbose(monkeypatch)
     monkeypatch.setenv("COLUMNS", "80")
     trace = check("client-then-broker")["delivered"].trace
     text = trace.text()
-    assert rows(text) <= 28
+    assert rows(text.splitlines()) <= 28
     assert "b2's route to s1: b1 → b3" in text
     assert "\n◆ 13  " in text
     assert "T(s1)" not in text

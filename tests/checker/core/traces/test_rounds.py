@@ -212,9 +212,9 @@ def test_the_middle_of_a_long_calm_phase_keeps_only_changes_of_truth():
     assert str(replace(trace, shows_every_step=True)).count("b receives") == 60
 
 
-def test_a_long_violation_of_safety_keeps_its_middle():
+def test_a_long_violation_of_safety_has_no_calm_phase():
     def is_early(listener: Listener):
         return listener.value != "route50"
 
     trace = run(network(restless, always=[is_early]), "is_early", length=252)
-    assert str(trace).count("b receives") == 50
+    assert "changes go on" not in str(trace.system.presenter.round_folds(trace))

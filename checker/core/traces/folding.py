@@ -1,0 +1,154 @@
+"""Fold the repetitions of a long trace, such as one that takes 256 moves to overflow a counter.
+
+The rounds of a random run overlap, so there is no period to look for. Instead, steps are alike if
+they have the same *shape*: their words, without names and numbers. A rare shape is a move or a race
+amid the routine. The first step of a common one shows the routine, or that a buffer has filled up.
+
+This only chooses what to print. Files, JSON and `Trace.steps` have every step.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import groupby, pairwise
+
+from roamcheck.checker.core.support.text import plural, wrap_words
+from roamcheck.checker.core.verdicts.failures import INDENT
+
+from .printing import Fold, numbers_of
+from .trace import Trace, TraceStep
+
+# In rows of 80 columns, whatever the terminal, so that everybody sees the same steps.
+MAX_ROWS = 100  # of a trace that is shown whole
+STEP_ROWS = 42  # of a folded one; its story, violation and closing block take up to 50 more
+RARE = 3  # steps of one shape, at most
+ROUTINE = 16  # headlines of one shape, at least; a few broadcasts are no repetition
+KEPT_LINES = 5  # at each end of a step
+KEPT_WORDS = 24  # at each end of a line
+# A number that falls back to 0 or 1 counts as a word, so that the step in which it wraps is rare.
+# The stump of a word beside an ellipsis does not.
+WORD = re.compile(r"(?<!…)\b[^\W\d]+\b(?!…)|[+−]|→ \(?[01]\b")
+
+
+def rows(lines: Iterable[str]) -> int:
+    return sum(len(wrap_words(line, 80, INDENT)) for line in lines)
+
+
+def thinned(items: Iterable[str], kept: int, gap: str) -> list[str]:
+    """Replace the middle of each run of items that recur with other numbers by `gap`.
+
+    So what lies between two long lists stays. If that is still too much, `kept` at each end do.
+    """
+    seen: Counter[str] = Counter()
+
+    def recurs(item: str) -> bool:
+        shape = re.sub(r"\d+", "0", item)
+        seen[shape] += 1
+        return seen[shape] > 2  # a change has each field twice, as old and new
+
+    result: list[str] = []
+    for is_list, group in groupby(items, recurs):
+        run = [*group]
+        result += [gap, run[-1]] if is_list and len(run) > 4 else run
+    return result if len(result) <= 3 * kept else [*result[:kept], gap, *result[-kept:]]
+
+
+def clipped_line(line: str) -> str:
+    words = re.findall(r"\s*\S+", line)
+    return "".join(thinned(words, KEPT_WORDS, " …")) if rows([line]) > 2 else line
+
+
+def clipped(lines: Sequence[str]) -> list[str]:
+    """Shorten the lines of a step, which can send or quote a whole queue."""
+    return [*map(clipped_line, thinned(lines, KEPT_LINES, f"{INDENT}…"))]
+
+
+class Folding:
+    """The steps of a long trace that stay visible, by their positions in `merged_steps`.
+
+    `texts` has the lines of each step: none if those of a later step include it, as for a tick.
+    """
+
+    def __init__(self, trace: Trace, texts: Sequence[Sequence[str]]) -> None:
+        self.trace = trace
+        self.steps = trace.merged_steps
+        self.texts = {k: lines for k, lines in enumerate(texts) if lines}
+        names = trace.system.presenter.participants(trace)
+
+        def shape(text: str) -> frozenset[str]:
+            return frozenset(WORD.findall(text)).difference(names)
+
+        by_shape: dict[frozenset[str], list[int]] = {}
+        for k, lines in self.texts.items():
+            by_shape.setdefault(shape(" ".join(lines)), []).append(k)
+        self.alike = [*by_shape.values()]
+        headlines = Counter(shape(lines[0]) for lines in self.texts.values())
+        routine = sum(count for count in headlines.values() if count >= ROUTINE)
+        self.is_repetitive = 2 * routine > len(self.texts)
+
+    def shown(self) -> dict[int, bool]:
+        """Return the steps to show, and for each whether there is room for its changes."""
+        trace = self.trace
+        shown: dict[int, bool] = {}
+        room = STEP_ROWS if self.is_repetitive else MAX_ROWS
+        used = 0
+
+        def take(positions: Iterable[int], until: float, has_changes: bool = True) -> None:
+            nonlocal used
+            for k in positions:
+                if used < until and k not in shown:
+                    shown[k] = has_changes
+                    used += rows(clipped(self.texts[k] if has_changes else self.texts[k][:1]))
+                    used += 1 - (k - 1 in shown) - (k + 1 in shown)  # it splits or ends a fold
+
+        every = [*self.texts]
+        subject, cited = trace.system.presenter.focus(trace)
+        needed = {*cited, trace.marked_step}
+        start = trace.cycle_row
+        cycle = [] if start is None else [k for k in every if k >= start]
+        # With the steps on both sides of a cycle's start, no fold crosses it.
+        take([every[-1], *every[: len(every) - len(cycle)][-1:], *cycle[:1]], float("inf"))
+        take((k for k in every if self.steps[k].number in needed), float("inf"))
+        take(cycle, 0.7 * room)
+        if subject:  # a full buffer may drop an event long before anybody misses it
+            name = re.compile(rf"\b{re.escape(subject)}\b")
+            naming = [k for k in every if any(map(name.search, self.texts[k]))]
+            take([*naming[:-4:-1], *naming[:1]], 0.7 * room)
+        # Later steps are nearer to the violation, so they come first.
+        rare = sorted(
+            (k for group in self.alike if len(group) <= RARE for k in group), reverse=True
+        )
+        firsts = [group[0] for group in reversed(self.alike) if len(group) > RARE]
+        take(rare, 0.8 * room)
+        take([*every[:-3:-1], *firsts, *rare, *reversed(every)], room)
+        # Hiding a race would be worse than a longer text.
+        take(rare, 1.5 * room, has_changes=False)
+        lone = [k for k in every if k - 1 in shown and k + 1 in shown]  # as short as their folds
+        return dict.fromkeys(lone, False) | shown
+
+    def folds(self, shown: Iterable[int]) -> dict[int, Fold]:
+        """Return a fold for each gap between the `shown` steps, by its last position."""
+        folds = {}
+        for before, after in pairwise([-1, *sorted(shown)]):
+            hidden = [k for k in range(before + 1, after) if k in self.texts]
+            run = self.steps[before + 1 : hidden[-1] + 1] if hidden else []
+            actions = Counter(step.action for step in run for _ in range(step.count))
+            if actions:
+                counts = ", ".join(f"{n:,} × {action}" for action, n in actions.most_common())
+                text = f"{plural(actions.total(), 'step')} not shown: {counts}"
+                folds[hidden[-1]] = Fold(numbers_of(run), text)
+        return folds
+
+    def lines(self, in_full: Callable[[TraceStep], list[str]] | None = None) -> Iterator[list[str]]:
+        """Yield the lines of each step. `in_full` rewords those that are shown."""
+        shown = self.shown()
+        folds = self.folds(shown)
+        for k, step in enumerate(self.steps):
+            if k not in shown:
+                yield folds[k].lines() if k in folds else []
+            elif shown[k] or len(self.texts[k]) == 1:
+                yield clipped(in_full(step) if in_full else self.texts[k])
+            else:
+                yield [f"{clipped_line(self.texts[k][0])} …"]

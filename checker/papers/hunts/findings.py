@@ -131,17 +131,19 @@ class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
     def __init__(self, hunter: Hunter) -> None:
         self.hunter = hunter
         # It reads source files, which it could not do within `guarded`.
-        self.reach = None if hunter.guards is None else VariantReach(hunter.world)
+        self.reach = None if hunter.guards is None else VariantReach(hunter)
 
     def guarded(self) -> AbstractContextManager[None]:
         return self.hunter.guarded()
 
     def run(self, seed: int) -> BrokerRun:
         if self.hunter.hunt.regressions:
-            return regression_run(self.hunter, self.reach, seed)
-        if self.reach is None:
-            return self.hunter.run(seed)
-        return self.reach.watch(partial(self.hunter.run, seed))
+            run = regression_run(self.hunter, self.reach, seed)
+        elif self.reach is None:
+            run = self.hunter.run(seed)
+        else:
+            run = self.reach.watch(partial(self.hunter.run, seed))
+        return run if self.reach is None else self.reach.stamped(run)
 
     def sifted_run(self, seed: int) -> SiftedRun[BrokerRun]:
         run = self.run(seed)
@@ -155,6 +157,7 @@ class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
             unfinished=self.unfinished(run, names) if run.is_cut_off and names else None,
             missed_lines=run.missed_lines,
             unused=run.unused,
+            far_limits=run.far_limits,
         )
 
     def unfinished(self, run: BrokerRun, unchecked: list[str]) -> Unfinished:

@@ -8,17 +8,21 @@ from typing import Any
 
 from roamcheck.checker.core.support.facts import Fact, labelled
 from roamcheck.checker.core.support.options import STRATEGIES, require_choice, require_integer
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.hunts import bursts
 from roamcheck.checker.hunts.sizes import counted, ends, require_sizes
 from roamcheck.checker.papers.config import ScenarioConfig
 from roamcheck.checker.papers.enumeration.space import KINDS, protocol_move
 from roamcheck.checker.papers.loading import configure_scenario
 from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.checker.papers.variants.limits import limits_of_variant
 from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.limits.reading import Limit
 from roamcheck.spec.properties import is_required
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
 from roamcheck.spec.readings import AMENDED, REPAIRED
 
-from .universe import PLACEHOLDER, WIDE_NAMES
+from .universe import NARROW_NAMES, PLACEHOLDER, WIDE_NAMES
 
 # The world of a hunt has a channel for each pair of nodes, and takes seconds to build beyond these.
 MAX_BROKERS = 128
@@ -54,6 +58,9 @@ class Hunt:
     limits_moves: bool = False
     limits_losses: bool = False
     regressions: bool = False  # whether the failures that the base shares are only counted
+    limits: tuple[Limit, ...] = ()  # in the variant's code
+    # What its bursts aim at; see `with_same_runs`. None if nothing of the user's could fill up.
+    burst_limits: tuple[Limit, ...] | None = None
 
     @property
     def has_base(self) -> bool:
@@ -66,6 +73,36 @@ class Hunt:
     def is_wide(self, seed: int) -> bool:
         return not self.limits_moves and (seed + 1) % WIDE_PERIOD == 0
 
+    @property
+    def has_bursts(self) -> bool:
+        return self.burst_limits is not None and not self.limits_moves
+
+    @property
+    def burst_values(self) -> list[int]:
+        return bursts.tried_values(self.burst_limits or ())
+
+    @property
+    def burst_period(self) -> int:
+        return bursts.PERIOD if self.burst_values else bursts.PERIOD_WITHOUT_LIMITS
+
+    @property
+    def longest_burst(self) -> int:
+        return bursts.longest_burst(bursts.largest_limit(self.burst_limits or ()))
+
+    @property
+    def burst_width(self) -> int:
+        """The most filters or subscribers that a burst adds. Every run pays for a wider world."""
+        widths = [value + 2 for value in (bursts.USUAL_LIMITS[0], *self.burst_values)]
+        return max(n for n in widths if n <= len(NARROW_NAMES)) if self.has_bursts else 0
+
+    @property
+    def most_subscribers(self) -> int:
+        return self.subscribers[-1] if self.subscribers else max(self.brokers[-1], self.burst_width)
+
+    def is_bursty(self, seed: int) -> bool:
+        is_taken = self.is_long(seed) or self.is_wide(seed)
+        return self.has_bursts and not is_taken and bursts.is_bursty(seed, self.burst_period)
+
     def settings(self) -> dict[str, Any]:
         """Return the bounds as JSON."""
         return {
@@ -73,6 +110,7 @@ class Hunt:
             "subscribers": None if self.subscribers is None else ends(self.subscribers),
             "moves": ends(self.moves),
             **({} if self.limits_moves else {"long_and_wide_runs": True}),
+            **({"burst_limits": self.burst_values} if self.has_bursts else {}),
             "kinds": list(self.kinds),
             "strategy": self.strategy,
             "max_steps": self.max_steps,
@@ -88,12 +126,25 @@ class Hunt:
         if self.max_steps is not None:
             sizes.append(f"at most {self.max_steps:,} steps")
         lines = [Fact("each run", ", ".join(sizes))]
+        condition = "" if self.max_steps is None else ", if --steps allows"
         if not self.limits_moves:
             long = f"1 run in {LONG_PERIOD} has {LONG_MOVES} moves"
             wide = f"1 in {WIDE_PERIOD} up to {len(WIDE_NAMES)} filters"
-            condition = "" if self.max_steps is None else ", if --steps allows"
             lines.append(labelled("each run", f"but {long}, and {wide}{condition}"))
+        if self.has_bursts:
+            crowd = plural(self.most_subscribers, "subscriber")
+            filters = f"{self.burst_width} more filters"
+            most = f"up to {self.longest_burst} moves of a kind in a row, {filters} or {crowd}"
+            lines.append(bursts.burst_fact(self.burst_period, most + condition))
         return [*lines, Fact("moves", ", ".join(("publish", *self.kinds)))]
+
+
+def with_same_runs(hunts: Sequence[Hunt]) -> list[Hunt]:
+    """Give each hunt the bursts of all, or else a sweep would compare unequal tests."""
+    if not any(hunt.has_bursts for hunt in hunts):
+        return [*hunts]
+    limits = tuple(sorted({limit for hunt in hunts for limit in hunt.limits}))
+    return [replace(hunt, burst_limits=limits) for hunt in hunts]
 
 
 def misses_long_runs(settings: Mapping[str, Any], most_moves: int) -> bool:
@@ -145,6 +196,9 @@ def make_hunt(
         # A violation ends a run, so one that breaks no promise would hide those that do.
         promised = tuple(name for name in config.properties if is_required(name))
         config = replace(config, properties=promised)
+    variant = config.variant
+    limits = () if variant is None else limits_of_variant(variant)
+    has_state = variant is not None and (variant.extension.broker or variant.extension.subscriber)
     return Hunt(
         config=config,
         selected=tuple(properties),
@@ -158,6 +212,8 @@ def make_hunt(
         limits_moves=limits_moves,
         limits_losses="losses" in options,
         regressions=bool(regressions),
+        limits=limits,
+        burst_limits=limits if limits or has_state else None,
     )
 
 

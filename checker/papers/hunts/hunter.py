@@ -13,6 +13,7 @@ from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.spec.properties import PROPERTIES
 
+from .bursts import BurstDriver, first_burst
 from .drawing import CalmDriver, Driver, LongDriver, calmed, draw_setup, lengthened, widened
 from .hunt import LONG_MOVES, Hunt
 from .monitor import Checks
@@ -20,7 +21,7 @@ from .network import RunningBrokers
 from .plans import plan_of
 from .runs import BrokerRun, Setup
 from .steps import StepRules
-from .universe import MATCHED, universe
+from .universe import MATCHED, WIDE_NAMES, universe
 
 
 class Hunter:
@@ -28,11 +29,14 @@ class Hunter:
 
     def __init__(self, hunt: Hunt, algorithms: Mapping[str, ModuleType] | None = None) -> None:
         self.hunt = hunt
+        events = max(hunt.moves[-1], len(MATCHED) if hunt.limits_moves else LONG_MOVES)
+        if hunt.has_bursts:  # they skip the events that do not match
+            events = max(events, 2 * hunt.longest_burst)
         scenario = universe(
             brokers=hunt.brokers[-1],
-            subscribers=(hunt.subscribers or hunt.brokers)[-1],
-            events=max(hunt.moves[-1], len(MATCHED) if hunt.limits_moves else LONG_MOVES),
-            is_wide=not hunt.limits_moves,
+            subscribers=hunt.most_subscribers,
+            events=events,
+            more_filters=0 if hunt.limits_moves else len(WIDE_NAMES) + hunt.burst_width,
         )
         config = replace(hunt.config, scenario=scenario)
         self.system = ScenarioSystem(config, hunt.mutant, algorithms)
@@ -59,32 +63,31 @@ class Hunter:
 
     def run(self, seed: int, waived: frozenset[str] = frozenset()) -> BrokerRun:
         """Return a seed's run, which ends at rest or at its first violation."""
-        is_long = self.hunt.is_long(seed)
-        is_wide = self.hunt.is_wide(seed)
-        run = self.draw(seed, waived, is_long=is_long, is_wide=is_wide)
-        if (is_long or is_wide) and run.length == self.hunt.max_steps and not run.failures:
+        hunt = self.hunt
+        run = self.draw(hunt, seed, waived)
+        is_unusual = hunt.is_long(seed) or hunt.is_wide(seed) or hunt.is_bursty(seed)
+        if is_unusual and run.length == hunt.max_steps and not run.failures:
             # A limit that is ample for the usual runs must not leave the hunt unfinished.
-            return self.draw(seed, waived)
+            return self.draw(replace(hunt, limits_moves=True), seed, waived)
         return run
 
     def draw(
-        self,
-        seed: int,
-        waived: frozenset[str] = frozenset(),
-        *,
-        is_long: bool = False,
-        is_wide: bool = False,
-        is_calm: bool = False,
+        self, hunt: Hunt, seed: int, waived: frozenset[str] = frozenset(), *, is_calm: bool = False
     ) -> BrokerRun:
-        hunt = self.hunt
         rng = Random(seed)
         plan = plan_of(hunt.strategy, seed, rng)
-        if is_wide:
+        if hunt.is_bursty(seed):
+            burst, setup = first_burst(hunt, seed, rng)
+            network = self.start(replace(setup, waived=waived), hunt.max_steps)
+            BurstDriver(hunt, plan, rng, network).run_bursts(burst, is_calm)
+            return network.run()
+        driver = Driver
+        if hunt.is_wide(seed) and not is_calm:
             plan = widened(plan, rng)
-        if is_long:
+        if hunt.is_long(seed):
             hunt, plan = lengthened(hunt, plan, seed)
+            driver = LongDriver
         setup = replace(draw_setup(hunt, plan, rng), waived=waived)
-        driver = LongDriver if is_long else Driver
         if is_calm:
             hunt, plan, setup = calmed(hunt, plan, setup)
             driver = CalmDriver

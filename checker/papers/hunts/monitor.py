@@ -8,7 +8,7 @@ span several brokers are first narrowed down by `suspects.py`.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import compress, islice
 from operator import is_not
 from typing import Any
@@ -67,6 +67,8 @@ class Checks:
         self.is_well_formed = p.message_validator(self.declared, world.rules.names_subscribers)
         # The rows for one subscriber that have passed. They are the same in broker after broker.
         self.valid_rows: set[object] = set()
+        # While `VariantReach` watches a run, it gets each node's new state and its last, if known.
+        self.observe: Callable[[object, object], None] | None = None
 
 
 class Monitor:
@@ -94,6 +96,9 @@ class Monitor:
     def at_start(self) -> None:
         """Check the first state. Only the bundled properties of bundled nodes are known to hold."""
         checks = self.checks
+        if checks.observe is not None:
+            for node in (*self.brokers.values(), *self.subscribers.values()):
+                checks.observe(node, None)
         self.check_own(checks.own_invariants)
         if not checks.world.protocol.has_own_broker:
             self.check_own(checks.own_at_rest)
@@ -120,7 +125,10 @@ class Monitor:
         changed = self.changed_subjects(nodes, ends) if checks.own_invariants else ()
         for name in nodes:
             own = self.slots[name].own
-            if (old := self.brokers.get(name)) is not None:
+            old = self.brokers.get(name)
+            if checks.observe is not None:
+                checks.observe(own, old or self.subscribers.get(name))
+            if old is not None:
                 if own is not old:
                     self.brokers[name] = own
                     self.check_broker(own, old)

@@ -178,7 +178,9 @@ class RunningBrokers:
         nodes = len(self.nodes)
         pairs = len(self.setup.parents) * len(self.setup.subscribers)
         steps = 200 + 8 * pairs + pending * (20 + nodes)
-        steps += 4 * nodes * max(0, self.events - DEFAULT_MOVES[-1])
+        # A variant's own fields may hold back something of every move.
+        backlog = self.moves if self.world.protocol.has_own_broker else self.events
+        steps += 4 * nodes * max(0, backlog - DEFAULT_MOVES[-1])
         steps += 4 * (pairs + pending) * max(0, self.most_filters - len(FILTER_NAMES))
         return 4 * steps if self.world.layered else steps  # for the acknowledgements
 

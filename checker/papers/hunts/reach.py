@@ -1,4 +1,4 @@
-"""Find the lines and functions of a variant that the runs of a hunt never execute.
+"""Find the lines, functions and limits of a variant that the runs of a hunt never reach.
 
 To watch every line in every run would be slow, so a line is watched only until this process has
 run it. A run thus reports what neither it nor an earlier one has reached. What all runs report is
@@ -8,7 +8,7 @@ still the same however the seeds are shared, and the reports soon repeat, as a s
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import replace
+from dataclasses import fields, replace
 from functools import partial
 from types import CodeType, FunctionType
 from typing import Any, cast
@@ -17,23 +17,28 @@ from roamcheck.checker.core.networks.unreached import missed_ranges
 from roamcheck.checker.papers.variants.extension import describe_function
 from roamcheck.checker.papers.variants.linking import LinkedVariant
 from roamcheck.checker.papers.variants.unreached import VariantLines, called_methods, step_functions
-from roamcheck.model.papers.world import World
 from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.origins import short_path
 from roamcheck.nodes.handler_code import handler_functions
+from roamcheck.nodes.limits.gauge import Gauge
 from roamcheck.nodes.notices import Code, Notice
 from roamcheck.nodes.recording import Recorder, recorded, traced, tracer_restored
 from roamcheck.spec.own import OWN
 from roamcheck.spec.protocols import MODULES
+from roamcheck.spec.state import Subscriber
 
+from .hunter import Hunter
 from .runs import BrokerRun
 
 
 class VariantReach:
     """Watches only the runs of seeds, since what shrinking reaches has not been hunted."""
 
-    def __init__(self, world: World) -> None:
-        self.world = world
+    def __init__(self, hunter: Hunter) -> None:
+        self.world = world = hunter.world
+        self.checks = hunter.checks
+        self.gauge = Gauge(hunter.hunt.limits)
+        self.earlier_near: set[int] = set()
         self.variant = cast(LinkedVariant, world.algorithms)
         lines = VariantLines(world)
         self.watched = lines.functions
@@ -42,6 +47,11 @@ class VariantReach:
         self.functions = step_functions(world)
         self.uncalled = {*self.functions}
         classes = world.protocol.broker, world.protocol.subscriber
+        self.bounded = {name for limit in self.gauge.limits for name in limit.attributes}
+        names = {
+            each.name for kind in (*filter(None, classes), Subscriber) for each in fields(kind)
+        }
+        self.bounds_only_fields = self.bounded <= names  # and nothing within their rows
         self.callees = {name: callee_keys([f, *classes]) for name, f in self.functions.items()}
         self.method_callees = callee_keys(called_methods(world))
         self.update()
@@ -58,11 +68,14 @@ class VariantReach:
         }
 
     def watch(self, draw: Callable[[], BrokerRun]) -> BrokerRun:
-        """Return the run that `draw` makes, with what is still unreached after it."""
+        """Return the run that `draw` makes, and record what it reaches."""
         recorder = self.recorder
         variant = self.variant
         before = len(recorder.lines), recorder.has_gaps
         self.earlier_lines = {*recorder.lines}
+        self.earlier_near = {*self.gauge.near}
+        if len(self.gauge.near) < len(self.gauge.limits):
+            self.checks.observe = self.observe
         variant.called.clear()
         # Python 3.11 slows down all code while it traces. One dead line must not do that to a
         # whole hunt, so only the calls that can lead to such a line are traced.
@@ -76,6 +89,7 @@ class VariantReach:
             with tracer_restored():
                 run = draw()
         finally:
+            self.checks.observe = None
             variant.copies.update(self.functions)
             vars(self.world).pop("react", None)
             vars(variant).pop("call", None)
@@ -83,19 +97,33 @@ class VariantReach:
         self.uncalled -= variant.called  # unlike lines, this is known under a debugger too
         if (len(recorder.lines), recorder.has_gaps) != before:
             self.update()
-        return replace(run, missed_lines=self.missed, unused=[*self.warnings()])
+        return run
 
-    def without_unjudged(self, run: BrokerRun, judged: Callable[[], BrokerRun]) -> BrokerRun:
-        """Take back the new lines of the latest run, except those that its `judged` part runs."""
-        if self.recorder.lines == self.earlier_lines or self.recorder.has_gaps:
-            return run
+    def observe(self, node: object, old: object) -> None:
+        """To measure a node takes longer than its step, which seldom changes what is bounded."""
+        changes = (getattr(node, n, None) is not getattr(old, n, None) for n in self.bounded)
+        if node is not old and (not self.bounds_only_fields or any(changes)):
+            self.gauge.observe(node)
+
+    def stamped(self, run: BrokerRun) -> BrokerRun:
+        """Return the run with what is unreached by now."""
+        unused = [*self.warnings()]
+        return replace(run, missed_lines=self.missed, unused=unused, far_limits=self.gauge.far())
+
+    def forget_unjudged(self, judged: Callable[[], BrokerRun]) -> None:
+        """Take back what the latest run was the first to reach, unless its `judged` part does."""
+        if self.recorder.lines == self.earlier_lines and self.gauge.near == self.earlier_near:
+            return
+        self.gauge.near = self.earlier_near
+        has_gaps = self.recorder.has_gaps
         self.recorder = Recorder(self.watched)  # the old one has stopped watching those lines
+        self.recorder.has_gaps = has_gaps
         for watch in [*self.recorder.watches.values()]:
             for key, line in self.earlier_lines:
                 if key == watch.key:
                     watch.hit(line)
         self.update()
-        return replace(run, missed_lines=self.watch(judged).missed_lines)
+        self.watch(judged)
 
     def call(self, function: Callable[..., Any], /, *arguments: Any, **keywords: Any) -> Any:
         return recorded(self.recorder, traced, partial(function, *arguments, **keywords))

@@ -6,7 +6,7 @@ queue has grown. Such a run has tested little, so three things are done about it
 * Its sizes and lines count only as far as it was judged; see `JudgedPart`.
 * It goes on without the property, if the failure leaves the network intact. That can show a
   regression, but adds nothing to what a pass has exercised, since one property is not checked.
-* A long run is drawn again as a calm one, which the base usually survives.
+* A long run or a burst is drawn again as a calm one, which the base usually survives.
 """
 
 from __future__ import annotations
@@ -31,17 +31,13 @@ WAIVABLE = frozenset({"no-duplicate", "publisher-order", "no-replay", "no-phanto
 def regression_run(hunter: Hunter, reach: VariantReach | None, seed: int) -> BrokerRun:
     """Return a seed's run, whose `failures` are only the variant's own."""
     run = sifted(hunter, reach, partial(hunter.run, seed))
-    if not (run.inherited and hunter.hunt.is_long(seed)):
+    hunt = hunter.hunt
+    if not (run.inherited and (hunt.is_long(seed) or hunt.is_bursty(seed))):
         return run
-    calm = sifted(hunter, reach, partial(hunter.draw, seed, is_long=True, is_calm=True))
+    calm = sifted(hunter, reach, partial(hunter.draw, hunt, seed, is_calm=True))
     if calm.failures:
         return calm
-    return replace(
-        run,
-        peaks=Peaks(*map(max, run.judged.peaks, calm.judged.peaks)),
-        missed_lines=calm.missed_lines,
-        unused=calm.unused,
-    )
+    return replace(run, peaks=Peaks(*map(max, run.judged.peaks, calm.judged.peaks)))
 
 
 def sifted(hunter: Hunter, reach: VariantReach | None, draw: Callable[..., BrokerRun]) -> BrokerRun:
@@ -51,9 +47,9 @@ def sifted(hunter: Hunter, reach: VariantReach | None, draw: Callable[..., Broke
     if own or not run.failures:
         return replace(run, failures=own)
     if reach is not None:
-        run = reach.without_unjudged(run, partial(judged_run, hunter, run))
+        reach.forget_unjudged(partial(judged_run, hunter, run))
     if later := later_regression(hunter, run, draw):
-        return replace(later, missed_lines=run.missed_lines, unused=run.unused)
+        return later
     return replace(run, failures=(), inherited=run.failures, peaks=run.judged.peaks)
 
 

@@ -10,6 +10,7 @@ from roamcheck.checker.core.verdicts.unreached import MissedRange
 from roamcheck.checker.hunts.evidence import Peaks
 from roamcheck.checker.hunts.interface import Failure, HuntRun
 from roamcheck.model.papers.scenario.data import MOVES
+from roamcheck.nodes.limits.reading import Limit
 from roamcheck.nodes.notices import Notice
 
 # (action, subject, object), where the action is that of the model's step:
@@ -74,6 +75,7 @@ class BrokerRun(HuntRun):
     inherited: tuple[Failure, ...] = ()  # what `--regressions` has set aside, if nothing else fails
     # These also depend on the earlier runs of the process; see `reach.py`.
     missed_lines: Sequence[MissedRange] = field(default=(), compare=False)
+    far_limits: Sequence[Limit] = field(default=(), compare=False)
     unused: Sequence[Notice] = field(default=(), compare=False)
 
     @property

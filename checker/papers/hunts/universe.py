@@ -26,6 +26,8 @@ MATCHED = (("f1",), FILTER_NAMES, ("f2",), ("f1", "f2"), ("f1", "f3"), ("f2", "f
 WIDE_NAMES = tuple(f"g{number:02}" for number in range(1, 21))
 # How many of them an event matches. One that matches few shows which filter has been forgotten.
 WIDE_MATCHES = (0, 1, 1, 1, 1, 2, 2, 3, 4, 6, 8, 10, 14, 18, 20)
+# For a burst of filters. An event matches just one of them, in rotation.
+NARROW_NAMES = tuple(f"h{number:03}" for number in range(1, 131))
 # It stands for a hunt's scenario where only the settings matter.
 PLACEHOLDER = from_data(
     {
@@ -47,7 +49,7 @@ WIDE_FILTERS = from_data(
         "format": FORMAT,
         "name": "hunt",
         "network": {"brokers": ["b1"], "leaders": ["b1"]},
-        "filters": {name: {name: 1} for name in WIDE_NAMES},
+        "filters": {name: {name: 1} for name in WIDE_NAMES + NARROW_NAMES},
     },
     "hunt",
 ).filters
@@ -63,14 +65,15 @@ def attributes_of(event: str, filters: Collection[str] = ()) -> Attributes:
     number = int(event[1:])
     rng = Random(number)
     matched = sorted(rng.sample(WIDE_NAMES, rng.choice(WIDE_MATCHES)))
+    matched.append(NARROW_NAMES[(number - 1) % len(NARROW_NAMES)])
     wide = [(f, 1) for f in matched if f in filters]
     return (*PLACEHOLDER.events[(number - 1) % len(MATCHED)].attributes, *wide)
 
 
-def universe(brokers: int, subscribers: int, events: int, is_wide: bool = False) -> Scenario:
+def universe(brokers: int, subscribers: int, events: int, more_filters: int = 0) -> Scenario:
     """Return a scenario in which any broker can crash, and can be joined by any other node."""
     names = numbered("b", brokers)
-    filters = dict(FILTERS + WIDE_FILTERS if is_wide else FILTERS)
+    filters = dict(FILTERS + WIDE_FILTERS[:more_filters])
     # No budget moves publishers, so their moves are listed.
     visits = (
         ScenarioMove(f"{p}-{b}", "attach", publisher=p, to=b) for p in PUBLISHERS for b in names

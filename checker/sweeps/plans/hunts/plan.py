@@ -24,7 +24,7 @@ from typing import Any, Final
 from roamcheck import __version__
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.papers.coverage.substitution import require_unassigned
-from roamcheck.checker.papers.hunts.hunt import Hunt
+from roamcheck.checker.papers.hunts.hunt import Hunt, with_same_runs
 from roamcheck.checker.papers.hunts.pairs import MessageSize
 from roamcheck.checker.papers.hunts.system import load_hunt, require_base, review_mutants
 from roamcheck.checker.sweeps.jobs import Batch, Job, JobList, finding_key, signature
@@ -227,8 +227,9 @@ def plan_hunts(
     axes = replace(axes, protocols=load_protocols(axes.protocols))
     hunts: dict[str, Hunt] = {}
     names: list[JobRow] = []
-    for keywords, mutant in product(axes.combinations(), mutants or [None]):
-        hunt = load_hunt(mutant=mutant, **bounds, **keywords).hunt
+    choices = [*product(axes.combinations(), mutants or [None])]
+    loaded = [load_hunt(mutant=mutant, **bounds, **keywords).hunt for keywords, mutant in choices]
+    for (keywords, mutant), hunt in zip(choices, with_same_runs(loaded), strict=True):
         key = signature(config_to_json(hunt.config), mutant, hunt.settings(), __version__)
         if key not in hunts:
             hunts[key] = hunt

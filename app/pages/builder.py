@@ -56,8 +56,14 @@ class PagePresenter(ABC):
         self.violation_values = dict(trace.violation.values) if trace.violation else {}
 
     @cached_property
+    def critical_step(self) -> int | None:
+        return self.trace.critical_step(LazyGraph, MAX_CRITICAL_STATES, MAX_CPU_SECONDS)
+
+    @cached_property
     def folds(self) -> Sequence[Fold]:
-        return self.trace.system.presenter.natural_folds(self.trace)
+        step = self.critical_step
+        marked = self.trace if step is None else replace(self.trace, marked_step=step)
+        return marked.system.presenter.natural_folds(marked)
 
     @abstractmethod
     def captions(self, messages: list[TrackedMessage]) -> Captions: ...
@@ -109,7 +115,7 @@ def build_view(presenter: PagePresenter, next_steps: Sequence[TraceStep] | None)
     title, sentence, detail, setting = presenter.captions(messages)
     # The critical step is the first after which the violation is unavoidable.
     critical_row = None
-    critical_step = trace.critical_step(LazyGraph, MAX_CRITICAL_STATES, MAX_CPU_SECONDS)
+    critical_step = presenter.critical_step
     if critical_step is not None:
         critical_row = row_of(numbers, critical_step)
         detail += f" Unavoidable after step {critical_step}: {rows[critical_row].headline}."

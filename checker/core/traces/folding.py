@@ -14,15 +14,13 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import groupby, pairwise
 
-from roamcheck.checker.core.support.text import plural, wrap_words
+from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.failures import INDENT
 
-from .printing import Fold, numbers_of
+from .printing import MAX_ROWS, Fold, numbers_of, rows
 from .trace import Trace, TraceStep
 
-# In rows of 80 columns, whatever the terminal, so that everybody sees the same steps.
-MAX_ROWS = 100  # of a trace that is shown whole
-STEP_ROWS = 42  # of a folded one; its story, violation and closing block take up to 50 more
+STEP_ROWS = 42  # of a folded trace; its story, violation and closing block take up to 50 more
 RARE = 3  # steps of one shape, at most
 ROUTINE = 16  # headlines of one shape, at least; a few broadcasts are no repetition
 KEPT_LINES = 5  # at each end of a step
@@ -30,10 +28,6 @@ KEPT_WORDS = 24  # at each end of a line
 # A number that falls back to 0 or 1 counts as a word, so that the step in which it wraps is rare.
 # The stump of a word beside an ellipsis does not.
 WORD = re.compile(r"(?<!…)\b[^\W\d]+\b(?!…)|[+−]|→ \(?[01]\b")
-
-
-def rows(lines: Iterable[str]) -> int:
-    return sum(len(wrap_words(line, 80, INDENT)) for line in lines)
 
 
 def thinned(items: Iterable[str], kept: int, gap: str) -> list[str]:

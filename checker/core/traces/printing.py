@@ -6,7 +6,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from roamcheck.checker.core.support.text import escape_controls
+from roamcheck.checker.core.support.text import escape_controls, wrap_words
 from roamcheck.checker.core.verdicts.failures import (
     INDENT,
     Cause,
@@ -27,7 +27,13 @@ if TYPE_CHECKING:
     from .connection_events import End
     from .tracking import Decoded, TrackedMessage
 
+# In rows of 80 columns, whatever the terminal, so that everybody sees the same steps.
+MAX_ROWS = 100  # of a trace that is shown whole
 UNFOLDING = "roamcheck replay --to steps shows each step in full"
+
+
+def rows(lines: Iterable[str]) -> int:
+    return sum(len(wrap_words(line, 80, INDENT)) for line in lines)
 
 
 def numbers_of(run: Sequence[TraceStep]) -> range:

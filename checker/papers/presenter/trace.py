@@ -13,9 +13,9 @@ from roamcheck.checker.core.presenter.export import itf_value
 from roamcheck.checker.core.support.output import HandlerOutput
 from roamcheck.checker.core.support.text import wrap_lines
 from roamcheck.checker.core.traces.fates import DELIVERED, DROPPED, LOST
-from roamcheck.checker.core.traces.folding import MAX_ROWS, Folding, clipped_line, rows
+from roamcheck.checker.core.traces.folding import Folding, clipped_line
 from roamcheck.checker.core.traces.marks import property_places
-from roamcheck.checker.core.traces.printing import UNFOLDING, Fold, Presenter
+from roamcheck.checker.core.traces.printing import MAX_ROWS, UNFOLDING, Fold, Presenter, rows
 from roamcheck.checker.core.traces.trace import Trace, TraceStep, note_lines
 from roamcheck.checker.core.traces.tracking import TrackedMessage, track_messages
 from roamcheck.checker.core.verdicts.failures import INDENT

@@ -8,7 +8,7 @@ import pytest
 
 from roamcheck import check, load, replay
 from roamcheck.app.pages.export import view_of
-from roamcheck.checker.core.traces.folding import rows
+from roamcheck.checker.core.traces.printing import rows
 from roamcheck.checker.papers.presenter.brief import TOPICS
 from roamcheck.checker.papers.presenter.trace import executed_lines
 from roamcheck.nodes.violation import Violation

@@ -16,12 +16,14 @@ from itertools import product
 from types import FunctionType, SimpleNamespace
 from typing import Any, NamedTuple
 
-from roamcheck.nodes.analysis.origins import Origin, is_user_code, origin_of
+from roamcheck.nodes.analysis.origins import is_user_code
 from roamcheck.nodes.analysis.syntax_trees import Function, callable_name, parse_functions
 from roamcheck.nodes.class_node import Blueprint
-from roamcheck.nodes.guards.reachability import Scan, defaults
+from roamcheck.nodes.guards.reachability import defaults
 from roamcheck.nodes.guards.watches import read_cell
 from roamcheck.nodes.inspection import is_a, stored_attribute, tuple_fields
+
+from .screening import is_users, scan_of
 
 SETUP = ("__init__", "__post_init__", "start")
 COPIES = ("replace", "_replace", "evolve")  # their keywords assign to a frozen node
@@ -52,9 +54,7 @@ class Constants:
     def __init__(self, roots: Sequence[Any]) -> None:
         blueprints = [each for each in roots if is_a(each, Blueprint)]
         self.roots = [each.kind if is_a(each, Blueprint) else each for each in roots]
-        scan = Scan(is_harmless=lambda _: False, lazy_beyond=self.roots)
-        scan.add("", (*self.roots, *map(type, self.roots)))
-        scan.add("", [(each.args, each.kwargs) for each in blueprints])
+        scan = scan_of(roots)
         self.objects = [*scan.visited.values()]
         own = (each for each in scan.code.values() if is_users(each[1]))
         self.functions, _ = parse_functions(own)
@@ -179,12 +179,6 @@ class Constants:
             passed = bound(call, positional)
             arguments.append(Expression(passed[name], caller) if name in passed else omitted)
         return found + (arguments or [omitted])
-
-
-def is_users(namespace: Mapping[str, Any]) -> bool:
-    """The guards treat the base classes of `pubsub` as a user's code, but nobody can edit them."""
-    is_bundled = str(namespace.get("__name__")).startswith("roamcheck.")
-    return origin_of(namespace) is Origin.USER and not is_bundled
 
 
 def fields(holders: Sequence[Any], name: str) -> list[Any]:

@@ -6,7 +6,7 @@ expression reads. In doubt it counts as near, since the note that it is far must
 
 from __future__ import annotations
 
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Iterable, Iterator
 from math import inf
 from typing import Any
@@ -24,6 +24,8 @@ from .reading import Limit
 CONTAINERS = (list, tuple, set, frozenset, dict, deque)
 TEXTS = (str, bytes, bytearray)
 DEPTH = 3  # as in a table of rows, each with a queue
+# To look for an attribute searches the whole node. After so many tries, it must be a message's.
+MAX_MISSES = 200
 
 
 class Gauge:
@@ -33,6 +35,8 @@ class Gauge:
         self.limits = [limit for limit in limits if limit.attributes]
         self.seen: set[int] = set()  # some node has had one of their attributes
         self.near: set[int] = set()
+        self.found: set[tuple[type, str]] = set()
+        self.misses: Counter[tuple[type, str]] = Counter()
 
     def open_limits(self, kind: type) -> list[int]:
         """Return the limits of which a node of this class could show something new."""
@@ -47,9 +51,15 @@ class Gauge:
             limit = self.limits[index]
             total = 0.0  # the code may add its attributes up
             for name in limit.attributes:
+                key = type(node), name
+                if key not in self.found and self.misses[key] > MAX_MISSES:
+                    continue
                 if parts := [*named(node, name, DEPTH)]:
+                    self.found.add(key)
                     self.seen.add(index)
                     total += max(extent(part, limit.is_size, DEPTH) for part in parts)
+                else:
+                    self.misses[key] += 1
             # No state shows a number that has just wrapped, or a batch that has just been sent.
             if total >= limit.value - 1:
                 self.near.add(index)

@@ -11,14 +11,15 @@ from collections.abc import Iterable, Iterator, Sequence
 from types import FunctionType
 from typing import Any, NamedTuple
 
+from roamcheck.nodes.analysis.bytecode import global_names
 from roamcheck.nodes.analysis.origins import is_user_code, short_path
 from roamcheck.nodes.analysis.syntax_trees import Function
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.inspection import is_a
 
 from .constants import Constants, Expression, fields, last_name
+from .screening import LEAST_LIMIT
 
-LEAST_LIMIT = 3  # usual runs pass smaller numbers
 CAPACITIES = ("maxlen", "maxsize")
 # The result of these is as large as their arguments, or as the object that they belong to.
 WRAPPERS = ("len", "list", "tuple", "set", "frozenset", "dict", "sorted", "min", "max", "abs")
@@ -169,7 +170,9 @@ def attributes_read(constants: Constants, tree: ast.AST) -> Sequence[str]:
     for member in fields(constants.roots, tree.attr):
         function = member.fget if type(member) is property else member
         if type(function) is FunctionType:
-            return function.__code__.co_names
+            code = function.__code__
+            names = {*code.co_names} - {*global_names(code), *LOOKUPS}
+            return [name for name in names if not any(map(callable, fields(constants.roots, name)))]
     return (tree.attr,)
 
 

@@ -66,7 +66,7 @@ def machine_stamps(network: Network, classes: ClassNodes, is_read: bool) -> list
     functions, _ = parse_functions(node_code(code, kinds, guards.executed))
     # A message's class stamps it in these, which need not mean that any node makes one.
     stampers = [f for f in functions if STAMPER.search(f.code.co_qualname)]
-    stamps = [*reader.sources_read(f for f in functions if f not in stampers)]
+    stamps = reader.sources_read([f for f in functions if f not in stampers])
     is_read |= reader.reads_clock
     stamps += reader.sources_read(stampers)
     data = [(name, value) for name, value in given_data(network) if not is_harmless(name)]

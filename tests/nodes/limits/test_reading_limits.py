@@ -8,6 +8,7 @@ import pytest
 
 from roamcheck import Inject, Network, check, variant
 from roamcheck.nodes.limits.reading import limits_of_nodes
+from roamcheck.nodes.limits.screening import may_have_limits
 from roamcheck.spec.repaired import mftr_alg2_events as events
 
 MODEL = """
@@ -138,3 +139,8 @@ def test_a_check_of_a_variant_names_its_limit():
     protocol = variant("mft-pubsub-r", replace={events.on_pub: capped})
     result = check("client-then-broker", protocol=protocol)
     assert far_lines(result) == [capped.__code__.co_firstlineno + 1]
+
+
+def test_a_model_without_larger_numbers_skips_the_reader():
+    assert not may_have_limits([Mote(2)])
+    assert may_have_limits([Mote(3)])

@@ -50,6 +50,7 @@ FILES = {
     "sweep/5": "0.6.0/deviations/sweep.json",
     "sweep/6": "0.7.0/scopes/sweep.json",
     "sweep/7": "0400f56d/warned/sweep.json",
+    "sweep/8": "e5df41fe/bursts/sweep.json",
     "outcomes/1": "0.6.0/deviations/jobs/part-dcd90fea-f3ea-4995-a6df-343599f9d4ec.parquet",
     "outcomes/2": "0.7.0/outcomes.parquet",
     "grid/1": "b2185363/grid/grid.json",
@@ -142,6 +143,7 @@ REPORTED = {
     "sweep/4": "mft-pubsub 77 of 93",  # the lines of pseudocode that the hunt reached
     "sweep/5": "sold_once violated 11",
     "sweep/6": "neighbours_agree in n2-concurrent1. Shrunk to 2 nodes, 2 moves, 3 steps",
+    "sweep/8": "the limit 65,535",
 }
 
 

@@ -168,5 +168,5 @@ def judge_base(hunter: Hunter, run: BrokerRun, scenario: Scenario) -> BaseOutcom
     outcome = base_outcome(scenario, run.failure.property)
     if outcome in ("holds", "lacks"):
         return outcome
-    scripted = run_outcome(hunter, run, run.failure)
-    return "undecided" if outcome == "undecided" and scripted != "fails" else scripted
+    # A burst has too many schedules to search, but none of the others could change the blame.
+    return run_outcome(hunter, run, run.failure)

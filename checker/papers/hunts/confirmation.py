@@ -38,8 +38,8 @@ MAX_STATES = 5_000  # of a search; most shrunk scenarios have a few hundred
 CONTINUATIONS = 8  # random schedules after the last move
 MAX_CALM_STEPS = 500  # in each of them
 
-# The base "lacks" a property of the variant's own. It "survives" if it fails in the scenario, but
-# not under the schedule of the variant's failure.
+# The base "lacks" a property of the variant's own. It "survives" if it may fail in the scenario,
+# but not under the schedule of the variant's failure.
 BaseOutcome = Literal["holds", "lacks", "survives", "fails", "undecided"]
 
 

@@ -40,15 +40,15 @@ NEED_OWED_EVENT = ("delivered", "eventual-delivery")
 BASE_OUTCOMES = {
     "holds": "satisfies this property",
     "lacks": "has no such property",
-    "survives": "satisfies this property under this schedule, though not under all",
+    "survives": "satisfies this property under this schedule, though perhaps not under all",
     "fails": "fails too",
-    "undecided": "may fail too: its search hit a limit, or it could not finish this schedule",
+    "undecided": "may fail too: it could not finish this schedule",
 }
 # JSON has the texts above. These are for people.
 BLAME_TEXTS = {
     "holds": "satisfies this property in this scenario, so this is a regression",
     "lacks": "has no such property",
-    "survives": "survives this order of steps, so this is a regression; it fails in another order",
+    "survives": "survives this order of steps, so this is a regression; it may fail in another",
     "fails": "fails too",
     "undecided": BASE_OUTCOMES["undecided"],
 }

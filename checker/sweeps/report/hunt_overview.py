@@ -38,7 +38,7 @@ SHRUNK_NOTE = (
 BASE_EVIDENCE = {
     "holds": "satisfies this property in every schedule of that scenario",
     "lacks": "has no such property",
-    "survives": "survives this schedule, but fails in another of that scenario",
+    "survives": "survives this schedule, but may fail in another of that scenario",
     "undecided": "could not be checked in full in that scenario",
 }
 

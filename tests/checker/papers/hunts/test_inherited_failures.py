@@ -85,7 +85,7 @@ def test_sizes_and_lines_count_only_as_far_as_they_were_judged():
     for record in (hunt, swept):
         assert 256 < record["exercised"]["longest_queue"] < 400
         assert record["exercised"]["moves"] >= LONG_MOVES
-        assert [each["line"] for each in record["unreached"]] == [14]
+        assert [each["line"] for each in record["unreached"]] == [13, 14]  # the limit, and beyond
 
 
 def test_a_pass_without_a_judged_long_run_suggests_the_amended_readings():

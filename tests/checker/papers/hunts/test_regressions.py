@@ -8,7 +8,7 @@ import pytest
 from roamcheck import UsageError, native, search
 from roamcheck.app.testing.engines import RESULTS
 from roamcheck.checker.hunts.interface import SHRUNK_PER_KIND
-from roamcheck.checker.papers.hunts import confirmation
+from roamcheck.checker.papers.hunts import confirmation, findings
 from roamcheck.checker.sweeps.stores.parquet import read_rows
 from support.commands import roamcheck as command
 from support.contract import MUTANT
@@ -111,7 +111,7 @@ def beside_variants(tmp_path, monkeypatch):
 
 @pytest.fixture
 def undecided_base(monkeypatch):
-    monkeypatch.setattr(confirmation, "MAX_STATES", 2)
+    monkeypatch.setattr(findings, "judge_base", lambda *_: "undecided")
 
 
 def run(line):
@@ -185,6 +185,13 @@ def test_a_mutant_is_compared_with_the_unchanged_protocol():
     assert [finding.blame for finding in result.findings] == ["own"]
 
 
+@pytest.mark.in_ci
+def test_a_scenario_with_too_many_schedules_is_still_a_regression(monkeypatch):
+    monkeypatch.setattr(confirmation, "MAX_STATES", 2)
+    result = search(**LOST, seed=4, examples=1, regressions=True)
+    assert (result.exit_code, result.findings[0].base) == (1, "survives")
+
+
 @pytest.mark.usefixtures("undecided_base")
 def test_an_undecided_base_is_listed_but_decides_nothing():
     code, record = run(
@@ -197,12 +204,12 @@ def test_an_undecided_base_is_listed_but_decides_nothing():
 
 
 @pytest.mark.parametrize("assertion", ["no_regressions", "holds"])
-@pytest.mark.parametrize(("max_states", "words"), [(5_000, "satisfies"), (2, "may fail too")])
+@pytest.mark.parametrize(("base", "words"), [("holds", "satisfies"), ("undecided", "may fail too")])
 def test_the_gate_fails_unless_the_base_fails_too(
-    roamcheck, pytestconfig, monkeypatch, assertion, max_states, words
+    roamcheck, pytestconfig, monkeypatch, assertion, base, words
 ):
-    monkeypatch.setattr(confirmation, "MAX_STATES", max_states)
-    monkeypatch.setitem(pytestconfig.stash, RESULTS, {})  # whose keys know nothing of that limit
+    monkeypatch.setattr(findings, "judge_base", lambda *_: base)
+    monkeypatch.setitem(pytestconfig.stash, RESULTS, {})  # whose keys know nothing of that patch
     answer = roamcheck(**LOST, seed=4, examples=1, regressions=True)
     with pytest.raises(pytest.fail.Exception, match=f"base +mft-pubsub {words}"):
         getattr(answer, assertion)()
@@ -250,11 +257,12 @@ def test_the_rows_of_a_sweep_say_whose_fault_a_finding_is():
 
 
 @pytest.mark.parametrize(
-    ("variant", "max_states", "code", "blames"),
-    [("dropping", 5_000, 1, {"own"}), ("dropping", 2, 3, {"undecided"}), ("same", 5_000, 3, set())],
+    ("variant", "code", "blames"),
+    [("dropping", 1, {"own"}), ("dropping", 3, {"undecided"}), ("same", 3, set())],
 )
-def test_a_sweep_shrinks_only_regressions(monkeypatch, variant, max_states, code, blames):
-    monkeypatch.setattr(confirmation, "MAX_STATES", max_states)
+def test_a_sweep_shrinks_only_regressions(request, variant, code, blames):
+    if "undecided" in blames:
+        request.getfixturevalue("undecided_base")
     actual, record = run(f"{SWEEP} --protocol mine.py:{variant} --regressions")
     [hunt] = record["hunts"]
     assert (actual, {finding["blame"] for finding in hunt["findings"]}) == (code, blames)

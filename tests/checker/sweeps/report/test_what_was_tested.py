@@ -65,7 +65,7 @@ def agreed(folder, moves, seeds, says):
 @needs_tracer
 def test_unreached_lines_are_a_note(tmp_path):
     code, record = agreed(tmp_path, moves=8, seeds=12, says="spill.py:15")
-    assert (code, [each["line"] for each in record["unreached"]]) == (0, [10, 15])
+    assert (code, [each["line"] for each in record["unreached"]]) == (0, [9, 14, 10, 15])
     assert 0 < record["judged_runs"]["delivered"] < record["judged_runs"]["arrow"]
     sizes = record["exercised"]
     assert 0 < sizes["longest_queue"] <= sizes["events"] <= 8 <= sizes["moves"]

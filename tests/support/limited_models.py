@@ -72,7 +72,7 @@ class LeakedSessions(Broker):
 
     def admit(self, subscriber, filters):
         self.sessions += 1
-        if self.sessions <= 20 or self.is_fixed:
+        if self.sessions <= 5 or self.is_fixed:
             super().admit(subscriber, filters)
 
 

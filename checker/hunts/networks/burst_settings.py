@@ -27,6 +27,7 @@ from .settings import NetworkHunt
 
 MAX_BURST_NODES = 12  # if even the smallest graph is larger, a burst would take all steps
 MAX_CROWD_LIMIT = 32  # each subscriber makes every step slower
+CHEAP = 100  # the largest limit that any burst may take
 CROWD_MARGIN = 2  # `len(table) > LIMIT` lets one more in
 EXACT_LAPS = 3  # one lap of the patterns in so many ends exactly at a limit
 SPARE_MOVES = 8  # for those that follow a burst
@@ -59,11 +60,19 @@ class BurstSettings:
         if isinstance(turn, str):
             values = crowd_limits(self.limits)  # to pass the largest is to pass all
             return self.crowd(turn, rng.choice(values) if is_exact else values[-1] + CROWD_MARGIN)
-        limit = bursts.draw_limit(self.limits, rng)
+        limit = self.draw_limit(lap, rng)
         length = limit if is_exact else bursts.draw_length(limit, rng)
         if turn is Pattern.CYCLE:  # it rests after each repetition, so every length is judged
             length = max(length, limit + 2)
         return Burst(turn, length, dict.fromkeys(self.budgets, budget_for(limit)))
+
+    def draw_limit(self, lap: int, rng: Random) -> int:
+        """A long burst costs as much as dozens of usual runs, so only every other lap has them."""
+        if lap % 2:
+            return bursts.draw_limit([each for each in self.limits if each.value <= CHEAP], rng)
+        bounds = bursts.tried_values(each for each in self.limits if each.is_bound)
+        large = [value for value in bounds if value > CHEAP]
+        return rng.choice(large) if large else bursts.draw_limit(self.limits, rng)
 
     def crowd(self, name: str, size: int) -> Burst:
         bounds = dict.fromkeys(self.budgets, size + SPARE_MOVES)

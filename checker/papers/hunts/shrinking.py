@@ -15,11 +15,18 @@ from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import combinations, pairwise
+from math import inf
 from operator import indexOf
 from random import Random
 from typing import NamedTuple, TypeVar
 
-from roamcheck.checker.core.support.halving import blocks
+from roamcheck.checker.core.support.halving import (
+    BURST_COST,
+    MIN_REPEATS,
+    blocks,
+    distinct_blocks,
+    repeated,
+)
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.core.support.winding_up import shrinking
 from roamcheck.spec.messages import Frame
@@ -34,6 +41,7 @@ STEP_BUDGET = 300_000  # per run; only a failure that needs a large network uses
 # all edits together would use up any budget. A run of 30 moves has fewer, even with its returns.
 LONG = 64
 LONG_STEP_BUDGET = 150_000
+SUBSCRIBERS_PER_STEP = 4  # that are charged as one more step
 RANDOM_SCHEDULES = 4  # per candidate, once nothing else makes progress
 RANDOM_STEP_BUDGET = 6_000
 DELAYS = (0, 0, 1, 2, 4, 30, 30)  # steps before a move: it comes at once, soon, or at rest
@@ -248,6 +256,21 @@ class Shrinker:
         self.budget = remaining
         self.apply((fewer_races, fewer_steps, *SCENARIO_EDITS))
 
+    def has_burst(self) -> bool:
+        """Return whether `best` repeats a move or has a crowd, as a variant's limit may need."""
+        if self.hunter.hunt.config.variant is None:
+            return False
+        if len(self.best.setup.subscribers) >= MIN_REPEATS:
+            return True
+        return bool(repeated(self.best.steps[k].step[0] for k in self.best.choices()))
+
+    def cuts(
+        self, positions: Callable[[], list[int]], sampled_above: float = inf
+    ) -> Iterator[Sequence[int]]:
+        if self.has_burst() and not self.best.is_long():
+            return distinct_blocks(positions, lambda k: self.best.steps[k].step[0])
+        return blocks(positions, sampled_above)
+
     def apply(self, edits: Sequence[Edit]) -> None:
         """Repeat the edits until none helps, or the budget is spent."""
         previous = None
@@ -271,7 +294,9 @@ class Shrinker:
         """A remembered attempt is charged again, so the memory has no effect on the result."""
         check_interrupt()
         attempt = self.remembered(script) if random is None else self.execute(script, random)
-        self.budget -= attempt.cost
+        # In a crowd, each step also walks a long table.
+        crowding = len(script.setup.subscribers) // SUBSCRIBERS_PER_STEP
+        self.budget -= attempt.cost * (BURST_COST + crowding if self.has_burst() else 1)
         return attempt.found
 
     def remembered(self, script: Script) -> Attempt:
@@ -322,12 +347,13 @@ Edit = Callable[[Shrinker], Iterator[Script]]
 
 
 def fewer_subscribers(shrinker: Shrinker) -> Iterator[Script]:
-    for block in blocks(lambda: [*shrinker.best.setup.subscribers]):
+    sampled_above = MIN_REPEATS if shrinker.has_burst() else inf
+    for block in blocks(lambda: [*shrinker.best.setup.subscribers], sampled_above):
         yield without_subscribers(shrinker.best, block)
 
 
 def fewer_choices(shrinker: Shrinker) -> Iterator[Script]:
-    for block in blocks(lambda: shrinker.best.choices(), sampled_above=LONG):
+    for block in shrinker.cuts(lambda: shrinker.best.choices(), sampled_above=LONG):
         yield shrinker.best.without(block)
 
 
@@ -355,7 +381,10 @@ def fewer_kinds(shrinker: Shrinker) -> Iterator[Script]:
 def fewer_pairs(shrinker: Shrinker) -> Iterator[Script]:
     """Drop two moves of one node, of which the second may undo the first."""
     script = shrinker.best
-    for pair in combinations(script.choices(), 2):
+    choices = script.choices()
+    if shrinker.has_burst():  # its pairs are many, and its last ones stand for all
+        choices = choices[-MIN_REPEATS:]
+    for pair in combinations(choices, 2):
         first, second = (script.steps[k].step for k in pair)
         if shrinker.best is script and first[0] != second[0] and second[1] in first:
             yield script.without(pair)
@@ -388,7 +417,7 @@ def fewer_brokers(shrinker: Shrinker) -> Iterator[Script]:
 
 def later_starts(shrinker: Shrinker) -> Iterator[Script]:
     """Start where some moves would lead, instead of making them."""
-    for block in blocks(lambda: shrinker.best.choices()):
+    for block in shrinker.cuts(lambda: shrinker.best.choices()):
         script = shrinker.best
         setup = script.setup
         dropped = [*block]
@@ -444,7 +473,7 @@ def fewer_races(shrinker: Shrinker) -> Iterator[Script]:
         steps = shrinker.best.steps
         return [k for k, each in enumerate(steps) if is_move(each.step) and not each.at_rest]
 
-    for block in blocks(racing, sampled_above=0 if shrinker.best.is_long() else LONG):
+    for block in shrinker.cuts(racing, sampled_above=0 if shrinker.best.is_long() else LONG):
         steps = [*shrinker.best.steps]
         for k in block:
             steps[k] = steps[k]._replace(at_rest=True)

@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import count
 from typing import NamedTuple, Protocol
 
-from roamcheck.checker.core.support.halving import blocks
+from roamcheck.checker.core.support.halving import BURST_COST, blocks, distinct_blocks, repeated
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.core.support.winding_up import shrinking
 from roamcheck.checker.graphs.adjacency import Graph, Link, editable, links_of, literal
@@ -124,7 +124,20 @@ class Shrinker:
         return len(self.best.graph) <= self.enough_nodes
 
     def cost(self, run: FastRun) -> int:
-        return run.length // self.discount + NODE_COST * len(run.graph)
+        steps = run.length // self.discount + NODE_COST * len(run.graph)
+        return BURST_COST * steps if self.has_burst() else steps
+
+    def has_burst(self) -> bool:
+        """Return whether `best` is long for its repeated moves, and not for its many nodes."""
+        kinds = ((move.action, move.detail) for move in self.best.moves)
+        return len(self.best.graph) <= SMALL and bool(repeated(kinds))
+
+    def cuts(self, positions: Callable[[], list[int]]) -> Iterator[Sequence[int]]:
+        def kind_of(position: int) -> tuple[str, str]:
+            step = self.best.steps[position]
+            return step.action, step.detail if step.is_move else ""
+
+        return distinct_blocks(positions, kind_of) if self.has_burst() else blocks(positions)
 
     def importance(self) -> dict[str, int]:
         """The failure most likely depends on the nodes of the last steps."""
@@ -140,9 +153,11 @@ class Shrinker:
         while True:
             self.apply(NETWORK_EDITS)
             before = self.best
-            schedules = self.schedules if len(before.graph) <= SMALL else 1
+            schedules = self.schedules if len(before.graph) <= SMALL and not self.has_burst() else 1
             for edit in NETWORK_EDITS:
-                self.try_edit(edit, schedules)
+                # A cut of a burst mostly passes because it stays below the limit, in any schedule.
+                if edit is not drop_moves or not self.has_burst():
+                    self.try_edit(edit, schedules)
             if run_size(self.best)[:-1] == run_size(before)[:-1]:
                 return
 
@@ -253,7 +268,7 @@ def drop_links(shrinker: Shrinker) -> Iterator[Script]:
 
 def drop_moves(shrinker: Shrinker) -> Iterator[Script]:
     """Drop some moves, or start with the links that they would leave."""
-    for block in blocks(shrinker.move_positions):
+    for block in shrinker.cuts(shrinker.move_positions):
         run = shrinker.best
         script = shrinker.without(block)
         yield script
@@ -305,7 +320,7 @@ def fewer_steps(shrinker: Shrinker) -> Iterator[Script]:
     def positions() -> list[int]:
         return [k for k, step in enumerate(shrinker.steps) if not step.is_move]
 
-    return map(shrinker.without, blocks(positions))
+    return map(shrinker.without, shrinker.cuts(positions))
 
 
 NETWORK_EDITS: tuple[Edit, ...] = (delete_nodes, drop_moves, contract_links, drop_links)

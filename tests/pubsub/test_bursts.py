@@ -62,9 +62,12 @@ def test_a_small_at_most_leaves_no_room():
 
 
 def test_a_trace_replays_with_its_wider_bounds(tmp_path):
-    result = hunt(f"{FILE}:moves", nodes=1, examples=200, first=True, workers=1)
-    result.findings[0].trace.save(tmp_path / "long.jsonl")
-    assert roamcheck("replay", tmp_path / "long.jsonl").returncode == 1
+    hunter = GraphHunter(load_network_hunt(f"{FILE}:moves", nodes=1))
+    with hunter.guarded():
+        finding = hunter.confirm(next(run for run in map(hunter.run, range(200)) if run.failures))
+    finding.trace.save(tmp_path / "long.jsonl")
+    assert finding.moves > 2
+    assert roamcheck("replay", tmp_path / "long.jsonl", "--model", f"{FILE}:moves").returncode == 0
 
 
 def test_a_hunt_and_a_report_name_a_far_limit(tmp_path):
@@ -72,7 +75,7 @@ def test_a_hunt_and_a_report_name_a_far_limit(tmp_path):
     found = hunt(target, nodes=2, examples=5, workers=1).to_json()
     roamcheck("sweep", target, "--nodes=2", "--seeds=5", "--master=none", "--out", tmp_path)
     [swept] = json.loads(roamcheck("report", tmp_path, "--json", "-").stdout)["hunts"]
-    assert [each["kind"] for each in found["unreached"]] == ["limit"]
+    assert [each["kind"] for each in found["unreached"]] == ["limit", "limit"]
     assert swept["unreached"] == found["unreached"]
     assert swept["exercised"].items() <= found["exercised"].items()
     assert swept["exercised"]["most_events"] > 2

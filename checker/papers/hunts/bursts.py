@@ -11,7 +11,7 @@ from dataclasses import replace
 from random import Random
 from typing import Literal, NamedTuple
 
-from roamcheck.checker.hunts.bursts import USUAL_LIMITS, draw_length, draw_limit
+from roamcheck.checker.hunts.bursts import draw_length, draw_limit
 from roamcheck.spec.messages import BrokerId
 
 from .drawing import Driver, draw_setup
@@ -53,6 +53,7 @@ PATTERNS = (
     Pattern(("unsubscribe",)),
 )
 FULL_WIDTH_SHARE = 0.7  # of the crowds and sets of filters pass every limit, since they are few
+LONG_BURST = 66  # a longer one is kept cheap: it has one kind of move, and the fewest nodes
 ENOUGH_MOVES = 50  # a run starts no further burst after so many
 RACES = ((), (), ("link-down",), ("client-move",), ("any",), ("any",) * 4)
 WANTED = FILTER_NAMES[0]  # the events of a burst all match it, so that a queue grows with each
@@ -71,7 +72,9 @@ def patterns_of(hunt: Hunt) -> list[Pattern]:
 def draw_burst(hunt: Hunt, pattern: Pattern, rng: Random) -> Burst:
     limits = hunt.burst_limits or ()
     if pattern.kinds not in (CROWD, FILTERS):
-        return Burst(pattern, draw_length(draw_limit(limits, rng), rng))
+        length = draw_length(draw_limit(limits, rng), rng)
+        # Several kinds take several times as long.
+        return Burst(pattern, min(length, LONG_BURST) if pattern.kinds[1:] else length)
     most = hunt.most_subscribers if pattern.kinds == CROWD else hunt.burst_width
     if rng.random() < FULL_WIDTH_SHARE:
         return Burst(pattern, min(most, hunt.burst_width))
@@ -84,8 +87,7 @@ def first_burst(hunt: Hunt, seed: int, rng: Random) -> tuple[Burst, Setup]:
     patterns = patterns_of(hunt)
     burst = draw_burst(hunt, patterns[seed // hunt.burst_period % len(patterns)], rng)
     kinds = burst.pattern.kinds
-    # The length multiplies what each further node costs.
-    choices = 1 if burst.length > 2 * USUAL_LIMITS[-1] else 2
+    choices = 1 if burst.length > LONG_BURST else 2
     least = min(3 if kinds == ("migrate",) else 2, hunt.brokers[-1])
     brokers = range(max(least, hunt.brokers[0]), hunt.brokers.stop)[:choices]
     counts = hunt.subscribers or range(1, hunt.most_subscribers + 1)
@@ -231,8 +233,8 @@ class BurstDriver(Driver):
 
     def rejoin(self) -> None:
         self.work()  # a link comes up only when both ends have noticed that it was down
-        overlay = self.network.overlay
-        if len(overlay.component(self.brokers[0])) < len(self.brokers) and self.attempt("merge"):
+        tree = self.network.overlay.component(BrokerId(self.brokers[0]))
+        if len(tree) < len(self.brokers) and self.attempt("merge"):
             self.rejoin()
 
     def mend(self) -> None:

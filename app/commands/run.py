@@ -35,6 +35,7 @@ from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.verdict import ExitCode, Holds, Verdict, Violated
 from roamcheck.checker.logs.marker import add_marker, reject_newer_log
 from roamcheck.checker.logs.validation import Conformance, ValidationResult, validate_logs
+from roamcheck.checker.probability.rates import parse_rate
 from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.nodes.analysis.origins import is_source_name
 from roamcheck.nodes.errors import HandlerError, ModelError, RoamcheckError
@@ -208,7 +209,7 @@ def report_failed_start(
 def parse_timing(
     system: System, spread: Span | None, faults: Mapping[str, str], time_limit: float
 ) -> RunTiming:
-    """Return the timing that `--spread`, `--fault` and `--for` specify. Raises ModelError.
+    """Return the timing that `--spread`, `--fault` and `--for` specify. Raises RoamcheckError.
 
     `spread` is the range of the pause between moves, in seconds. `faults` maps the name of each
     `--fault` to its unparsed value.
@@ -218,19 +219,16 @@ def parse_timing(
         if fault not in FAULTS:
             known = ", ".join(f"{name}={example}" for name, example in FAULTS.items())
             raise ModelError(f"--fault {fault}: unknown fault; expected one of {known}")
+        if fault == "loss":
+            values[fault] = parse_rate(value, f"--fault loss={value}")
+            continue
         try:
-            values[fault] = (
-                float(value)
-                if fault == "loss"
-                else upper_bound(f"--fault {fault}", Seconds().convert(value, None, None))
-            )
+            values[fault] = upper_bound(f"--fault {fault}", Seconds().convert(value, None, None))
         except (ValueError, click.BadParameter):
             raise ModelError(
                 f"--fault {fault}={value}: expected e.g. {fault}={FAULTS[fault]}"
             ) from None
     loss = values.get("loss", 0.0)
-    if not 0 <= loss <= 1:
-        raise ModelError(f"--fault loss must be between 0 and 1, got {faults['loss']}")
     if loss and not system.deployment.tolerates_loss:
         raise ModelError(
             "--fault loss: the model allows no losses; add --reading acknowledged-links=on, which"

@@ -27,6 +27,7 @@ from roamcheck.checker.core.storage.files import require_writable_folder
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.ending import Command
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.probability.rates import parse_rate
 from roamcheck.checker.questions.question import OfModel
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.simulator.radio.parameters import CONFIGURATIONS
@@ -103,9 +104,9 @@ RADIO_OPTIONS = {
 )
 @click.option(
     "--loss",
-    type=click.FloatRange(0, 1),
+    callback=lambda _context, _param, text: parse_rate(text, f"--loss {text!r}"),
     metavar="P",
-    default=DEFAULT_TIMING.loss,
+    default="0",
     show_default=True,
     help="The probability of losing a message, if the model allows losses.",
 )

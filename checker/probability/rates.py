@@ -28,7 +28,7 @@ def parse_losses(arguments: Iterable[str]) -> list[Loss]:
             name, equals, text = item.rpartition("=")
             if equals:
                 key = parse_key(name, argument)
-            rates.setdefault(key, []).append(parse_rate(text, argument))
+            rates.setdefault(key, []).append(parse_rate(text, f"--loss {argument!r}"))
     keyed = {key: dict.fromkeys(values) for key, values in rates.items() if key is not None}
     if not keyed:
         return [*dict.fromkeys(rates.get(None, ()))]
@@ -46,16 +46,20 @@ def parse_key(text: str, argument: str) -> Key:
     raise UsageError(f"--loss {argument!r}: expected a key such as phone or 'ap->phone'")
 
 
-def parse_rate(text: str, argument: str) -> float:
+def parse_rate(text: str, option: str) -> float:
+    """Return the rate that is written as 0.2 or as 20%. Raises UsageError, which cites `option`."""
+    text = text.strip()
     try:
-        rate = float(text)
-        if 0 < rate <= 1 or (rate == 0 and not Decimal(text)):  # 1e-400 must not become 0
+        number = Decimal(text.removesuffix("%"))
+        # As floats, 0.7 / 100 and 0.007 differ, so a sweep would take them for two rates.
+        rate = float(number / 100 if text.endswith("%") else number)
+        if 0 < rate <= 1 or not number:  # 1e-400 must not become 0
             return abs(rate)  # not -0.0
     except (ValueError, ArithmeticError):
         pass
     # A shell reads the rest of an unquoted a->b=0.01 as a redirection.
-    hint = "; put quotes around a key with ->" if text.endswith("-") else ", such as 0.01"
-    raise UsageError(f"--loss {argument!r}: expected a rate from 0 to 1{hint}")
+    hint = "; put quotes around a key with ->" if text.endswith("-") else ", such as 0.2 or 20%"
+    raise UsageError(f"{option}: expected a rate from 0 to 1{hint}")
 
 
 def rates_by_label(loss: Loss) -> dict[str, float]:

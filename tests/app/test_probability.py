@@ -98,7 +98,7 @@ def test_exit_code_compares_max_with_the_limit(line, code, text):
 @pytest.mark.parametrize(
     ("line", "text"),
     [
-        *((f"--loss {rate}", "expected a rate") for rate in ("2", "nan", "1%", "0.1,", "1e-400")),
+        *((f"--loss {rate}", "expected a rate") for rate in ("2", "nan", "101%", "0.1,", "1e-400")),
         ("--loss relay-", "put quotes"),
         ("--loss =0.1", "expected a key"),
         ("--loss 0.1 --loss relay=0.1", "every rate a key"),

@@ -144,10 +144,9 @@ def tested_facts(verdict: HuntsVerdict, number: int) -> Iterator[Fact]:
         yield Fact("judged", f"{', '.join(names)} in only {runs:,} of {evidence.runs:,} runs")
     if evidence.size and not counts.has_violation:
         yield Fact("exercised", evidence.size.describe())
-    if evidence.peaks:
-        # Where both this configuration and the sweep have failed, the peaks qualify no claim.
-        if not (counts.has_violation and counts.cut_short[number]):
-            yield Fact("exercised", evidence.peaks.describe())
+    # Where both this configuration and the sweep have failed, the peaks qualify no claim.
+    if evidence.peaks and not (counts.has_violation and counts.cut_short[number]):
+        yield Fact("exercised", evidence.peaks.describe())
         if misses_long_runs(entry["settings"], evidence.peaks.moves):
             note = long_run_note(entry["base"], entry["reading_values"], counts.inherited[number])
             yield Fact("untested", note)

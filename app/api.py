@@ -227,7 +227,8 @@ def simulate(
     )
     # A loss rate was given for a model that cannot lose messages, so the counts would mislead.
     if result.unused_option is not None:
-        raise UsageError(result.unused_option)
+        remedy = 'load it with losses=N, and a scenario also with assumptions={"radio": "silent"}'
+        raise UsageError(f"{result.unused_option}; {remedy}")
     return result
 
 

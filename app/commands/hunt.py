@@ -10,7 +10,7 @@ import click
 
 from roamcheck.app import report
 from roamcheck.app.flags import QuestionCommand, ask
-from roamcheck.app.next_steps import again
+from roamcheck.app.next_steps import again, given_words
 from roamcheck.app.options import debug_option
 from roamcheck.app.results import Reporter
 from roamcheck.checker.core.results.result import Result
@@ -19,6 +19,7 @@ from roamcheck.checker.core.verdicts.ending import Command
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
 from roamcheck.checker.questions.samples import AnyHunt, GraphHunt, Sample
+from roamcheck.nodes.errors import UsageError
 
 PROGRESS_WIDTH = 66  # 80 columns, less the spinner and the elapsed time
 LOG_WIDTH = 80
@@ -31,8 +32,9 @@ LOG_WIDTH = 80
     epilog="Example: roamcheck hunt routing.py --seconds 60",
 )
 @click.argument("models", nargs=-1, metavar="[MODEL…]")
+@click.option("--loss", hidden=True, multiple=True)  # only to say where a rate belongs
 @debug_option
-def hunt(models: tuple[str, ...], **flags: Any) -> None:
+def hunt(models: tuple[str, ...], loss: tuple[str, ...], **flags: Any) -> None:
     """Run a protocol on many random networks, and shrink each failure.
 
     MODEL is FILE.py[:NAME] or package.module:NAME. Each run passes its function another `graph`, as
@@ -43,10 +45,27 @@ def hunt(models: tuple[str, ...], **flags: Any) -> None:
     Exit code: 0 no run failed, 1 a property is violated, 2 bad input, 3 undecided or not passed by
     --strict, 4 a trace does not replay, 130 interrupted.
     """
+    if loss:
+        advice = advice_on_rates(models, flags)
+        raise UsageError(f"--loss is a rate, but a hunt takes a number of --losses; {advice}")
     question = ask("hunt", models, flags)
     assert isinstance(question, AnyHunt)
     reporter = Reporter(question.json, question.traces, question.tell)
     sys.exit(reporter.answer_each(question, partial(hunt_target, reporter)))
+
+
+def advice_on_rates(models: tuple[str, ...], flags: dict[str, Any]) -> str:
+    """Return what to run in place of `hunt --loss`, for the same model or protocol."""
+    if models:
+        # Only a hunt is sure to work: `graph` may have no default, and `simulate` refuses programs.
+        words = [*models, *given_words("params", "nodes", "graph"), "--losses", "3"]
+        return f"`probability` takes a rate, or run: {Command.of('hunt', *words).line}"
+    words = given_words("brokers") or ["--brokers", "8"]
+    words += given_words("protocol", "readings", "reading", "subscribers", "loss")
+    if (flags["radio"] or "").startswith("detected"):  # without its budget; silent is the default
+        words += ["--radio", "detected"]
+    command = Command.of("sweep", *words, "--master", "none", "--out", "loss.d")
+    return f"to measure delivery at a rate, run: {command.line}"
 
 
 def hunt_target(reporter: Reporter, question: AnyHunt) -> ExitCode:

@@ -22,11 +22,18 @@ from roamcheck.app.options import (
 )
 from roamcheck.app.results import DEFAULT_FOLDER
 from roamcheck.app.sampling_options import SEED, Seconds, format_span
-from roamcheck.app.simulation import COLUMNS, SimulationResult, simulate_system
+from roamcheck.app.simulation import (
+    COLUMNS,
+    NO_LOSSES,
+    SimulationResult,
+    simulate_system,
+)
 from roamcheck.checker.core.storage.files import require_writable_folder
+from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.ending import Command
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.probability.rates import parse_rate
 from roamcheck.checker.questions.question import OfModel
 from roamcheck.nodes.errors import RoamcheckError
@@ -44,9 +51,10 @@ from .papers.radio_simulation import (
 
 DEFAULT_TIMING = Timing()
 DEFAULT_RUNS = 200
+AMPLE_LOSSES = 1000  # a rate stops once the budget is spent, so advise one that outlasts a run
 RADIO_OPTIONS = {
     *("name", "given", "runs", "seed", "json_to", "log"),
-    *("speed", "mutant", "protocol", "readings", "reading"),
+    *("speed", "loss", "mutant", "protocol", "readings", "reading"),
 }
 
 
@@ -108,7 +116,8 @@ RADIO_OPTIONS = {
     metavar="P",
     default="0",
     show_default=True,
-    help="The probability of losing a message, if the model allows losses.",
+    help="The probability of losing a message, as 0.2 or 20%, if the model allows losses. For C2"
+    " to C32, that of losing a frame, which the link layer may retry.",
 )
 @click.option(
     "--seconds",
@@ -171,8 +180,9 @@ def simulate(
             label = options["readings"] or ""
             readings = parse_assignments(options["reading"], "--reading")
             params = parse_assignments(given, "--set")
-            if "speed" in params:
-                warn_unused(["speed"], "with --set speed")
+            for option in ("speed", "loss"):
+                if option in params:
+                    warn_unused([option], f"with --set {option}")
             speed_text = params.get("speed", f"{2.0 if speed is None else speed:g}")
             config = parse_config(
                 name,
@@ -180,7 +190,7 @@ def simulate(
                 protocol=protocol,
                 readings=label,
                 reading=readings,
-                overrides=params,
+                overrides={"loss": str(loss), **params},
                 mutant=mutant,
             )
             warn_about_parameters(params)
@@ -220,8 +230,14 @@ def simulate(
             ending = None if lines.quiet else result.ending(is_command=True)
     except RoamcheckError as error:
         sys.exit(refuse_target(name, error, lines))
-    for warning in filter(None, (result.unused_option, *(each.shown for each in result.warnings))):
-        report.warn(f"warning: {system.name}: {warning}")
+    lossy = lossy_command(result, options["losses"])
+    if lossy is not None:
+        report.warn(f"warning: {system.name}: {NO_LOSSES}; run:")
+        click.echo(f"  {escape_controls(lossy.line)}", err=True)  # unwrapped, for pasting
+    elif result.unused_option:
+        report.warn(f"warning: {system.name}: {NO_LOSSES}")
+    for warning in result.warnings:
+        report.warn(f"warning: {system.name}: {warning.shown}")
     lines.add(result.to_json(paths))
     lines.close()
     if result.interrupted:
@@ -232,8 +248,22 @@ def simulate(
         if failure is not None:
             text = failure.text(report.is_verbose())
             report.prose(f"\n{NO_EXCEPTION}: a counterexample, {failure.length} steps\n{text}")
-        report.print_ending(ending.adding(commands=[next_command(name, result, paths)]))
+        report.print_ending(ending.adding(commands=[lossy or next_command(name, result, paths)]))
     sys.exit(result.exit_code)
+
+
+def lossy_command(result: SimulationResult, given_budget: int | None) -> Command | None:
+    """Return the command in which the rate takes effect, if the model's settings rule loss out."""
+    options = []
+    has_budget = result.unused_option is None
+    if isinstance(result.system, ScenarioSystem):
+        config = result.system.config
+        has_budget = config.scenario.free.losses > 0
+        if config.assume.radio == "reliable":
+            options += ["--radio", "silent"]
+    if not has_budget and not given_budget:
+        options += ["--losses", str(AMPLE_LOSSES)]
+    return again(*options, purpose="to lose messages") if options and result.timing.loss else None
 
 
 def next_command(target: str, result: SimulationResult, paths: dict[str, Path]) -> Command:
@@ -243,7 +273,10 @@ def next_command(target: str, result: SimulationResult, paths: dict[str, Path]) 
         return replay_command(paths[violated], system)
     if violated is not None and system.trace_files.stem is not None:
         return again("--traces", DEFAULT_FOLDER, purpose="to save a failing run for replay")
-    flags = given_words("given", "world", "losses", "mutant", *CONFIG)
+    budget = given_words("losses")
+    if budget == ["--losses", str(AMPLE_LOSSES)]:  # a search with so many might never end
+        budget = ["--losses", "1"]
+    flags = [*given_words("given", "world", "mutant", *CONFIG), *budget]
     return Command.of("check", target, *flags, purpose="to try every order of steps")
 
 

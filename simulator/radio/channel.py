@@ -161,6 +161,9 @@ class RadioChannel:
             self.busy[sender] = False
         self.on_transmitted(transmission.frame)
         for receiver, log_probability in transmission.log_probability.items():
+            # A rate of 0 draws no random number, so that each seed keeps its run.
+            if self.world.loss and self.rng.random() < self.world.loss:
+                continue
             # The logarithm 0 means certain reception, which needs no random number.
             if log_probability == 0.0 or self.rng.random() < exp(log_probability):
                 self.on_received(receiver, transmission.frame)

@@ -48,9 +48,9 @@ class Metrics:
         """The papers' delivery rate: the fraction of the expected events that were received.
 
         Publish/subscribe expects only the events that reached a broker that knew the subscriber,
-        and AODV all of them. Use `overall_rate` to compare protocols.
+        and AODV all of them. Use `overall_rate` to compare protocols. A rate of no events is NaN.
         """
-        return self.received / self.to_receive if self.to_receive else 1.0
+        return self.received / self.to_receive if self.to_receive else nan
 
 
 class Experiment:
@@ -175,7 +175,7 @@ class Experiment:
             twice=len(self.duplicates) / subscribers,
             rounds=len(self.looping_events),
             max_hops=max((hops for hops, _ in samples), default=0),
-            overall_rate=len(samples) / possible if possible else 1.0,
+            overall_rate=len(samples) / possible if possible else nan,
         )
 
     # ---- Events ----------------------------------------------------------------------------------

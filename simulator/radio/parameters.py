@@ -66,6 +66,7 @@ class RadioParameters:
     patience: float = 0.4  # s, the acknowledgement timeout; fitted
     publisher_acks: int = 0  # 1: publishers retransmit until acknowledged, as in AODV; inferred
     replay_acks: int = 0  # 1: REP is acknowledged, and returned on failure, like PUB; inferred
+    loss: float = 0.0  # the chance that a receiver misses an intact frame; not in the papers
 
 
 # Parameters of earlier releases, which are accepted but ignored, and why.

@@ -108,7 +108,7 @@ FORMS = [
     ),
     Form(
         f"simulate C2 --runs 1 {SHORT}",
-        refused=f"{ASSUMPTIONS} world losses property latency finds-out moves loss seconds traces",
+        refused=f"{ASSUMPTIONS} world losses property latency finds-out moves seconds traces",
         reaches={f"{COMMAND}.papers.radio_simulation.Experiment": "readings reading mutant"},
         values="--set period=2",
     ),

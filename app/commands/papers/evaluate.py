@@ -30,12 +30,15 @@ from roamcheck.app.sweep_options import (
 from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.verdicts.verdict import ExitCode
+from roamcheck.checker.probability.rates import format_rate, parse_rate
 from roamcheck.checker.sweeps.plans import grid
 from roamcheck.nodes.errors import RoamcheckError, UsageError
 from roamcheck.simulator.radio.parameters import CONFIGURATIONS
 
 from .radio_simulation import (
     MetricsRow,
+    describe_loss,
+    measured,
     medians,
     print_metrics,
     published_metrics,
@@ -67,7 +70,8 @@ Cell = tuple[str, str, str]  # configuration, speed, protocol
     "--protocols",
     default=",".join(PROTOCOLS),
     show_default=True,
-    help="Protocols, each optionally followed by a space and a set of readings.",
+    help="Protocols or variants (FILE.py), each optionally followed by a space and a set of"
+    " readings.",
 )
 @click.option(
     "--seeds",
@@ -79,7 +83,13 @@ Cell = tuple[str, str, str]  # configuration, speed, protocol
     help="Runs per configuration, speed and protocol.",
 )
 @SEED
-@click.option("--set", "given", multiple=True, metavar="NAME=VALUE", help="As in `simulate`.")
+@click.option(
+    "--set",
+    "given",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="As in `simulate`, such as loss=20%.",
+)
 @click.option("--reading", multiple=True, metavar="NAME=VALUE", help="As in `simulate`.")
 @spark_options
 @click.option("--out", required=True, metavar="DIR", help="The output folder: a path or a URI.")
@@ -103,7 +113,8 @@ def evaluate(
 ) -> None:
     """Reproduce the papers' evaluation: C2 to C32, at every speed, with every protocol.
 
-    The runs are stored in DIR as Parquet. Their medians are printed with the published values.
+    The runs are stored in DIR as Parquet. Their medians are printed with the published values,
+    unless --set loss drops frames.
 
     Exit code: 0 finished, 2 bad input, 3 a run or Spark failed, 130 interrupted. Finished runs are
     always kept.
@@ -119,9 +130,10 @@ def evaluate(
         points = grid_points(
             names or tuple(CONFIGURATIONS), speeds, protocols, range(seed, seed + seeds)
         )
-        evaluation = Evaluation(
-            parse_assignments(given, "--set"), parse_assignments(reading, "--reading")
-        )
+        params = parse_assignments(given, "--set")
+        if rate := params.get("loss"):  # --resume compares texts, and 20% is 0.2
+            params["loss"] = format_rate(parse_rate(rate, f"--set loss={rate}"))
+        evaluation = Evaluation(params, parse_assignments(reading, "--reading"))
         if "speed" in evaluation.params:
             raise UsageError("--set speed would override the speed of every row; use --speeds")
         if all(point["protocol"] == "aodv" for point in points):
@@ -211,6 +223,16 @@ def group_by_cell(records: Sequence[Mapping[str, Any]]) -> dict[Cell, list[Mappi
     return groups
 
 
+def frame_loss(records: Sequence[Mapping[str, Any]]) -> float:
+    """Return the rate of `--set loss`, which all runs share. Earlier releases stored none."""
+    return float(records[0]["world"].get("loss", 0)) if records else 0.0
+
+
+def is_published(protocol: str, records: Sequence[Mapping[str, Any]]) -> bool:
+    """Return whether the papers have such results: they ran two protocols, and added no loss."""
+    return protocol in ("mft-pubsub", "aodv") and not frame_loss(records)
+
+
 def print_medians(records: Sequence[Mapping[str, Any]]) -> None:
     """Print each cell's medians above the published values."""
     rows: list[MetricsRow] = []
@@ -224,12 +246,11 @@ def print_medians(records: Sequence[Mapping[str, Any]]) -> None:
         label = f"{name}, {speed} m/s"
         rows.append(([label if label != previous else "", protocol], medians(runs)))
         previous = label
-        # The papers give results for only these two protocols.
-        if protocol in ("mft-pubsub", "aodv") and (
-            entry := published_metrics(name, speed, protocol)
-        ):
+        if is_published(protocol, runs) and (entry := published_metrics(name, speed, protocol)):
             rows.append((["", "  published"], entry))
     print_metrics(["", "medians of"], rows)
+    if loss := frame_loss(records):
+        report.say(f"loss: {describe_loss(loss)}")
 
 
 FIGURES = (  # file name, metric, axis label, and whether the axis is logarithmic
@@ -248,10 +269,9 @@ def save_figures(folder: Path, records: Sequence[Mapping[str, Any]]) -> list[Pat
     builders = {
         name: partial(plot_metric, records, key, label, logarithmic)
         for name, key, label, logarithmic in FIGURES
-        # Skip a figure if some run lacks its metric.
-        if all(key in record for record in records)
+        if measured(records, key)
     }
-    return write_figures(folder, builders if records else {})
+    return write_figures(folder, builders)
 
 
 def plot_metric(
@@ -275,15 +295,14 @@ def plot_metric(
         for number, protocol in enumerate(protocols):
             offset = 0.08 * (number - (len(protocols) - 1) / 2)  # keeps the error bars apart
             samples = {
-                x + offset: [run[key] for run in groups[name, speed, protocol]]
+                x + offset: sample
                 for x, name in enumerate(names)
-                if (name, speed, protocol) in groups
+                if (sample := measured(groups.get((name, speed, protocol), []), key))
             }
             plot_quartiles(axes, samples, colour=f"C{number}", label=protocol)
             published = [published_metrics(name, speed, protocol) for name in names]
             values = [entry[key] for entry in published if entry and key in entry]
-            # The papers give results for only these two protocols.
-            if protocol in ("mft-pubsub", "aodv") and len(values) == len(names):
+            if is_published(protocol, records) and len(values) == len(names):
                 axes.plot(
                     range(len(names)),
                     values,
@@ -298,6 +317,8 @@ def plot_metric(
             axes.set_yscale("log")
         elif key in ("rate", "overall_rate"):
             axes.set_ylim(0, 1.05)
+    if loss := frame_loss(records):
+        plot.suptitle(describe_loss(loss), y=1.05)
     panels[0].set_ylabel(label)
     panels[-1].legend(loc="upper left", bbox_to_anchor=(1.02, 1), frameon=False)
     return plot

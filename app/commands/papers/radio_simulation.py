@@ -24,6 +24,7 @@ from roamcheck.checker.papers.mutants import apply
 from roamcheck.checker.papers.provenance import found_with
 from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.papers.variants.variant import Variant, is_variant_file, load_variant
+from roamcheck.checker.probability.rates import parse_rate
 from roamcheck.model.papers.scenario import to_toml
 from roamcheck.nodes.errors import ModelError, RoamcheckError, UsageError
 from roamcheck.simulator.radio.experiment import Experiment, Metrics
@@ -63,6 +64,8 @@ COST_COLUMNS = (
     ("sent", "frames", "{:,.0f}"),
     ("migrations", "migrated", "{:.1f}"),
 )
+# These metrics describe some of the events. Each has a metric that is 0 if there are none of those.
+NEEDS_EVENTS = {"rate": "to_receive", "hops": "hops", "max_hops": "hops", "delay": "hops"}
 MetricsRow = tuple[Sequence[str], Mapping[str, Any]]  # labels and metrics
 MOVE_WINDOWS = ((1, 0), (1, 1), (2, 1), (2, 2), (3, 2), (4, 4))  # moves before and after the event
 MAX_STATES = 20_000
@@ -89,6 +92,9 @@ def parse_parameters(
             continue
         if name not in types:
             raise UsageError(f"--set {name}: no such parameter; choose from {', '.join(types)}")
+        if name == "loss":
+            changes[name] = parse_rate(text, f"--set loss={text}")
+            continue
         try:
             changes[name] = types[name](text)
         except ValueError:
@@ -266,6 +272,7 @@ def run_record(
         "configuration": config.configuration,
         "protocol": config.protocol_name,
         "seed": seed,
+        **dict.fromkeys(("rate", *asdict(metrics))),  # a rate of no events stays None
         **metrics_json(metrics),
         # No key of --json may vanish, so the removed parameters have the values that now apply.
         "world": {**asdict(config.world), "spreads": 0.0, "joins": config.world.hears},
@@ -313,7 +320,7 @@ def simulate_radio(
         if records:
             print_runs(config, speed, records)
         ending = ending_of(config, speed, records).adding(*notes, commands=replays)
-        has_faults = any(each.get("rate", 1) < 1 or each.get("twice") for each in records)
+        has_faults = any(each["received"] < each["to_receive"] or each["twice"] for each in records)
         if has_faults and log is None and config.protocol != "aodv":
             purpose = "to explain a lost or duplicated event"
             ending = ending.adding(commands=[again("--log", DEFAULT_FOLDER, purpose=purpose)])
@@ -327,10 +334,15 @@ def ending_of(config: ExperimentConfig, speed: str, records: list[dict[str, Any]
         return Ending(Word.UNDECIDED, f"{name}: interrupted before the first run ended")
     sizes = CONFIGURATIONS[name]
     runs = f"the median of {plural(len(records), 'run')}, from seed {records[0]['seed']}"
-    rates = [record["rate"] for record in records if "rate" in record]
+    rates = measured(records, "rate")
     answer = "has no expected event to deliver"
     if rates:
         answer = f"delivers {median(rates):.1%} of the expected events"
+    # An event that is lost on its first hop is not expected, so that rate alone would flatter.
+    if config.world.loss and (overall := measured(records, "overall_rate")):
+        answer += f"; {median(overall):.1%} of all events arrive"
+    if 0 < len(rates) < len(records):
+        runs += f"; only {len(rates):,} had expected events"
     if len({*rates}) > 1:
         runs += f"; they deliver {min(rates):.1%}–{max(rates):.1%}"
     network = (
@@ -340,10 +352,16 @@ def ending_of(config: ExperimentConfig, speed: str, records: list[dict[str, Any]
     facts = [Fact("runs", runs), Fact("network", network)]
     if settings := given_words("given", "readings", "reading", "mutant"):
         facts.append(Fact("settings", " ".join(settings)))
-    if published_metrics(name, speed, config.protocol) is not None:
+    if config.world.loss:
+        facts.append(Fact("loss", describe_loss(config.world.loss)))
+    elif published_metrics(name, speed, config.protocol) is not None:
         facts.append(Fact("published", "the papers' own figures, not measured here"))
     facts.append(Fact("unjudged", "every property"))
     return Ending(Word.MEASURED, f"{name}: {config.protocol_name} {answer}", facts=facts)
+
+
+def describe_loss(rate: float) -> str:
+    return f"receivers miss {100 * rate:g}% of the frames; the link layer may retry"
 
 
 class Diagnosis(NamedTuple):
@@ -397,7 +415,7 @@ def describe_failure(run: Experiment, diagnosis: Diagnosis | None) -> str:
     failures = run.delivery_failures()
     if diagnosis is None:
         if not failures:
-            return "every event was delivered exactly once"
+            return "no expected event was lost or duplicated"
         return f"{len(failures)} events were lost or duplicated; no short counterexample found"
     verb = "was delivered twice to" if diagnosis.failure.is_duplicate else "never reached"
     return (
@@ -412,10 +430,10 @@ def print_runs(config: ExperimentConfig, speed: str, records: list[dict[str, Any
     Each of `records` has the seed and the metrics of one run. `speed` is in metres per second.
     """
     shown = records if report.is_verbose() else []
-    rows: list[MetricsRow] = [([f"seed {record['seed']}"], record) for record in shown]
+    rows: list[MetricsRow] = [([f"seed {record['seed']}"], medians([record])) for record in shown]
     rows.append((["median"], medians(records)))
     published = published_metrics(config.configuration, speed, config.protocol)
-    if published is not None:
+    if published is not None and not config.world.loss:
         # The papers cover only these two protocols. Others are compared with mft-pubsub's values.
         is_same_protocol = config.protocol_name in ("mft-pubsub", "aodv")
         rows.append((["published" if is_same_protocol else "mft-pubsub, published"], published))
@@ -439,13 +457,19 @@ def metrics_json(metrics: Metrics) -> dict[str, float]:
     return {key: round(value, 6) for key, value in values.items() if not isnan(value)}
 
 
+def measured(records: Sequence[Mapping[str, Any]], key: str) -> list[float]:
+    """Return a metric's values, without those of the runs that had no event to measure it on."""
+    if not all(key in record for record in records):  # earlier releases stored fewer metrics
+        return []
+    if key in NEEDS_EVENTS:
+        records = [record for record in records if record[NEEDS_EVENTS[key]]]
+    return [record[key] for record in records if record[key] is not None]
+
+
 def medians(records: Sequence[Mapping[str, Any]]) -> dict[str, float]:
-    """Return the median of each metric that all records have. Earlier releases stored fewer."""
-    return {
-        key: median(record[key] for record in records)
-        for key, _, _ in (*DELIVERY_COLUMNS, *COST_COLUMNS)
-        if all(key in record for record in records)
-    }
+    """Return the median of each metric that was measured."""
+    samples = {key: measured(records, key) for key, _, _ in (*DELIVERY_COLUMNS, *COST_COLUMNS)}
+    return {key: median(values) for key, values in samples.items() if values}
 
 
 def print_metrics(headings: Sequence[str], rows: Sequence[MetricsRow]) -> None:

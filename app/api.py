@@ -318,7 +318,9 @@ def sweep(
     * With `loss`, a job computes what `probability` does, for one combination and one rate.
     * With `brokers` and no target, the sweep is a hunt, as in `hunt`. Each seed is one run on a
     network of its own, and each shrunk failure adds a row without a seed.
-    * With `nodes` or `graph`, a model's function or file is hunted likewise, once per combination.
+    * With `brokers` and `loss`, each seed is a run that measures delivery. A notebook shows the
+      result as curves, and its attribute `delivery` has the record of `report --json`.
+    * With `nodes` or `graph`, a model's function or file is hunted, once per combination.
     * With `brokers` and either `concurrent_moves` or `pending`, a job is one scope of `check`.
     * With `deviations`, the jobs are the executions of one model, and one row has their verdict.
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
+from importlib.util import find_spec
+from io import StringIO
 from itertools import cycle
 from pathlib import Path
 from textwrap import wrap
@@ -13,6 +15,7 @@ from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.support.extras import install_hint
 from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.sweeps.report.kinds import (
+    DeliverySummary,
     HuntSummary,
     MatrixSummary,
     Summary,
@@ -30,6 +33,8 @@ Row = Mapping[str, Any]
 FORMATS = ("svg", "png")
 MAX_RATE_BARS = 60
 MAX_COLUMNS = 100
+# A fixed salt, and no date or version in the metadata, make the files reproducible.
+STYLE: Any = {"svg.hashsalt": "roamcheck", "font.size": 8, "svg.fonttype": "none"}
 CELL_COLOURS = {"holds": "#d9edf7", "undecided": "#ffe5a8", "error": "#d9c8ec"}
 
 
@@ -40,6 +45,8 @@ def draw_sweep_figures(folder: Path, summary: Summary) -> list[Path]:
     from roamcheck.checker.sweeps.report.matrix import cost_plots
     from roamcheck.checker.sweeps.report.overview import heat_map, violation_rates
 
+    if isinstance(summary, DeliverySummary):
+        return write_figures(folder, {"delivery": partial(plot_delivery, summary)})
     if isinstance(summary, MatrixSummary) and (plots := cost_plots(summary["table"])):
         costs = {f"costs-{k}": partial(plot_costs, plot) for k, plot in enumerate(plots, 1)}
         return write_figures(folder, costs)
@@ -65,10 +72,7 @@ def write_figures(folder: Path, figures: Mapping[str, Callable[[], Figure]]) -> 
             f"matplotlib is not installed: {install_hint('sweeps')}, or leave out --figures"
         ) from None
     matplotlib.use("agg")  # a backend that needs no display
-    # A fixed salt, and no date or version in the metadata, make the files reproducible.
-    matplotlib.rcParams.update(
-        {"svg.hashsalt": "roamcheck", "font.size": 8, "svg.fonttype": "none"}
-    )
+    matplotlib.rcParams.update(STYLE)
     written = []
     try:
         folder.mkdir(parents=True, exist_ok=True)
@@ -186,3 +190,57 @@ def plot_rates(rates: Sequence[Row]) -> Figure:
     axes.set_xlim(0, 1)
     axes.set_xlabel("violation rate with 95% Wilson interval (number of searches in parentheses)")
     return figure
+
+
+def plot_delivery(summary: DeliverySummary) -> Figure:
+    """Return a row of plots for each radio: both ratios, and the traffic that they cost."""
+    from matplotlib.figure import Figure
+
+    from roamcheck.checker.sweeps.report import delivery_wording as wording
+
+    radios = summary["asked"]["radios"]
+    labels = [*dict.fromkeys(summary["asked"]["labels"])]
+    figure = Figure(figsize=(9, 2.4 * len(radios) + 1 + 0.06 * len(labels)), layout="constrained")
+    grid = figure.subplots(len(radios), 3, sharex=True, sharey="col", squeeze=False)
+    lines = {}
+    for (label, radio), cells in wording.curves(summary).items():
+        *ratios, traffic = grid[radios.index(radio)]
+        index = labels.index(label)
+        # Markers are hollow and differ, since equal curves would hide each other.
+        style = {"color": f"C{index}", "marker": "os^Dvx+"[index % 7], "fillstyle": "none"}
+        for axes, key, events in zip(ratios, ("overall", "of_owed"), ("all", "owed"), strict=True):
+            shares = {100 * cell["loss"]: cell[key] for cell in cells if cell[key]}
+            y, low, high = ([100 * s[k] for s in shares.values()] for k in ("ratio", "low", "high"))
+            (lines[plot_text(label)],) = axes.plot([*shares], y, **style)
+            axes.vlines([*shares], low, high, color=style["color"])
+            axes.set(ylim=(0, 104), title=f"{radio} loss: % of {events} events")
+        sent = {100 * c["loss"]: c["median_sent"] for c in cells if wording.has_traffic(c)}
+        traffic.plot([*sent], [*sent.values()], **style)
+        traffic.set_title("transmissions in the median run")
+    grid[0][-1].set_ylim(bottom=0)
+    for axes in grid.flat:
+        axes.grid(alpha=0.3)
+    for axes in grid[-1]:
+        axes.set_xlabel("% of messages lost on each link")
+    figure.legend(lines.values(), lines, loc="outside lower center", ncols=3, frameon=False)
+    # A figure travels without its report, so it states its own limits.
+    limits = f"delivery, with 95% intervals over runs; excludes {wording.UNCOVERED}"
+    if "silent" in radios:
+        limits += f"; {wording.UNCLAIMED}"
+    caption = filter(None, (summary["workload"], limits, wording.delivery_ending(summary).cause))
+    figure.suptitle("\n".join(map(plot_text, caption)), fontsize="medium")
+    return figure
+
+
+def delivery_svg(summary: DeliverySummary) -> str:
+    """Return the curves for a page or a notebook, whose own settings of Matplotlib stay."""
+    if find_spec("matplotlib") is None:
+        raise EngineSetupError(f"the curves need matplotlib: {install_hint('sweeps')}")
+    from matplotlib import rc_context
+
+    file = StringIO()
+    metadata = dict.fromkeys(("Creator", "Date", "Format", "Type"))
+    with rc_context(STYLE):
+        plot_delivery(summary).savefig(file, format="svg", bbox_inches="tight", metadata=metadata)
+    text = file.getvalue()
+    return text[text.index("<svg") :]  # HTML takes no XML prolog

@@ -7,6 +7,7 @@ import logging
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import asdict, replace
+from functools import partial
 from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -35,6 +36,7 @@ from roamcheck.checker.questions.asking import ONE_MODEL
 from roamcheck.checker.questions.question import BOTH_WORLDS, COMMAND, Listener
 from roamcheck.checker.questions.sweeps import (
     ALL,
+    DeliverySweep,
     DeviationSweep,
     GraphHuntSweep,
     GraphScopeSweep,
@@ -77,7 +79,7 @@ from roamcheck.checker.sweeps.runners.answers import (
     store_conclusion,
 )
 from roamcheck.checker.sweeps.runners.pipeline import ProgressCallback
-from roamcheck.checker.sweeps.schema import JOBS
+from roamcheck.checker.sweeps.schema import JOBS, shown_warnings
 from roamcheck.checker.sweeps.seeds import (
     MAX_LISTED_SEEDS,
     MAX_SEEDS,
@@ -160,6 +162,11 @@ def plan_of(question: Sweep) -> Plan:
         worlds = axis(question, "world")
         return plan_graph_scopes(target, points_of(question), worlds, question.max_states, bounds)
     assert isinstance(question, SeededSweep)
+    if isinstance(question, DeliverySweep):
+        from roamcheck.checker.sweeps.plans.hunts.delivery import plan_delivery
+
+        bounds = question.values(*HUNT_BOUNDS, "events")
+        return plan_delivery(axes_of(question), losses_of(question), seeds_of(question), bounds)
     runs = {"strategy": question.strategy, "max_steps": question.steps}
     if isinstance(question, HuntSweep):
         from roamcheck.checker.sweeps.plans.hunts.plan import plan_hunts
@@ -208,7 +215,8 @@ def points_of(question: Sweep) -> list[Point]:
 
 def losses_of(question: Sweep) -> Sequence[Loss]:
     losses = axis(question, "loss")
-    return parse_losses(losses) if question.asked.door == COMMAND else losses
+    texts = [each for each in losses if isinstance(each, str)]  # Python may write "20%" too
+    return [*(each for each in losses if not isinstance(each, str)), *parse_losses(texts)]
 
 
 def axis(question: Sweep, name: str) -> tuple[Any, ...]:
@@ -374,6 +382,23 @@ def require_pass(verdict: SweepVerdict | HuntsVerdict, jobs: DataFrame) -> DataF
     return jobs
 
 
+def attach_delivery(jobs: DataFrame, store: Store, plan: Plan) -> None:
+    """Give the rows their summary as `delivery`, and the curves that a notebook shows.
+
+    A subclass would not do: classic Spark and Spark Connect each make a DataFrame of their own.
+    """
+    from roamcheck.checker.sweeps.report.delivery import summarize_delivery
+    from roamcheck.checker.sweeps.report.delivery_wording import delivery_ending, error_lines
+
+    from .figures import delivery_svg
+
+    summary = summarize_delivery(store, plan.asked)
+    vars(jobs).update(delivery=summary, _repr_svg_=partial(delivery_svg, summary))
+    errors = [f"{delivery_ending(summary).cause}; {line}" for line in error_lines(summary)]
+    for text in (*shown_warnings(summary), *errors):
+        warn(text, RoamcheckWarning, stacklevel=4)  # at the call of `sweep`
+
+
 def sweep_to_frame(
     plan: Plan | DeviationJobs,
     question: Sweep,
@@ -402,6 +427,8 @@ def sweep_to_frame(
             run_sweep(plan, store, question.resume, on_progress, question.seconds)
             with spark_errors():
                 jobs = cache.merge() if store is cache else store.frame()
+            if isinstance(question, DeliverySweep):
+                attach_delivery(jobs, store, plan)
             if question.strict:
                 require_pass(judge_sweep(store, question.gate, plan), jobs)
             return jobs

@@ -36,6 +36,7 @@ from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.questions.sizes import SIZES
 from roamcheck.checker.questions.sweeps import (
     GENERATION_BOUNDS,
+    DeliverySweep,
     DeviationSweep,
     GraphHuntSweep,
     GraphScopeSweep,
@@ -84,6 +85,7 @@ def sweep(models: tuple[str, ...], **flags: Any) -> None:
       --moves, with --nodes                 likewise, with few moves in all
       --deviations                          the executions of `check --deviations`
       --loss                                what `probability` computes
+      --loss, with only --brokers           the share of events delivered
 
     Exit code: 0 all hold, 1 violation, 2 bad input, 3 undecided, 130 interrupted. A hunt that finds
     nothing gives 3, or 0 if it passes --strict.
@@ -137,17 +139,19 @@ def sweep(models: tuple[str, ...], **flags: Any) -> None:
         if early_code:
             ending = ending._replace(exit_code=early_code, exit_reason="the sweep has ended early")
         took = detail("time", f"{seconds:.1f} s")
-        options = page_options(question) if ending.word is Word.FAILED else []
+        options = page_options(question) if ending.word in (Word.FAILED, Word.MEASURED) else []
         command = report_command(out, question.gate, *options)
         report.print_ending(ending.adding(*plan.notes, took, commands=[command]))
     sys.exit(code)
 
 
 def page_options(question: Sweep) -> list[str]:
-    """Return the options with which `report` draws the traces of this sweep."""
+    """Return the options with which `report` draws the traces or curves of this sweep."""
     from roamcheck.app.sweeping import axis
     from roamcheck.checker.papers.variants.variant import is_variant_file
 
+    if isinstance(question, DeliverySweep):
+        return ["--html", "report.html"]
     if "loss" in question.asked.given:  # it has none
         return []
     files = [*question.asked.targets]
@@ -302,6 +306,16 @@ def print_results(
         from .sweep_hunt import print_hunt
 
         return print_hunt(plan, store, total, seconds, lines, question.gate)
+    if isinstance(question, DeliverySweep):
+        from roamcheck.checker.sweeps.report.delivery import summarize_delivery
+
+        from .sweep_delivery import print_delivery
+
+        summary = summarize_delivery(store, plan.asked)
+        summary.update(total, seconds=round(seconds, 3))
+        if not total["complete"]:
+            summary["exit_code"] = summary["exit_code"] or int(ExitCode.UNDECIDED)
+        return print_delivery(summary, lines)
     verdict = judge_sweep(store, question.gate, plan)
     assert isinstance(verdict, SweepVerdict)
     verdict = replace(verdict, has_ended_early=not total["complete"])

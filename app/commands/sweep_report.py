@@ -46,6 +46,7 @@ from roamcheck.checker.papers.coverage.line_coverage import printed_lines
 from roamcheck.checker.questions.sweeps import Sweep
 from roamcheck.checker.sweeps.report.kinds import (
     CheckSummary,
+    DeliverySummary,
     DeviationSummary,
     GridSummary,
     HuntSummary,
@@ -119,8 +120,8 @@ def sweep_report(
 
     A folder on this machine is read without Spark, unless --master or --conf is given.
 
-    Exit code: 0 success, 2 bad input, 3 Spark failed, 130 interrupted. With --strict, it is that of
-    `sweep --strict`.
+    Exit code: 0 success, 2 bad input, 3 Spark or a measured run failed, 130 interrupted. With
+    --strict, it is that of `sweep --strict`.
     """
     lines = report.JsonLines(json_to)
     if html is None:
@@ -138,6 +139,12 @@ def sweep_report(
         from .sweep_tables import print_report, print_warnings  # needs pyarrow
 
         summary, verdict = run_queries(folder, master, spark_properties(master, conf), gate)
+        if isinstance(summary, DeliverySummary):
+            from .sweep_delivery import report_delivery
+
+            ending = report_delivery(folder, summary, figure_folder, html, lines)
+            conclude(ending, ExitCode(summary["exit_code"]), lines)
+        assert verdict is not None
         code = verdict.exit_code if strict else ExitCode.HOLDS
         if gate != Gate():
             summary |= verdict.to_json() | {"exit_code": int(code), "reasons": verdict.reasons}
@@ -281,8 +288,8 @@ def inspect_location(folder: str) -> str:
 
 def run_queries(
     folder: str, master: str | None, properties: dict[str, str], gate: Gate
-) -> tuple[Summary, SweepVerdict | HuntsVerdict]:
-    """Open the sweep in `folder`, and return its summary and its verdict.
+) -> tuple[Summary, SweepVerdict | HuntsVerdict | None]:
+    """Open the sweep in `folder`, and return its summary and its verdict, if it has one.
 
     `master` is the Spark master URL, or "none" to run without Spark. `properties` configure the
     Spark session.
@@ -298,7 +305,7 @@ def run_queries(
     )
     from roamcheck.checker.sweeps.report.summary import expect_hunt_summary, summarize
     from roamcheck.checker.sweeps.report.verdict import SweepVerdict, judge_sweep
-    from roamcheck.checker.sweeps.stores.store import DEVIATIONS, HUNT, SCOPES
+    from roamcheck.checker.sweeps.stores.store import DELIVERY, DEVIATIONS, HUNT, SCOPES
 
     with (
         report.status() as set_status,
@@ -319,6 +326,10 @@ def run_queries(
                 expect_hunt_summary(store)
             with reporting_damage(store.location):
                 require_own_rows(store, manifest)
+                if manifest["kind"] == DELIVERY:
+                    from roamcheck.checker.sweeps.report.delivery import summarize_delivery
+
+                    return summarize_delivery(store, manifest["asked"]), None
             if manifest["kind"] == DEVIATIONS:
                 from .sweep_deviations import summarize_deviations
 

@@ -203,7 +203,9 @@ def sweep_kind(targets: Sequence[Any], given: Mapping[str, Any]) -> str:
         return "GraphHuntSweep" if given.keys() & GRAPH_OPTIONS else "GridSweep"
     if targets or given.keys() & {"generate", "enumerate"}:
         return "ScenarioSweep"
-    return "ScopeSweep" if given.keys() & OVERLAP_BOUNDS else "HuntSweep"
+    if given.keys() & OVERLAP_BOUNDS:
+        return "ScopeSweep"
+    return "DeliverySweep" if "loss" in given else "HuntSweep"
 
 
 def is_python_or_loaded(target: object) -> bool:

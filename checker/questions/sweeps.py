@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, ClassVar
 
-from roamcheck.checker.core.support.options import require_seconds
+from roamcheck.checker.core.support.options import as_sizes, require_seconds
 from roamcheck.checker.core.verdicts.gate import Gate, accepted_labels
 from roamcheck.nodes.records import record
 
@@ -18,6 +18,7 @@ from .question import (
     Conflict,
     NoEffect,
     OfProtocol,
+    Option,
     Question,
     Sizes,
     command_option,
@@ -35,6 +36,7 @@ Axis = str | Sequence[str] | None
 ALL = "all"
 NO_SPARK = "none"  # as --master
 GENERATION_BOUNDS = (*SIZES, "overlapping_filters", "overlay", "kinds", "unordered")
+NO_VERDICT = "does not apply to a measurement of delivery, which is no verdict"
 ONE_RUN = {"examples": "it has one run per seed"}
 
 
@@ -190,13 +192,38 @@ class HuntSweep(HuntSizes, ProtocolAxes, SeededSweep):
     noun = "a hunt with --brokers"
     noun_in_help = "a hunt"
     chosen_by = "no model"
-    advice: ClassVar = ONE_RUN | {
-        "loss": "lose messages with --radio silent:N",
-        "overlay": "it has no heartbeat overlay",
-    }
+    advice: ClassVar = ONE_RUN | {"overlay": "it has no heartbeat overlay"}
 
     regressions: bool = like(Hunt, "regressions", False)
     mutant: Axis = like(OfProtocol, "mutant", ())
+
+
+@record(frozen=True, kw_only=True)
+class DeliverySweep(HuntSizes, ProtocolAxes, SeededSweep):
+    noun = "a measurement of delivery"
+    noun_in_help = "delivery"
+    chosen_by = "--brokers, --loss and no model"
+    advice: ClassVar = HuntSweep.advice
+
+    loss: Loss | Iterable[Loss] | None = like(
+        GridSweep, "loss", (), help="Lose each message at these rates."
+    )
+    seeds: int | Iterable[int] | None = like(SeededSweep, "seeds", 200)
+    subscribers: Sizes | None = like(HuntSizes, "subscribers", 4)
+    moves: Sizes | None = option(10, "N|A-B", "Moves besides publications.")
+    events: Sizes | None = option(20, "N|A-B", "Events in each run.")
+
+    @classmethod
+    def options(cls, door: str) -> dict[str, Option]:
+        """Its runs have one schedule, and no limit may cut them short."""
+        return {k: v for k, v in super().options(door).items() if k not in ("strategy", "steps")}
+
+    def conflicts(self) -> Iterator[Conflict]:
+        yield Conflict(["strict", "accept", "properties"], NO_VERDICT)
+        yield Conflict(["losses"], "conflicts with --loss, whose rates replace that budget")
+        if as_sizes("moves", self.moves) == range(1):
+            yield NoEffect(["kinds"], "with --moves 0")
+        yield from super().conflicts()
 
 
 @record(frozen=True, kw_only=True)

@@ -136,6 +136,16 @@ class JobRow(JobIdentity, total=False):
     highest_version: int | None
     filters: int | None
     events: int | None
+    # The `DeliveryCounts` of a run at a rate of `loss`.
+    wanted: int
+    delivered: int
+    owed: int
+    owed_delivered: int
+    duplicates: int
+    sent: int
+    lost: int
+    converged: bool
+    restless: bool
 
 
 def _arrow_type(hint: Any) -> pa.DataType:

@@ -41,6 +41,7 @@ SMALLEST = {  # by kind: its verb, its targets and the options that choose it
     "GridSweep": ("sweep", [NETWORK], {}),
     "ScenarioSweep": ("sweep", [], ENUMERATE),
     "HuntSweep": ("sweep", [], {"brokers": 2, "seeds": 1}),
+    "DeliverySweep": ("sweep", [], {"brokers": 2, "seeds": 1, "loss": 0.1}),
     "GraphHuntSweep": ("sweep", [GRAPHS], {"nodes": 2, "seeds": 1}),
     "ScopeSweep": ("sweep", [], {"brokers": 1, "concurrent_moves": 1}),
     "GraphScopeSweep": ("sweep", [GRAPHS], {"nodes": 2, "concurrent_moves": 1}),
@@ -52,6 +53,7 @@ UNREAD = {  # what only chooses the kind, and what its `conflicts` rule out here
     "Reach": {"guide", "first"},
     "Generation": {"budget"},
     "ScopeSweep": {"losses"},
+    "DeliverySweep": {"losses"},
     "DeviationSweep": {"seconds"},
 }
 VERBS = [verb for verb in KINDS if verb != FIXTURE.verb]

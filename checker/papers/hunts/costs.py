@@ -75,18 +75,20 @@ def estimate(amounts: Sequence[tuple[int, int]]) -> dict[str, Any]:
         "difference": fmean(differences),
         "difference_margin": margin,
         "change": variant / base - 1 if base else None,
-        "change_margin": ratio_margin(amounts),
+        "change_margin": ratio_margin(Counter(amounts)),
     }
 
 
-def ratio_margin(amounts: Sequence[tuple[int, int]]) -> float | None:
-    # A pair in which neither side sends anything tells nothing of the ratio.
-    telling = [pair for pair in amounts if any(pair)]
-    if sum(before > 0 for before, _ in telling) < 2:
+def ratio_margin(amounts: Counter[tuple[int, int]]) -> float | None:
+    """Return the margin of the ratio of the sums, given how often each pair has occurred."""
+    # A pair of zeros tells nothing of the ratio.
+    telling = Counter({pair: n for pair, n in amounts.items() if any(pair)})
+    if sum(n for (before, _), n in telling.items() if before) < 2:
         return None
-    base, variant = map(sum, zip(*telling, strict=True))
-    without_each = [(variant - after) / (base - before) for before, after in telling]
-    freedom = len(telling) - 1
+    base = sum(before * n for (before, _), n in telling.items())
+    variant = sum(after * n for (_, after), n in telling.items())
+    without_each = ((variant - after) / (base - before) for before, after in telling.elements())
+    freedom = telling.total() - 1
     return student_t(freedom) * sqrt(freedom) * pstdev(without_each)
 
 

@@ -10,6 +10,7 @@ from random import Random
 from types import ModuleType
 
 from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.model.papers.scenario import Scenario
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.spec.properties import PROPERTIES
 
@@ -27,18 +28,14 @@ from .universe import MATCHED, WIDE_NAMES, universe
 class Hunter:
     """Holds what the runs of a hunt share. `algorithms` are instrumented copies of the modules."""
 
-    def __init__(self, hunt: Hunt, algorithms: Mapping[str, ModuleType] | None = None) -> None:
+    def __init__(
+        self,
+        hunt: Hunt,
+        algorithms: Mapping[str, ModuleType] | None = None,
+        scenario: Scenario | None = None,
+    ) -> None:
         self.hunt = hunt
-        events = max(hunt.moves[-1], len(MATCHED) if hunt.limits_moves else LONG_MOVES)
-        if hunt.has_bursts:  # they skip the events that do not match
-            events = max(events, 2 * hunt.longest_burst)
-        scenario = universe(
-            brokers=hunt.brokers[-1],
-            subscribers=hunt.most_subscribers,
-            events=events,
-            more_filters=0 if hunt.limits_moves else len(WIDE_NAMES) + hunt.burst_width,
-        )
-        config = replace(hunt.config, scenario=scenario)
+        config = replace(hunt.config, scenario=scenario or hunted_universe(hunt))
         self.system = ScenarioSystem(config, hunt.mutant, algorithms)
         with self.system.imports():
             self.world = self.system.new_world()
@@ -94,3 +91,15 @@ class Hunter:
         network = self.start(setup, hunt.max_steps)
         driver(hunt, plan, rng, network).run()
         return network.run()
+
+
+def hunted_universe(hunt: Hunt) -> Scenario:
+    events = max(hunt.moves[-1], len(MATCHED) if hunt.limits_moves else LONG_MOVES)
+    if hunt.has_bursts:  # they skip the events that do not match
+        events = max(events, 2 * hunt.longest_burst)
+    return universe(
+        brokers=hunt.brokers[-1],
+        subscribers=hunt.most_subscribers,
+        events=events,
+        more_filters=0 if hunt.limits_moves else len(WIDE_NAMES) + hunt.burst_width,
+    )

@@ -219,7 +219,9 @@ class RunningBrokers:
     def update_timer(self, end: Channel) -> None:
         u, v = end
         step = "timeout", u, v
-        may_fire = not self.slots.get(end) and u in self.slots and self.slots[u].line(v).due
+        # The step tests these too, but to evaluate it costs more than a delivery.
+        is_empty = not self.slots.get(end) and not self.slots.get((v, u))
+        may_fire = is_empty and u in self.slots and self.slots[u].line(v).due
         self.set_enabled(step, may_fire and self.execution.evaluate(step) is not None)
 
     def set_enabled(self, step: RunStep, condition: object) -> None:

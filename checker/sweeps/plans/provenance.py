@@ -17,7 +17,7 @@ from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.sweeps.jobs import finding_key, signature
 from roamcheck.checker.sweeps.runners.answers import INPUTS, stored_conclusion
 from roamcheck.checker.sweeps.spans import Span
-from roamcheck.checker.sweeps.stores.store import DEVIATIONS, HUNT, PLANNED, SCOPES, Store
+from roamcheck.checker.sweeps.stores.store import DELIVERY, DEVIATIONS, HUNT, PLANNED, SCOPES, Store
 from roamcheck.model import formats
 
 
@@ -54,7 +54,7 @@ def require_own_rows(store: Store, manifest: Mapping[str, Any]) -> None:
         if text is not None and json.loads(text).get(INPUTS) != store.inputs_checksum:
             raise foreign_rows_error(store, None)
         return
-    if manifest["kind"] == HUNT:
+    if manifest["kind"] in (HUNT, DELIVERY):
         spans = foreign_to_hunt(store, planned, manifest["asked"]["seed"])
     else:
         spans = foreign_to_checks(store, planned)

@@ -34,7 +34,7 @@ SECONDS_PER_SEARCH, SECONDS_PER_STEP = 0.01, 1e-5
 class Plan:
     """Everything that is needed to run a sweep."""
 
-    kind: str  # NETWORK, SCENARIOS, PROBABILITY, HUNT or SCOPES
+    kind: str  # NETWORK, SCENARIOS, PROBABILITY, HUNT, DELIVERY or SCOPES
     asked: Mapping[str, Any] = field(repr=False)  # what `--resume` compares
     jobs: JobList[Job]  # one exploration for each configuration
     limits: JobLimits

@@ -1,7 +1,7 @@
 """The summary of each kind of sweep.
 
 A summary is the record of `report --json`, whose keys are released, so it is a dictionary. Its
-class says which keys it has. All but that of deviations have "causes", "errors" and "result".
+class says which keys it has. Those with traces have "causes", "errors" and "result".
 """
 
 from __future__ import annotations
@@ -58,6 +58,10 @@ class ScopeSummary(Summary):
 
 class DeviationSummary(Summary):
     """It has the number of "jobs", and a "conclusion" that is None until the sweep has finished."""
+
+
+class DeliverySummary(Summary):
+    """It has "cells", one for each configuration and rate with a measured run, and "errors"."""
 
 
 class MatrixSummary(Summary):

@@ -34,7 +34,14 @@ from roamcheck.checker.sweeps.schema import (
 from roamcheck.checker.sweeps.stores.local_store import LEGACY_MANIFEST, LINES
 from roamcheck.checker.sweeps.stores.parquet import read_rows, to_table
 from roamcheck.checker.sweeps.stores.storage import LocalStore, RemoteStore, Store, open_store
-from roamcheck.checker.sweeps.stores.store import CURRENT_FORMATS, DEVIATIONS, LOG, MANIFEST, SCOPES
+from roamcheck.checker.sweeps.stores.store import (
+    CURRENT_FORMATS,
+    DELIVERY,
+    DEVIATIONS,
+    LOG,
+    MANIFEST,
+    SCOPES,
+)
 from roamcheck.model import formats
 from roamcheck.model.papers.scenario import WORLDS, Assumptions
 from roamcheck.model.papers.scenario.data import BROKERS_APART
@@ -84,7 +91,7 @@ def sweep_manifest(store: Store) -> Manifest:
             f"{store.location}: holds an evaluation, not a sweep; `roamcheck evaluate` prints its"
             " own report"
         )
-    kinds = (NETWORK, SCENARIOS, PROBABILITY, HUNT, SCOPES, DEVIATIONS)
+    kinds = (NETWORK, SCENARIOS, PROBABILITY, HUNT, SCOPES, DEVIATIONS, DELIVERY)
     if manifest["kind"] not in kinds or type(manifest.get("questions")) is not int:
         raise FileError(f'{store.location}/{MANIFEST}: damaged: invalid "kind" or "questions"')
     if manifest["kind"] in (HUNT, SCOPES):

@@ -52,6 +52,7 @@ if TYPE_CHECKING:
 LOG = logging.getLogger("roamcheck")
 MANIFEST = "sweep.json"
 HUNT = "hunt"  # the kind of sweep that has no explorations
+DELIVERY = "delivery"  # a measurement at rates of loss, whose seeds are planned like a hunt's
 SCOPES = "closure"  # a sweep of scopes
 DEVIATIONS = "deviations"  # a sweep of the executions of one model; see `answers.py`
 MODELS = "models"  # in a manifest, the titles of several Python models; see `several.py`

@@ -273,9 +273,9 @@ def hunt_limits(strategy: str, seeds: Seeds | None) -> JobLimits:
     limits = JobLimits(strategy=strategy, seeds=seeds)
     limits.validate()
     if not seeds:
-        raise UsageError("a hunt needs at least one seed; raise --seeds")
+        raise UsageError("the sweep needs at least one seed; raise --seeds")
     if len(ranges := seed_ranges(seeds)) > 1:
-        raise UsageError("a hunt needs consecutive seeds; pass a count, or range(FIRST, STOP)")
+        raise UsageError("the sweep needs consecutive seeds; pass a count, or range(FIRST, STOP)")
     return replace(limits, seeds=ranges[0])
 
 

@@ -39,8 +39,8 @@ from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 
 @dataclass(kw_only=True)
-class SeedWorker(ReportsDeaths, SharesSetup, Generic[R, F]):
-    """Runs a job's seed. A job without one has a seed and a property to shrink as its payload.
+class SeedRunner(ReportsDeaths, SharesSetup):
+    """Runs a job's seed.
 
     The hunts are kept here, because a payload is pickled again for every few seeds.
     """
@@ -50,22 +50,15 @@ class SeedWorker(ReportsDeaths, SharesSetup, Generic[R, F]):
     refusals: dict[int, JobRow] = field(default_factory=dict)
 
     @abstractmethod
-    def hunter(self, number: int) -> SeedHunter[R, F]: ...
-
-    def hunter_for(self, number: int, seed: int) -> SeedHunter[R, F]:
-        """Return the hunter whose run of this seed goes into the row."""
-        return self.hunter(number)
-
-    @abstractmethod
     def isolation(self, number: int) -> AbstractContextManager[object]:
         """Load a configuration for `seed_columns`, and return its system's `imports`."""
 
     @abstractmethod
     def seed_columns(self, number: int, seed: int) -> JobRow: ...
 
-    @abstractmethod
-    def details(self, number: int, finding: F) -> JobRow:
-        """Return the columns of a finding that only this kind of hunt has."""
+    def job_columns(self, job: Job) -> JobRow:
+        assert job.seed is not None
+        return self.seed_columns(job.number, job.seed)
 
     def run_together(self, jobs: Iterable[Job]) -> list[Row]:
         rows = []
@@ -100,9 +93,7 @@ class SeedWorker(ReportsDeaths, SharesSetup, Generic[R, F]):
         if job.number in self.refusals:
             return row | self.refusals[job.number]
         try:
-            if job.seed is None:
-                return row | self.finding_columns(job.number, *job.payload)
-            return row | self.seed_columns(job.number, job.seed)
+            return row | self.job_columns(job)
         except Exception as error:
             columns = exception_columns(error)
             if isinstance(error, ModelError):
@@ -120,6 +111,26 @@ class SeedWorker(ReportsDeaths, SharesSetup, Generic[R, F]):
 
     def death_row(self, job: Job, how: str) -> JobRow:
         return self.blank_row(job) | error_columns(f"its process {how}", ExitCode.UNDECIDED)
+
+
+class SeedWorker(SeedRunner, Generic[R, F]):
+    """Also shrinks. Such a job has no seed of its own, but a seed and a property as its payload."""
+
+    @abstractmethod
+    def hunter(self, number: int) -> SeedHunter[R, F]: ...
+
+    def hunter_for(self, number: int, seed: int) -> SeedHunter[R, F]:
+        """Return the hunter whose run of this seed goes into the row."""
+        return self.hunter(number)
+
+    @abstractmethod
+    def details(self, number: int, finding: F) -> JobRow:
+        """Return the columns of a finding that only this kind of hunt has."""
+
+    def job_columns(self, job: Job) -> JobRow:
+        if job.seed is None:
+            return self.finding_columns(job.number, *job.payload)
+        return super().job_columns(job)
 
     def finding_columns(self, number: int, seed: int, name: str) -> JobRow:
         hunter = self.hunter_for(number, seed)

@@ -1,0 +1,56 @@
+"""What `sweep` and `report` print for a measurement of delivery."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from roamcheck.app import report
+from roamcheck.app.figures import draw_sweep_figures
+from roamcheck.app.options import reject_options
+from roamcheck.app.sweep_options import report_command
+from roamcheck.checker.core.storage.files import write_text
+from roamcheck.checker.core.support.facts import Fact
+from roamcheck.checker.core.verdicts.ending import Ending
+from roamcheck.checker.core.verdicts.gate import Gate
+from roamcheck.checker.core.wording.closing import outcome_lines
+from roamcheck.checker.questions.sweeps import NO_VERDICT
+from roamcheck.checker.sweeps.report import delivery_wording as wording
+from roamcheck.checker.sweeps.report.kinds import DeliverySummary
+from roamcheck.checker.sweeps.schema import shown_warnings
+
+
+def print_delivery(summary: DeliverySummary, lines: report.JsonLines) -> Ending:
+    lines.add(summary)
+    lines.close()
+    if summary["cells"] and not lines.quiet:
+        for title, rows in wording.tables(summary):
+            report.prose(title)
+            report.table(wording.COLUMNS, rows)
+            report.say("")
+        for line in outcome_lines(wording.LEGEND):
+            report.say(line)
+    for text in shown_warnings(summary):
+        report.warn(f"warning: {text}")
+    for text in wording.error_lines(summary):
+        report.warn(f"error: {text}")
+    return wording.delivery_ending(summary)
+
+
+def report_delivery(
+    folder: str,
+    summary: DeliverySummary,
+    figures: Path | None,
+    html: str | None,
+    lines: report.JsonLines,
+) -> Ending:
+    from roamcheck.app.pages.delivery_page import render_delivery
+
+    reject_options(["strict", "accept"], NO_VERDICT)
+    reject_options(["traces", "model"], "does not apply to a measurement, which has no traces")
+    summary["figures"] = [*map(str, draw_sweep_figures(figures, summary))] if figures else []
+    summary["html"] = html
+    if html is not None:
+        write_text(Path(html), render_delivery(folder, summary))
+    files = Fact("figures", ", ".join(summary["figures"])), Fact("page", html or "")
+    commands = [] if html else [report_command(folder, Gate(), "--html", "report.html")]
+    return print_delivery(summary, lines).adding(*files, commands=commands)

@@ -1,0 +1,199 @@
+"""Plans `sweep --brokers --loss`, which runs like a hunt that never has a failure to shrink.
+
+Its configurations are *cells*: one protocol with its settings, at one rate of loss.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, field, replace
+from itertools import product
+from typing import Any, cast
+
+from roamcheck import __version__
+from roamcheck.checker.core.support.options import as_sizes, require_choice
+from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.core.verdicts.failures import summarize, tested_frames
+from roamcheck.checker.hunts.evidence import RunFacts
+from roamcheck.checker.hunts.sizes import counted
+from roamcheck.checker.papers.config import split_protocol
+from roamcheck.checker.papers.coverage.substitution import require_unassigned
+from roamcheck.checker.papers.hunts.delivery import CONVERGED, KINDS, LossyRun, Workload
+from roamcheck.checker.papers.hunts.hunt import (
+    MAX_BROKERS,
+    MAX_MOVES,
+    MAX_SUBSCRIBERS,
+    Hunt,
+    make_hunt,
+    resolve_kinds,
+)
+from roamcheck.checker.papers.hunts.hunter import Hunter
+from roamcheck.checker.papers.hunts.system import as_kinds
+from roamcheck.checker.papers.radio import Radio
+from roamcheck.checker.probability.rates import Loss, format_rate
+from roamcheck.checker.sweeps.jobs import Job, JobList, signature
+from roamcheck.checker.sweeps.plans.rows import JobLimits, error_columns
+from roamcheck.checker.sweeps.plans.scenarios.jobs import Axes, config_to_json, load_protocols
+from roamcheck.checker.sweeps.plans.scenarios.worker import config_columns
+from roamcheck.checker.sweeps.schema import JobRow
+from roamcheck.checker.sweeps.seeds import Seeds
+from roamcheck.checker.sweeps.stores.store import DELIVERY
+from roamcheck.model.interface import SCENARIO_SEMANTICS
+from roamcheck.nodes.analysis.origins import short_path
+from roamcheck.nodes.errors import UsageError
+from roamcheck.spec.readings import READINGS
+
+from .plan import HuntPlan, hunt_limits, labels, variant_checksums
+from .worker import SeedRunner, fact_columns
+
+SECONDS_PER_RUN = 0.02  # an estimate, until some have been timed
+SIZE_LIMITS = {
+    "brokers": (1, MAX_BROKERS),
+    "subscribers": (1, MAX_SUBSCRIBERS),
+    "moves": (0, MAX_MOVES),
+    "events": (1, MAX_MOVES),
+}
+
+
+@dataclass(kw_only=True)
+class DeliveryWorker(SeedRunner):
+    """The cells are numbered by hunt, and then by rate."""
+
+    workload: Workload
+    hunts: Sequence[Hunt]
+    rates: Sequence[float]
+    hunters: dict[int, Hunter] = field(default_factory=dict)  # only the latest
+
+    def hunter(self, number: int) -> Hunter:
+        index = number // len(self.rates)
+        if index not in self.hunters:
+            self.hunters = {index: Hunter(self.hunts[index], scenario=self.workload.universe())}
+        return self.hunters[index]
+
+    def isolation(self, number: int) -> AbstractContextManager[object]:
+        return self.hunter(number).system.imports()
+
+    def seed_columns(self, number: int, seed: int) -> JobRow:
+        hunter = self.hunter(number)
+        with hunter.guarded():
+            try:
+                run = LossyRun(hunter, self.workload, seed, self.rates[number % len(self.rates)])
+                counts = run.counts()
+            except Exception as error:
+                if not SCENARIO_SEMANTICS.is_failure(error):
+                    raise
+                return error_columns(failure_text(error), ExitCode.UNDECIDED)
+        warnings = [] if hunter.guards is None else [*hunter.guards.warnings()]
+        return {
+            **cast(JobRow, counts._asdict()),
+            **fact_columns(seed, RunFacts(), warnings),
+            "outcome": "measured",
+            "exit_code": int(ExitCode.HOLDS),
+            "runs": 1,
+            "steps": run.length,
+            "brokers": len(run.setup.parents),
+            "subscribers": len(run.setup.subscribers),
+            "events": run.events,
+        }
+
+
+def failure_text(error: Exception) -> str:
+    frames = tested_frames(error)
+    if not frames:
+        return f"a step raises {summarize(error)}"
+    last = frames[-1]
+    return f"{last.name} ({short_path(last.filename)}:{last.lineno}) raises {summarize(error)}"
+
+
+def plan_delivery(
+    axes: Axes, losses: Sequence[Loss], seeds: Seeds, bounds: Mapping[str, Any]
+) -> HuntPlan:
+    """`bounds` are the fields of `Workload`, as users write them. Raises RoamcheckError."""
+    require_unassigned()
+    rates = sorted({*map(plain_rate, losses)})
+    limits = hunt_limits(JobLimits().strategy, seeds)
+    radios = tuple(radio or Radio("silent", 0) for radio in axes.radios)
+    protocols = load_protocols(axes.protocols)
+    axes = replace(axes, protocols=protocols, radios=radios, properties=(CONVERGED,))
+    workload = make_workload(bounds, [*map(base_of, protocols)])
+    hunts: dict[str, Hunt] = {}
+    names: list[JobRow] = []
+    readings: list[list[str]] = []
+    for keywords in configurations(axes):
+        hunt = make_hunt(brokers=workload.brokers, **keywords)
+        key = signature(config_to_json(hunt.config), repr(workload), __version__)
+        if key not in hunts:
+            hunts[key] = hunt
+            columns = config_columns(hunt.config, keywords["readings"] or "printed", has_rate=True)
+            names.append(columns | {"place": DELIVERY, "mutant": None})
+            readings.append([f"{name}={value}" for name, value in keywords["reading"].items()])
+    # Each radio has its own plots, in which a protocol keeps its label.
+    stems = labels([row | {"radio": ""} for row in names])
+    for row, stem, values in zip(names, stems, readings, strict=True):
+        row["label"] = " ".join([stem, *values])
+    keys = [signature(key, rate) for key, rate in product(hunts, rates)]
+    asked = {
+        "seed": limits.seeds[0],
+        "rates": rates,
+        "sizes": [counted(getattr(workload, name), name[:-1]) for name in SIZE_LIMITS],
+        "kinds": [*workload.kinds],
+        "labels": [row["label"] for row in names],
+        "radios": [radio.kind for radio in radios],
+        **variant_checksums(hunts.values()),
+        "configurations": [{"key": key, **row} for key, row in zip(hunts, names, strict=True)],
+    }
+    cells = [row | {"loss": format_rate(rate)} for row, rate in product(names, rates)]
+    worker = DeliveryWorker(names=cells, workload=workload, hunts=[*hunts.values()], rates=rates)
+    jobs = JobList(Job(key, n, payload=None, cost=SECONDS_PER_RUN) for n, key in enumerate(keys))
+    return HuntPlan(kind=DELIVERY, asked=asked, jobs=jobs, limits=limits, execute=worker)
+
+
+def plain_rate(loss: Loss) -> float:
+    if isinstance(loss, Mapping):
+        raise UsageError("--loss: with --brokers, all links have the same rate; leave out the key")
+    if type(loss) not in (int, float) or not 0 <= loss < 1:  # at 1, retries would never end
+        raise UsageError(f"--loss {loss!r}: expected a rate from 0 to below 1, such as 0.2 or 20%")
+    return float(loss)
+
+
+def base_of(protocol: Any) -> str:
+    return split_protocol(protocol or "mft-pubsub")[0]
+
+
+def make_workload(bounds: Mapping[str, Any], bases: Sequence[str]) -> Workload:
+    """By default, it has the kinds of move that all these protocols support."""
+    sizes = {}
+    for name, (least, most) in SIZE_LIMITS.items():
+        size = as_sizes(name, bounds[name])
+        if not size or size.step != 1 or size[0] < least or size[-1] > most:
+            raise UsageError(f"--{name}: expected a number or a range within {least}-{most}")
+        sizes[name] = size
+    named = as_kinds(bounds.get("kinds"))
+    if named is not None:
+        for name in named:
+            require_choice("kinds", name, (*KINDS, "merge"))
+        if "link-down" in named:
+            named.append("merge")
+        elif "merge" in named:
+            raise UsageError("--kinds merge: a merge only ends a partition here; add link-down")
+    shared = set.intersection(*({*resolve_kinds(base, named)} for base in bases))
+    if "merge" not in shared:
+        shared.discard("link-down")
+    has_moves = sizes["moves"][-1] > 0
+    kinds = tuple(name for name in KINDS if name in shared and has_moves)
+    if has_moves and not kinds:
+        raise UsageError("no kind of move suits every --protocol; pass --moves 0")
+    return Workload(**sizes, kinds=kinds)
+
+
+def configurations(axes: Axes) -> Iterator[dict[str, Any]]:
+    """Yield keywords of `make_hunt`. A reading NAME=A,B is an axis, where it applies."""
+    choices = [[(name, value) for value in str(text).split(",")] for name, text in axes.reading]
+    # One that no protocol has is passed on, and is treated as in a hunt.
+    bases = [*map(base_of, axes.protocols)]
+    used = [each for each in READINGS if any(each.applies_to(base, False) for base in bases)]
+    for keywords, values in product(axes.combinations(), product(*choices)):
+        base = base_of(keywords["protocol"])
+        foreign = {each.name for each in used if not each.applies_to(base, False)}
+        yield keywords | {"reading": {name: v for name, v in values if name not in foreign}}

@@ -1,0 +1,179 @@
+"""Summarizes a measurement of delivery, in memory that does not grow with its seeds.
+
+The samples are runs, and not events: one lost route loses many events, so an interval over events
+would be too narrow. A run's counts are small numbers, so a histogram of them loses nothing.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from functools import partial
+from itertools import accumulate, product
+from typing import Any
+
+import pyarrow as pa
+import pyarrow.compute as pc
+
+from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
+from roamcheck.checker.core.verdicts.gate import warnings_json
+from roamcheck.checker.papers.hunts.costs import CONFIDENCE, ratio_margin
+from roamcheck.checker.papers.hunts.delivery import DeliveryCounts
+from roamcheck.checker.sweeps.plans.hunts.results import SeedError, tally
+from roamcheck.checker.sweeps.schema import Row
+from roamcheck.checker.sweeps.stores.seed_record import planned_seeds
+from roamcheck.checker.sweeps.stores.store import DELIVERY, Store
+
+from .kinds import DeliverySummary
+from .tables import MAX_ERRORS
+
+Histogram = Counter[tuple[int, int]]  # of runs, by their events and by how many of those count
+FEW_RUNS = 10
+MAX_PAIRED_ROWS = 1 << 18  # that the driver holds at once: 8 MB, and hours of runs
+
+
+@dataclass
+class CellTally:
+    sums: Counter[str] = field(default_factory=Counter)
+    overall: Histogram = field(default_factory=Counter)
+    of_owed: Histogram = field(default_factory=Counter)
+    sent: Counter[int] = field(default_factory=Counter)
+    errors: list[SeedError] = field(default_factory=list)  # the lowest seeds
+
+    def add(self, row: Row) -> None:
+        if row["error"] is not None:
+            self.add_errors([SeedError(row["seed"], row["error"])])
+            return
+        self.sums.update({name: int(row[name]) for name in DeliveryCounts._fields})
+        self.overall[row["wanted"], row["delivered"]] += 1
+        self.of_owed[row["owed"], row["owed_delivered"]] += 1
+        self.sent[row["sent"]] += 1
+
+    def add_errors(self, errors: list[SeedError]) -> None:
+        self.errors = sorted(self.errors + errors)[:MAX_ERRORS]
+
+    def merge(self, other: CellTally) -> None:
+        self.sums.update(other.sums)
+        self.overall.update(other.overall)
+        self.of_owed.update(other.of_owed)
+        self.sent.update(other.sent)
+        self.add_errors(other.errors)
+
+    def to_json(self) -> Row:
+        return {
+            "runs": self.sent.total(),
+            **self.sums,
+            # A mean would mostly show for how long a circulating event was allowed to go on.
+            "median_sent": median(self.sent),
+            "overall": share(self.overall),
+            "of_owed": share(self.of_owed),
+        }
+
+
+def tally_cells(tables: Iterable[pa.Table]) -> dict[int, CellTally]:
+    cells: dict[int, CellTally] = defaultdict(CellTally)
+    for table in tables:
+        for row in table.to_pylist():
+            cells[row["number"]].add(row)
+    return cells
+
+
+def summarize_delivery(store: Store, asked: Mapping[str, Any]) -> DeliverySummary:
+    """Return the record of `--json`. Raises FileError and SparkJobError."""
+    names = [
+        {key: entry[key] for key in ("label", "protocol", "radio")} | {"loss": rate}
+        for entry, rate in product(asked["configurations"], asked["rates"])
+    ]
+    tallies = [CellTally() for _ in names]
+    for part in store.scan(tally_cells, ("number", "seed", "error", *DeliveryCounts._fields)):
+        for number, cell in part.items():
+            tallies[number].merge(cell)
+    settings = [(name["radio"], name["loss"]) for name in names]
+    firsts = enumerate(map(settings.index, settings))
+    gains = paired_gains(store, {n: first for n, first in firsts if n != first}, asked["seed"])
+    counts = tally(store)
+    planned = planned_seeds(store.manifest() or {}) or 1
+    cells = []
+    errors = []
+    missing = failed_runs = 0
+    for number, (name, cell) in enumerate(zip(names, tallies, strict=True)):
+        failed = counts.outcomes[number, "error"]
+        failed_runs += failed
+        if (number, ExitCode.USAGE) not in counts.errors:  # the plan gives up a refused variant
+            missing += max(0, planned - cell.sent.total() - failed)
+        errors += [name | {"number": number, "seed": s, "error": text} for s, text in cell.errors]
+        if cell.sent:
+            cells.append(name | cell.to_json() | {"failed_runs": failed, "gain": gains.get(number)})
+    notices = (each for _, found in sorted(counts.evidence.items()) for each in found.warnings())
+    return DeliverySummary(
+        kind=DELIVERY,
+        asked=asked,
+        workload=f"{', '.join(asked['sizes'])}; moves: {', '.join(asked['kinds']) or 'none'}",
+        cells=cells,
+        errors=errors,
+        failed_runs=failed_runs,
+        missing_seeds=missing,
+        **warnings_json([*dict.fromkeys(notices)]),
+        exit_code=int(worst([ExitCode.HOLDS, *(ExitCode(code) for _, code in counts.errors)])),
+    )
+
+
+def paired_gains(store: Store, bases: Mapping[int, int], first_seed: int) -> dict[int, Row]:
+    """Compare each of these cells with its base, in the seeds that both have measured.
+
+    The two runs of a pair lie in any two files, so no tally of one file can match them. To run the
+    base again beside each cell would double the work. So the driver fetches a window at a time.
+    """
+    if not bases:
+        return {}
+    differences: dict[int, Histogram] = defaultdict(Counter)
+    stop = max((span.seeds.stop for span in store.spans()), default=0)
+    width = 1 + MAX_PAIRED_ROWS // (max(bases) + 1)
+    for start in range(first_seed, stop, width):
+        window = partial(measured_rows, range(start, min(start + width, stop)))
+        parts = store.scan(window, ("number", "seed", "wanted", "delivered"))
+        rows = pa.concat_tables(table for part in parts for table in part)
+        for number, base in bases.items():
+            before = rows.filter(pc.equal(rows["number"], base)).to_pydict()
+            by_seed = dict(zip(before["seed"], before["delivered"], strict=True))
+            for run in rows.filter(pc.equal(rows["number"], number)).to_pylist():
+                if run["seed"] in by_seed:
+                    differences[number][run["wanted"], run["delivered"] - by_seed[run["seed"]]] += 1
+    return {
+        number: {"difference": ratio_of(runs), "margin": ratio_margin(runs)}
+        for number, runs in differences.items()
+    }
+
+
+def measured_rows(seeds: range, tables: Iterable[pa.Table]) -> list[pa.Table]:
+    is_within = (pc.field("seed") >= seeds[0]) & (pc.field("seed") <= seeds[-1])
+    return [table.filter(is_within).drop_null() for table in tables]
+
+
+def ratio_of(runs: Histogram) -> float:
+    return sum(b * n for (_, b), n in runs.items()) / sum(a * n for (a, _), n in runs.items())
+
+
+def share(runs: Histogram) -> Row | None:
+    """Return the ratio of the sums with its interval, or None if no run has an event."""
+    telling = sum(n for (whole, _), n in runs.items() if whole)
+    if not telling:
+        return None
+    ratio = ratio_of(runs)
+    margin = ratio_margin(runs) or 0.0
+    with_miss = sum(n for (whole, part), n in runs.items() if part < whole)
+    with_hit = sum(n for (_, part), n in runs.items() if part)
+    # If nearly all runs deliver everything, or nothing, their spread says too little. So allow for
+    # the share of quite different runs that so many seeds may all have missed: the rule of three.
+    if min(with_miss, with_hit) < FEW_RUNS or not margin:
+        margin = max(margin, 1 - (1 - CONFIDENCE) ** (1 / telling))
+    return {"ratio": ratio, "low": max(0.0, ratio - margin), "high": min(1.0, ratio + margin)}
+
+
+def median(histogram: Counter[int]) -> float:
+    values = sorted(histogram)
+    ranks = [*accumulate(histogram[value] for value in values)]
+    middle = (ranks[-1] - 1) // 2, ranks[-1] // 2
+    return sum(values[bisect(ranks, rank)] for rank in middle) / 2

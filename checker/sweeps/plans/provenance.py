@@ -9,9 +9,12 @@ are copied by the file, and a hash for each of millions of seeds would outlast t
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from operator import itemgetter
 from pathlib import Path
 from typing import Any, TypedDict
+
+import pyarrow as pa
 
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.sweeps.jobs import finding_key, signature
@@ -19,6 +22,8 @@ from roamcheck.checker.sweeps.runners.answers import INPUTS, stored_conclusion
 from roamcheck.checker.sweeps.spans import Span
 from roamcheck.checker.sweeps.stores.store import DELIVERY, DEVIATIONS, HUNT, PLANNED, SCOPES, Store
 from roamcheck.model import formats
+
+FINDING_COLUMNS = "number", "shrunk_seed", "failed_property"
 
 
 class PlannedJobs(TypedDict, total=False):
@@ -75,8 +80,7 @@ def foreign_to_checks(store: Store, planned: PlannedJobs) -> Iterator[Span]:
 
 
 def foreign_to_hunt(store: Store, planned: PlannedJobs, first_seed: int) -> Iterator[Span]:
-    from .hunts.results import tally  # slow to import
-
+    store.expect(shrunk_failures, FINDING_COLUMNS)
     keys = dict(enumerate(planned["keys"]))
     spans = store.spans()
     for span in spans:
@@ -88,10 +92,16 @@ def foreign_to_hunt(store: Store, planned: PlannedJobs, first_seed: int) -> Iter
     findings = [span for span in spans if not span.is_search and not span.has_failed]
     if findings:
         own = {
-            finding_key(keys.get(row["number"], ""), row["shrunk_seed"], row["failed_property"])
-            for row in tally(store).findings
+            finding_key(keys.get(number, ""), seed, name)
+            for part in store.summarize(shrunk_failures, FINDING_COLUMNS)
+            for number, seed, name in part
         }
         yield from (span for span in findings if span.job not in own)
+
+
+def shrunk_failures(tables: Iterable[pa.Table]) -> list[tuple[int, int, str]]:
+    findings = (table.filter(table["shrunk_seed"].is_valid()) for table in tables)
+    return [itemgetter(*FINDING_COLUMNS)(row) for table in findings for row in table.to_pylist()]
 
 
 def derives_from(span: Span, *pattern: object) -> bool:

@@ -30,8 +30,6 @@ if native.is_built():
 if TYPE_CHECKING:
     from _typeshed import TraceFunction
 
-    from .limits.gauge import Gauge
-
 T = TypeVar("T")
 MONITORING: Any = getattr(sys, "monitoring", None)
 UNRESERVED_TOOLS = (3, 4)  # the others are for debuggers, coverage, profilers and optimizers
@@ -109,7 +107,7 @@ class Recorder:
         self.lines: set[tuple[str, int]] = set()  # the executed ones, with their function's key
         self.disturbed: set[tuple[str, str, str]] = set()  # (cause, sender, receiver) of messages
         self.has_gaps = False  # whether lines may have run unobserved
-        self.gauge: Gauge | None = None  # if the nodes' code has limits
+        self.observe_node: Callable[[object], None] | None = None  # if the nodes' code has limits
         watches = (LineWatch(self, function) for function in functions)
         # By address, since code objects compare by value.
         self.watches = {id(watch.code): watch for watch in watches if watch.groups}
@@ -251,5 +249,5 @@ def record_links_down(sender: str, receivers: Iterable[str]) -> None:
 
 def record_node(node: object) -> None:
     """Record a new state of a node."""
-    if (recorder := ACTIVE.value) is not None and recorder.gauge is not None:
-        recorder.gauge.observe(node)
+    if (recorder := ACTIVE.value) is not None and recorder.observe_node is not None:
+        recorder.observe_node(node)

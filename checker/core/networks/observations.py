@@ -52,7 +52,7 @@ class Observations:
             result += [("line", key, str(line)) for key, line in sorted(recorder.lines)]
             result += [("disturbed", *message) for message in sorted(recorder.disturbed)]
             result += [("gaps",)] if recorder.has_gaps else []
-            result += recorder.gauge.observations() if recorder.gauge else []
+            result += self.builder.gauge.observations() if self.builder.gauge else []
         if (cut_offs := self.compiler.cut_offs) is not None:
             result += [("made", *call) for call in sorted(cut_offs.made)]
             result += [("inside", *call) for call in sorted(cut_offs.inside)]
@@ -89,8 +89,8 @@ class Observations:
                     recorder.lines.add((function, int(line)))
                 case "disturbed", cause, sender, receiver if recorder:
                     recorder.disturbed.add((cause, sender, receiver))
-                case "limit", index, distance if recorder and recorder.gauge:
-                    recorder.gauge.merge(index, distance)
+                case "limit", index, distance if builder.gauge:
+                    builder.gauge.merge(index, distance)
                 case ("gaps",) if recorder:
                     recorder.has_gaps = True
                 case "made", *call if cut_offs:

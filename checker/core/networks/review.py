@@ -31,6 +31,7 @@ from .warnings import network_warnings, unrequested_failures
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.lowering import Lowering
+    from roamcheck.nodes.limits.gauge import Gauge
 
 SKIPPED_ORDERS = (Code.SET_ORDER, Code.LIBRARY_SET_ORDER, Code.START_ORDER)
 
@@ -44,6 +45,7 @@ class NetworkReview(Review):
     lowering: Lowering | None
     guards: NetworkGuards
     recorder: Recorder | None
+    gauge: Gauge | None
     handler_functions: Sequence[HandlerFunction]
     verify: Callable[[], None]
 
@@ -95,8 +97,8 @@ class NetworkReview(Review):
         gaps = SearchGaps(self.compiler, model, exploration, symmetric)
         yield from gaps.handlers()
         yield from gaps.faults()
-        if self.recorder.gauge is not None:
-            yield from map(far_limit, self.recorder.gauge.far())
+        if self.gauge is not None:
+            yield from map(far_limit, self.gauge.far())
         hooks = NetworkHooks.of(self.system.network)
         shown = (f for f in self.handler_functions if not hooks.hides_file(f.code.co_filename))
         yield from missed_lines(shown, self.recorder)

@@ -22,9 +22,9 @@ from roamcheck.checker.core.traces.news import (
     find_news,
     grouped,
 )
-from roamcheck.checker.core.traces.printing import Fold, numbers_of
+from roamcheck.checker.core.traces.printing import Fold
 from roamcheck.checker.core.traces.reasons import packed
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.traces.trace import Trace, TraceStep, numbers_of
 from roamcheck.checker.core.verdicts.failures import INDENT
 from roamcheck.checker.core.wording.changes import SlotChange, slot_differences
 from roamcheck.checker.core.wording.paths import diff_paths

@@ -13,8 +13,7 @@ from roamcheck.checker.core.traces.connection_events import (
 from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.fates import is_detected
 from roamcheck.checker.core.traces.links import ConnectionEnd, LinkSlots
-from roamcheck.checker.core.traces.printing import Presenter
-from roamcheck.checker.core.traces.trace import TraceStep
+from roamcheck.checker.core.traces.trace import Presenter, TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.model.interface import State
 

@@ -33,7 +33,7 @@ from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import PLAIN_RUNTIME, Runtime
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.traces.printing import Presenter
+    from roamcheck.checker.core.traces.trace import Presenter
     from roamcheck.model.runtime.log import NodeConfig
     from roamcheck.nodes.guards.purity import Guards
 

@@ -17,8 +17,8 @@ from itertools import groupby, pairwise
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.failures import INDENT
 
-from .printing import MAX_ROWS, Fold, numbers_of, rows
-from .trace import Trace, TraceStep
+from .printing import MAX_ROWS, Fold, rows
+from .trace import Trace, TraceStep, numbers_of
 
 STEP_ROWS = 42  # of a folded trace; its story, violation and closing block take up to 50 more
 RARE = 3  # steps of one shape, at most

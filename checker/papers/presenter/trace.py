@@ -15,8 +15,8 @@ from roamcheck.checker.core.support.text import wrap_lines
 from roamcheck.checker.core.traces.fates import DELIVERED, DROPPED, LOST
 from roamcheck.checker.core.traces.folding import Folding, clipped_line
 from roamcheck.checker.core.traces.marks import property_places
-from roamcheck.checker.core.traces.printing import MAX_ROWS, UNFOLDING, Fold, Presenter, rows
-from roamcheck.checker.core.traces.trace import Trace, TraceStep, note_lines
+from roamcheck.checker.core.traces.printing import MAX_ROWS, UNFOLDING, Fold, rows
+from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep, note_lines
 from roamcheck.checker.core.traces.tracking import TrackedMessage, track_messages
 from roamcheck.checker.core.verdicts.failures import INDENT
 from roamcheck.checker.core.wording.changes import SlotChange, display_value

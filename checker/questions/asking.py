@@ -107,7 +107,7 @@ def conflicts_of(entry: Entry, question: Question, foreign: Sequence[str]) -> It
             f"{kind.noun} ({kind.chosen_by})" if kind.chosen_by else kind.noun
             for kind in entry.owners()[name]
         ]
-        usual = f"it is for {' or '.join(owners)}" if len(owners) <= 2 else "leave it out"
+        usual = f"it is for {' or '.join(owners)}" if len(owners) <= 3 else "leave it out"
         advice = question.advice.get(name, entry.worded(usual))
         yield Conflict([name], f"does not apply to {entry.worded(question.noun)}; {advice}")
     takes_loaded = "nodes" not in question.asked.given

@@ -11,10 +11,12 @@ from support.commands import roamcheck
 
 MAKEFILE = Path(__file__).parents[2] / "Makefile"
 # Logs its arguments. As `sweep`, it writes the totals and exits with the given code.
+# The measurement of delivery has no totals and no violations.
 STAND_IN = """#!/bin/sh
 printf "'%s' " "$@" >> calls; echo >> calls
 test "$1" = sweep || exit 0
 for totals; do :; done
+test "$totals" = build/sweep/loss && {{ test {failed} != loss; exit; }}
 echo '{{}}' > "$totals"
 test "$totals" = build/sweep/{failed}.json && echo '{{"failed": [{{"error": "x"}}]}}' > "$totals"
 exit {code}
@@ -41,48 +43,66 @@ def make_sweep(folder, *variables, code=1, failed=None):
         (0, None, True),
         (2, None, False),
         (3, None, False),
-        (1, "totals", False),
+        (1, "comparison", False),
+        (1, "silent-loss", False),
+        (1, "erased-state", False),
+        (1, "loss", False),
         (1, "hunt", False),
     ],
 )
 def test_errors_fail_the_target_but_violations_do_not(tmp_path, code, failed, succeeds):
     result, _ = make_sweep(tmp_path, code=code, failed=failed)
     assert (result.returncode == 0) == succeeds
-    assert result.stdout.endswith("build/sweep/report.html\n") == succeeds
-
-
-def test_silent_loss_explains_only_what_the_repair_breaks(tmp_path):
-    assert "silent loss" in make_sweep(tmp_path)[0].stdout
-    assert "silent loss" not in make_sweep(tmp_path, "PROTOCOL=mine.py")[0].stdout
+    assert result.stdout.endswith("build/sweep/loss.html\n") == succeeds
 
 
 def test_a_variant_takes_the_place_of_the_repair(tmp_path):
-    _, (_, _, sweep, hunt, comparison, report) = make_sweep(tmp_path, "PROTOCOL=my variant.py")
-    for call in (sweep, hunt):
-        protocols = [call[k + 1] for k, word in enumerate(call) if word == "--protocol"]
-        assert protocols == ["mft-pubsub", "my variant.py"]
-    for call in (comparison, report):
-        assert call[call.index("--model") + 1] == "my variant.py"
+    _, calls = make_sweep(tmp_path, "PROTOCOL=my variant.py")
+    for call in calls:
+        if call[0] == "sweep":
+            protocols = [call[k + 1] for k, word in enumerate(call) if word == "--protocol"]
+            assert protocols == ["mft-pubsub", "my variant.py"]
+        elif call[0] == "report" and call[1] != "build/sweep/loss":  # which has no traces
+            assert call[call.index("--model") + 1] == "my variant.py"
+
+
+def planned(sweep, folder):
+    """Return the configurations of a sweep, without checking them."""
+    with patch("roamcheck.checker.sweeps.plans.sweep.run_phases") as run_phases:
+        result = roamcheck(*sweep, "--master=none", cwd=folder)
+    assert (result.returncode, result.stderr) == (3, "")  # undecided, since no job has run
+    assert '"failed": []' in (folder / sweep[-1]).read_text()
+    return [job.payload.config for job in run_phases.call_args.args[0].jobs]
+
+
+def faults(config):
+    """Return the radio, and whether a crash erases state."""
+    moves = config.scenario.moves
+    return config.assume.radio, any(m.do == "crash" and m.state == "volatile" for m in moves)
 
 
 def test_the_commands_plan_every_kind_of_move_and_write_the_report(tmp_path):
-    _, (*enumerations, sweep, hunt, comparison, report) = make_sweep(tmp_path)
-    for enumeration in enumerations:
+    _, calls = make_sweep(tmp_path)
+    *sweeps, hunt, measurement = (call for call in calls if call[0] == "sweep")
+    comparison, _, _, report, curve = (call for call in calls if call[0] == "report")
+    for enumeration in (call for call in calls if call[0] == "scenarios"):
         assert roamcheck(*enumeration, cwd=tmp_path).returncode == 0
-    with patch("roamcheck.checker.sweeps.plans.sweep.run_phases") as run_phases:
-        result = roamcheck(*sweep, "--master=none", cwd=tmp_path)
-    assert (result.returncode, result.stderr) == (3, "")  # undecided, since no job has run
-    assert '"failed": []' in (tmp_path / "build/sweep/totals.json").read_text()
-    configs = [job.payload.config for job in run_phases.call_args.args[0].jobs]
-    moves = {move.do for config in configs for move in config.scenario.moves}
+    promised, silent, erased = (planned(sweep, tmp_path) for sweep in sweeps)
+    assert {*map(faults, promised)} == {("reliable", False)}
+    assert {*map(faults, silent)} == {("silent", False)}
+    assert {*map(faults, erased)} == {("reliable", True)}
+    moves = {move.do for config in promised for move in config.scenario.moves}
     assert moves >= {"attach", "migrate", "link-down", "merge", "crash"}
-    assert any(len(config.scenario.events[0].attributes) == 2 for config in configs)
-    assert len(configs) < 400, "the target would take too long"
+    assert any(len(config.scenario.events[0].attributes) == 2 for config in promised)
+    assert len(promised + silent + erased) < 400, "the target would take too long"
     # One small scenario is enough to have rows to report.
-    small = ["sweep", "figure-1b", "--master=none", "--out=build/sweep/results"]
+    small = ["sweep", "figure-1b", "--master=none", "--out=build/sweep/comparison"]
     assert roamcheck(*small, cwd=tmp_path).returncode in (0, 1)
     assert roamcheck(*comparison, cwd=tmp_path).returncode == 0
     assert (tmp_path / "build/sweep/comparison.html").exists()
     assert roamcheck(*hunt, "--seeds=2", "--master=none", cwd=tmp_path).returncode in (1, 3)
     assert roamcheck(*report, cwd=tmp_path).returncode == 0
     assert "2–32 brokers" in (tmp_path / "build/sweep/report.html").read_text()
+    assert roamcheck(*measurement, "--seeds=1", "--master=none", cwd=tmp_path).returncode == 0
+    assert roamcheck(*curve, cwd=tmp_path).returncode == 0
+    assert (tmp_path / "build/sweep/delivery.svg").exists()

@@ -29,7 +29,6 @@ from roamcheck.app.simulation import (
     simulate_system,
 )
 from roamcheck.checker.core.storage.files import require_writable_folder
-from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.ending import Command
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
@@ -232,8 +231,7 @@ def simulate(
         sys.exit(refuse_target(name, error, lines))
     lossy = lossy_command(result, options["losses"])
     if lossy is not None:
-        report.warn(f"warning: {system.name}: {NO_LOSSES}; run:")
-        click.echo(f"  {escape_controls(lossy.line)}", err=True)  # unwrapped, for pasting
+        report.warn_with_command(f"warning: {system.name}: {NO_LOSSES}; run:", lossy.line)
     elif result.unused_option:
         report.warn(f"warning: {system.name}: {NO_LOSSES}")
     for warning in result.warnings:

@@ -123,8 +123,8 @@ sweep: $(VENV)/installed-for-sweep
 	@test ! -e build/sweep/loss.failed || { echo 'The measurement of delivery failed; see step 4 above.' >&2; exit 2; }
 	@echo 'Delivery by loss: build/sweep/loss.txt, build/sweep/loss.html'
 
-# Each target records the duration of every test.
-PYTEST = $(BIN)/pytest --junitxml=build/durations/$@.xml
+# Each target records the duration of every test. Containers often turn bytecode off, and then each tier compiles the tests again.
+PYTEST = PYTHONDONTWRITEBYTECODE= $(BIN)/pytest --junitxml=build/durations/$@.xml
 
 ON_ALL_CORES = $(MAKE) --no-print-directory --keep-going --jobs $$(getconf _NPROCESSORS_ONLN)
 
@@ -181,7 +181,7 @@ else
 		setuptools Cython $$('$(NEWEST)/bin/python' -c '$(NEWEST_TOOLS)'); } > '$(NEWEST).log' 2>&1 || \
 	{ echo "Cannot test on Python $(NEWEST_PYTHON): $$(tail -n 1 '$(NEWEST).log')"; \
 		echo 'See $(VENV)/python$(NEWEST_PYTHON).log. To go without these tests, set ROAMCHECK_SKIP=newest-python.'; exit 1; } >&2
-	'$(NEWEST)/bin/python' -m pytest -n auto --maxprocesses 8 --dist loadgroup $(NEWEST_SELECTION) $(NEWEST_TESTS)
+	PYTHONDONTWRITEBYTECODE= '$(NEWEST)/bin/python' -m pytest -n auto --maxprocesses 8 --dist loadgroup $(NEWEST_SELECTION) $(NEWEST_TESTS)
 endif
 
 # A process grows with the tests that it has run, so each folder gets its own. The long ones start first, so that none is left for the end.

@@ -58,6 +58,7 @@ nav:
       - Rival protocols: docs/findings/rivals.md
       - Published failures of routing: docs/findings/routing.md
       - Radio: docs/findings/radio.md
+      - Delivery under loss: docs/guides/loss.md
       - The broker: docs/guides/brokers.md
   - Guides:
       - Writing a model: docs/your-protocol.md

@@ -38,7 +38,7 @@ from roamcheck.checker.questions.question import Sizes as Sizes
 from roamcheck.checker.targets import LOAD_OPTIONS
 from roamcheck.nodes.errors import EngineSetupError, UsageError
 
-from .keywords import CheckCall, HuntCall, SearchCall, SweepCall, takes_options
+from .keywords import CheckKeywords, HuntKeywords, SearchKeywords, SweepKeywords, takes_options
 
 if TYPE_CHECKING:
     import networkx as nx
@@ -61,12 +61,21 @@ LOG = logging.getLogger("roamcheck")
 LOG.addHandler(logging.NullHandler())
 
 
-@takes_options(CheckCall)
+def draw_trace(trace: Trace) -> str:
+    from .pages.notebook import trace_html  # slow to import
+
+    return trace_html(trace)
+
+
+Trace._draw = draw_trace
+
+
+@takes_options
 def check(
     target: Target | None = None,
     *,
     progress: Callable[[Progress], None] | None = None,
-    **options: Any,
+    **options: Unpack[CheckKeywords],
 ) -> Result:
     """Explore every reachable state, and return a verdict for each property.
 
@@ -90,12 +99,12 @@ def check(
     return ask_locally("check", target, options).answer(progress)
 
 
-@takes_options(HuntCall)
+@takes_options
 def hunt(
     target: Target | None = None,
     *,
     progress: Callable[[SamplingProgress], None] | None = None,
-    **options: Any,
+    **options: Unpack[HuntKeywords],
 ) -> HuntVerdict:
     """Run a protocol on many random networks, and shrink each failure.
 
@@ -111,12 +120,12 @@ def hunt(
     return cast("HuntVerdict", ask_locally("hunt", target, options).answer(progress))
 
 
-@takes_options(SearchCall)
+@takes_options
 def search(
     target: Target | None = None,
     *,
     progress: Callable[[SamplingProgress], None] | None = None,
-    **options: Any,
+    **options: Unpack[SearchKeywords],
 ) -> Result:
     """Sample executions of a model that is too large to exhaust, and shrink any that fail.
 
@@ -302,13 +311,13 @@ def probability(
     return Probabilities(results) if is_list else results[0]
 
 
-@takes_options(SweepCall)
+@takes_options
 def sweep(
     target: Target | Sequence[Target] | None = None,
     *,
     spark: SparkSession | None = None,
     progress: Callable[[str], None] | None = None,
-    **options: Any,
+    **options: Unpack[SweepKeywords],
 ) -> DataFrame:
     """Check every combination of `params` on Spark, and return a DataFrame with a row per job.
 

@@ -1,72 +1,135 @@
 """The keywords that the fields of questions give to the public functions.
 
-A type checker cannot follow `Entry`, but it does know the constructor of a dataclass. So each
-function takes its static signature from a class that unites the kinds which it asks.
+A type checker cannot follow `Entry`, so the keywords are repeated here. A test compares the two.
+The questions' own constructors would not do: they also have the options of commands, such as
+`json`, and an editor would show each one's declaration in full.
 """
-
-# The kinds disagree on their nouns, and on whether an option may be None.
-# mypy: disable-error-code="misc"
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from inspect import Parameter, cleandoc, signature
-from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
+from os import PathLike
+from typing import TYPE_CHECKING, Any, TypedDict, TypeVar
 
 from roamcheck.checker.questions.entries import Entry
-from roamcheck.checker.questions.question import PYTHON
-
-P = ParamSpec("P")
-R = TypeVar("R")
+from roamcheck.checker.questions.question import PYTHON, Sizes
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-    from dataclasses import KW_ONLY, dataclass
+    import networkx as nx
 
-    from roamcheck.checker.core.verdicts.verdict import Progress
-    from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
-    from roamcheck.checker.loader import Target
-    from roamcheck.checker.questions import checks, samples, sweeps
-    from roamcheck.checker.sweeps.stores.frames import SparkSession
+    from roamcheck.checker.core.results.result import PropertyName
+    from roamcheck.checker.papers.variants.variant import ProtocolChoice
+    from roamcheck.checker.probability.rates import Loss
+    from roamcheck.checker.questions.sweeps import Axis
 
-    @dataclass(frozen=True, kw_only=True)
-    class CheckCall(checks.Scopes, checks.GraphScopes, checks.Check, checks.Deviations):
-        progress: Callable[[Progress], None] | None = None
-
-    @dataclass(frozen=True, kw_only=True)
-    class HuntCall(samples.Hunt, samples.GraphHunt):
-        progress: Callable[[SamplingProgress], None] | None = None
-
-    @dataclass(frozen=True, kw_only=True)
-    class SearchCall(HuntCall, samples.Costs, samples.Sample):
-        pass
-
-    @dataclass(frozen=True)
-    class SweepCall(
-        sweeps.HuntSweep,
-        sweeps.GraphHuntSweep,
-        sweeps.ScopeSweep,
-        sweeps.GridSweep,
-        sweeps.DeviationSweep,
-    ):
-        target: Target | Sequence[Target] | None = None  # type: ignore[assignment]
-        _: KW_ONLY
-        spark: SparkSession | None = None
-        progress: Callable[[str], None] | None = None
-
-else:
-    CheckCall = HuntCall = SearchCall = SweepCall = None
+F = TypeVar("F", bound=Callable[..., object])
 
 
-def takes_options(call: Callable[P, object]) -> Callable[[Callable[..., R]], Callable[P, R]]:
-    """Return a decorator that gives a function the options of its verb as its signature."""
+class CommonKeywords(TypedDict, total=False):
+    properties: PropertyName | Sequence[PropertyName] | None
+    params: Mapping[str, object] | None
+    seconds: float | None
+    nodes: Sizes | None
+    brokers: Sizes | None
+    subscribers: Sizes | None
+    moves: Sizes | None
+    kinds: Sequence[str] | None
 
-    def mark(function: Any) -> Any:
-        function.on_export = cache(lambda: spell_out(function))
-        return function
 
-    return mark
+class LocalKeywords(CommonKeywords, total=False):
+    first: bool
+    world: str | None
+    losses: float | Mapping[Any, float] | None
+    protocol: ProtocolChoice | None
+    readings: str | None
+    reading: Mapping[str, str] | None
+    in_flight: str | None
+    bounce: str | None
+    client_links: str | None
+    radio: str | None
+    notice: str | None
+    assumptions: Mapping[str, str] | None
+    repeats: int | None
+    mutant: str | None
+
+
+class GateKeywords(TypedDict, total=False):
+    strict: bool
+    accept: str | Sequence[str] | None
+
+
+class ExhaustiveKeywords(TypedDict, total=False):
+    max_states: int | None
+    resume: bool
+    deviations: int | None
+    filters: Sizes | None
+    events: Sizes | None
+    concurrent_moves: int | None
+    pending: int | None
+
+
+class SamplingKeywords(TypedDict, total=False):
+    examples: int | None
+    steps: int | None
+    seed: int | None
+    strategy: str | None
+    regressions: bool
+
+
+class CheckKeywords(LocalKeywords, GateKeywords, ExhaustiveKeywords, total=False):
+    periods: int | None
+    max_depth: int | None
+    max_memory: int | None
+    reduce: bool
+    workers: int | None
+    debug: bool
+    checkpoint: str | PathLike[str] | None
+    engine: str | None
+    fingerprint_bits: int | None
+    audit: int | None
+    master: str | None
+    conf: Mapping[str, str] | None
+    partitions: int | None
+
+
+class HuntKeywords(LocalKeywords, GateKeywords, SamplingKeywords, total=False):
+    workers: int | None
+    graph: str | PathLike[str] | nx.Graph[Any] | Mapping[Any, Iterable[Any]] | None
+
+
+class SearchKeywords(LocalKeywords, SamplingKeywords, total=False):
+    periods: int | None
+    targets: bool
+    database: str | PathLike[str] | None
+    compare: int | None
+    cost: bool
+
+
+class SweepKeywords(
+    CommonKeywords, GateKeywords, ExhaustiveKeywords, SamplingKeywords, total=False
+):
+    out: str | PathLike[str] | None
+    seeds: int | Iterable[int] | None
+    graph: str | PathLike[str] | nx.Graph[Any] | Mapping[Any, Iterable[Any]] | None
+    loss: Loss | str | Iterable[Loss | str] | None
+    losses: int | None
+    world: Axis
+    protocol: ProtocolChoice | Sequence[ProtocolChoice] | None
+    readings: Axis
+    reading: Mapping[str, str | Sequence[str]] | None
+    in_flight: Axis
+    bounce: Axis
+    client_links: Axis
+    radio: Axis
+    mutant: Axis
+
+
+def takes_options(function: F) -> F:
+    """Give a function the options of its verb as its signature at run time, for `help`."""
+    vars(function)["on_export"] = cache(lambda: spell_out(function))
+    return function
 
 
 def spell_out(function: Any) -> None:

@@ -34,7 +34,7 @@ from roamcheck.checker.core.traces.trace import (
 from roamcheck.checker.core.traces.violations import finite_violations
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.explorer.sampling.lazy_graph import HandlerRaised, LazyGraph, StateNode
-from roamcheck.checker.loader import Target, load
+from roamcheck.checker.loader import Target
 from roamcheck.model.compiler.budget import AT_REST
 from roamcheck.model.interface import Model, Step
 from roamcheck.model.interface import State as Vector
@@ -42,6 +42,8 @@ from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.nodes.guards.watches import AttributeWatch, touched
 from roamcheck.nodes.snapshot import unpack
+
+from .api import load  # that module also lets a notebook draw the traces
 
 T = TypeVar("T")
 WARM_UP_STATES = 2_000

@@ -35,6 +35,11 @@ from .sends import IN_RANGE, Close, Note, Open, ResetTimer, Send, connection_err
 from .snapshot import Packet
 from .values.identity import attributes, canonical, is_atomic
 
+if TYPE_CHECKING:
+    from .typed_handlers import Handlers
+else:
+    Handlers = object
+
 T = TypeVar("T")
 DEFAULT_SECONDS = 1
 NO_EXCEPTION = "no_exception"  # the built-in property that no handler raises
@@ -47,7 +52,7 @@ SUSPENDED_BODIES = (GeneratorType, CoroutineType, AsyncGeneratorType)
 NOT_IN_HANDLER = "{}() is for handlers; __init__, timers() and properties cannot use it"
 
 
-class Node:
+class Node(Handlers):
     """Base class of a node whose state is its attributes.
 
         class Voter(Node):
@@ -82,6 +87,14 @@ class Node:
 
     def __reduce__(self) -> tuple[Any, ...]:
         return allocate, (type(self),), self.__getstate__()  # `copy` must not call __new__
+
+    def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
+        """Show the attributes in IPython. A `__repr__` would change what handlers compute."""
+        if type(self).__repr__ is not object.__repr__:
+            printer.text(repr(self))
+            return
+        fields = (f"{name}={value!r}" for name, value in attributes(self).items())
+        printer.text(f"{type(self).__name__}({', '.join(fields)})")
 
     def _construct(
         self, effects: Effects, run_init: Callable[[], T], crashed: Mapping[str, Any] | None

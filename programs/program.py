@@ -212,10 +212,12 @@ class Program(Node):
 
     # ---- inputs ----------------------------------------------------------------------------------
 
+    @override
     def start(self) -> None:
         self._step(lambda: self._loop.start(self.main()))
 
-    def receive(self, sender: str, message: Any, *, connection: int) -> None:
+    @override
+    def receive(self, sender: str, message: Any, *, connection: int) -> None:  # type: ignore[override]
         """Hand a segment from the network to the kernel, and run whatever that wakes."""
         if awaits_start(self, sender):
             self._loop.clock.excuse_overdue()
@@ -223,6 +225,7 @@ class Program(Node):
         note_first_answer(self, sender, message)
         self._step(partial(self._loop.kernel.deliver, sender, connection, message), segment=message)
 
+    @override
     def timeout(self, name: str) -> None:
         """Resume a busy loop, run an executor's job, or advance the clock, as `name` says."""
         if name in RESUMING:

@@ -10,6 +10,7 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import LATER
 
 T = TypeVar("T")
+F = TypeVar("F", bound=Callable[..., Any])
 JUDGE = "judge"
 READY = "ready"
 
@@ -33,6 +34,15 @@ def require_done(hook: str, result: object) -> None:
     """A protocol that could put off a move would never be judged on it."""
     if result is LATER:
         raise ModelError(f"{hook} cannot return LATER; keep the work in an attribute")
+
+
+def renamable(hook: F) -> F:
+    """Confine a hook's `/` to type checkers, which then let an override rename the parameters.
+
+    A call such as `super().on_link_up(other=other)` must keep working.
+    """
+    hook.__code__ = hook.__code__.replace(co_posonlyargcount=0)
+    return hook
 
 
 class Direct(NamedTuple):
@@ -84,19 +94,24 @@ class Broker(Participant):
         self._links = tuple(self.neighbours)  # a copy, which shows if the protocol edits the lists
         self._has_lines = has_lines
 
-    def on_publish(self, event: str) -> Any:
+    @renamable
+    def on_publish(self, event: str, /) -> Any:
         """This broker's publisher has handed over an event."""
 
-    def on_message(self, sender: str, message: Any) -> Any:
+    @renamable
+    def on_message(self, sender: str, message: Any, /) -> Any:
         """A message has come from a neighbour, a client or a direct line. May return LATER."""
 
-    def on_link_up(self, other: str) -> Any:
+    @renamable
+    def on_link_up(self, other: str, /) -> Any:
         """A subscriber has attached, or a broker has become a child."""
 
-    def on_link_down(self, other: str) -> Any:
+    @renamable
+    def on_link_down(self, other: str, /) -> Any:
         """The link to a subscriber or a broker has gone."""
 
-    def on_migrate(self, old: str | None, new: str) -> Any:
+    @renamable
+    def on_migrate(self, old: str | None, new: str, /) -> Any:
         """This broker has joined the parent `new`. Its link to `old`, if any, is down."""
 
     def direct(self, to: str, message: Any) -> None:
@@ -192,7 +207,8 @@ class Subscriber(Participant):
     def on_filters(self) -> Any:
         """The application has changed `self.filters`, perhaps while it is away."""
 
-    def on_message(self, message: Any) -> Any:
+    @renamable
+    def on_message(self, message: Any, /) -> Any:
         """A message has come from the broker. May return LATER."""
 
     def deliver(self, event: str) -> None:

@@ -6,4 +6,5 @@ chart, and `page.py` embeds that in a self-contained HTML page. `server.py` serv
 every execution that the user steps through in `explorer.py`. `sweep_page.py` is the report
 of a sweep and `hunt_page.py` that of a hunt; in both, `sweep_causes.py` draws the same charts.
 `probability_plot.py` plots probabilities against loss rates.
+`notebook.py` shows a chart in a cell.
 """

@@ -39,9 +39,8 @@ def render_trace(view: TraceView, name: str, trace: str, commands: Sequence[str]
     data = base64.b64encode(trace.encode()).decode()
     link = f'<a download="{escape(name)}" href="data:application/jsonl;base64,{data}">'
     markup = "".join(f"<code>{render_command(command)}</code>" for command in commands)
-    end = f'<p class="end {"bad" if view.is_failure else ""}">{escape(view.end)}</p>'
     side = f'<p class="over">To reproduce: {link}save the trace</a>, then</p>{markup}'
-    return render_page(view, side, end)
+    return render_page(view, side, end_markup(view))
 
 
 def render_command(command: str) -> str:
@@ -62,6 +61,30 @@ def svg(view: TraceView) -> str:
     top = f'<svg xmlns="http://www.w3.org/2000/svg" {size}><style>{stylesheet()}</style>'
     background = '<rect width="100%" height="100%" style="fill:var(--paper)"/>'
     return f"{top}{background}<defs>{MARKERS}</defs>{names}{body}</svg>"
+
+
+def static_chart(view: TraceView) -> str:
+    """Return the sequence chart of a trace's own page, without its controls: folds stay shut."""
+    fitted = fit_chart(folded_view(view))
+    sizes = f"--lanes:{len(view.lifelines)};--pitch:{fitted.pitch}px;--row:{fitted.row_height}px"
+    sizes += f";--number:{number_width(view)}px"
+    heads = "".join(lifeline_headers(view))
+    steps = "".join(step_items(view, can_unfold=False))
+    rows = f'<div class="rows">{fitted.svg()}<ol>{steps}</ol>{end_markup(view)}</div>'
+    markup = f'<div class="heads">{heads}</div>{rows}'
+    # User text is escaped, so this finds only tags.
+    markup = markup.replace("<button ", "<button disabled ")
+    return f'<div class="scroll"><div class="trace" style="{sizes}">{markup}</div></div>'
+
+
+def end_markup(view: TraceView) -> str:
+    return f'<p class="end {"bad" if view.is_failure else ""}">{escape(view.end)}</p>'
+
+
+def detail_markup(view: TraceView) -> str:
+    # A message of several lines may be a table, whose columns must stay aligned.
+    tag = "pre" if "\n" in view.detail else "p"
+    return f"<{tag}>{escape(view.detail)}</{tag}>"
 
 
 def stylesheet() -> str:
@@ -91,10 +114,7 @@ def render_page(
     parts = {
         "TITLE": escape(view.title),
         "SENTENCE": escape(view.sentence or view.title),
-        # A message of several lines may be a table, whose columns must stay aligned.
-        "DETAIL": f"<pre>{escape(view.detail)}</pre>"
-        if "\n" in view.detail
-        else f"<p>{escape(view.detail)}</p>",
+        "DETAIL": detail_markup(view),
         "SETTING": settings_markup(view.setting, navigation),
         "BAD": "bad" if view.is_failure else "",
         "NOTICE": notice and f'<p class="notice" role="alert">{escape(notice)}</p>',

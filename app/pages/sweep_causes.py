@@ -32,9 +32,7 @@ from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import ALGORITHMS, KNOWN_PROTOCOLS
 
 from . import page
-from .chart import fit_chart
 from .export import view_of
-from .folding import folded_view
 from .sweep_topology import start_strip, topology_strip
 from .view import TraceView
 
@@ -140,7 +138,7 @@ def drawing(cause: Row, text: str, model: str | None, obstacles: list[str]) -> t
     else:
         sentence = view.sentence or cause["conjunct"]
         detail = f'<p class="detail">{escape(view.detail)} {escape(critical_step(view))}</p>'
-        trace = f"{detail}{topology_strip(view)}{chart(view)}"
+        trace = f"{detail}{topology_strip(view)}{page.static_chart(view)}"
     return sentence, f"{trace}{pseudocode(cause)}{replay_hint(cause)}"
 
 
@@ -178,21 +176,6 @@ def critical_step(view: TraceView) -> str:
     number = view.step_numbers[view.point_of_no_return]
     lines = view.rows[view.point_of_no_return].code_summary
     return f"Step {number} runs {lines}."
-
-
-def chart(view: TraceView) -> str:
-    """Return the sequence chart of a trace's own page, without its controls: folds stay shut."""
-    fitted = fit_chart(folded_view(view))
-    sizes = f"--lanes:{len(view.lifelines)};--pitch:{fitted.pitch}px;--row:{fitted.row_height}px"
-    sizes += f";--number:{page.number_width(view)}px"
-    heads = "".join(page.lifeline_headers(view))
-    steps = "".join(page.step_items(view, can_unfold=False))
-    end = f'<p class="end bad">{escape(view.end)}</p>'
-    rows = f'<div class="rows">{fitted.svg()}<ol>{steps}</ol>{end}</div>'
-    markup = f'<div class="heads">{heads}</div>{rows}'
-    # User text is escaped, so this finds only tags.
-    markup = markup.replace("<button ", "<button disabled ")
-    return f'<div class="scroll"><div class="trace" style="{sizes}">{markup}</div></div>'
 
 
 def recorded_steps(cause: Row, text: str) -> str:

@@ -15,13 +15,13 @@ class Peer(Node):
     def start(self):
         self.open(self.other)
 
-    def opened(self, other, instead_of, *, connection):
+    def opened(self, other, instead_of, *, connection=None):
         self.add(connection, dialler=self.name)
 
-    def link_up(self, other, *, connection):
+    def link_up(self, other, *, connection=None):
         self.add(connection, dialler=other)
 
-    def link_down(self, other, *, connection):
+    def link_down(self, other, *, connection=None):
         del self.diallers[connection]
 
     def add(self, connection, dialler):

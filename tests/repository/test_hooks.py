@@ -21,6 +21,7 @@ from roamcheck.checker.sweeps.hooks import SweepHooks
 from roamcheck.model.hooks import ModelHooks
 from roamcheck.nodes.objects.references import FreezerHooks
 from roamcheck.nodes.runtime import PLAIN_RUNTIME, Runtime
+from roamcheck.nodes.typed_handlers import Handlers
 
 ROOT = Path(__file__).parents[2]
 PACKAGES = ("app", "checker", "model", "nodes", "programs")
@@ -84,7 +85,7 @@ def test_each_marked_method_overrides_one():
     assert [
         f"{kind.__name__}.{name}"
         for kind, name in marked
-        if not any(name in vars(base) for base in kind.__mro__[1:])
+        if not any(name in vars(base) for base in (*kind.__mro__[1:], Handlers))
     ] == []
 
 

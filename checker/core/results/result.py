@@ -826,15 +826,16 @@ class Result:
         return "\n".join([*lines, "", closing_text(self.ending(is_command=False))]).lstrip("\n")
 
     def _repr_html_(self) -> str:
-        from roamcheck.checker.core.support.html import html_details, html_table
+        from roamcheck.checker.core.support.html import html_details, html_table, html_text
 
-        footer = [*self.footer(), *(each.shown for each in self.warnings)]
-        if self.stats.diagnosis is not None:
-            footer.insert(0, self.stats.diagnosis.cause())
-        return html_table(self.heading(), COLUMNS, self.rows(), footer) + "".join(
-            html_details(f"{name}: {self[name].caption()}", trace._repr_html_())
-            for name, trace in self.traces.items()
-        )
+        # A chart may take seconds, so only the main failure gets one.
+        drawn = self.traces.get(self.culprit() or "")
+        parts = [] if drawn is None else [drawn._draw()]
+        warnings = [each.shown for each in self.warnings]
+        parts.append(html_table([self.summary()], COLUMNS, self.rows(), warnings))
+        for name, trace in self.traces.items():
+            parts.append(html_details(f"{name}: {self[name].caption()}", str(trace)))
+        return "".join([*parts, html_text(closing_text(self.ending(is_command=False)))])
 
 
 def is_hypothesis_example() -> bool:

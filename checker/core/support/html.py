@@ -8,6 +8,8 @@ from collections.abc import Iterable, Sequence
 from .text import escape_controls
 
 STYLE = "text-align:left;vertical-align:top;white-space:pre-wrap;padding:2px 8px"
+# Jupyter typesets whatever stands between two dollar signs. These stop MathJax 2 and 3.
+NO_MATH = "tex2jax_ignore mathjax_ignore"
 
 
 def escape(text: str) -> str:
@@ -32,9 +34,17 @@ def html_table(
 
     body = "".join(row("td", cells) for cells in rows)
     table = f"<table><thead>{row('th', columns)}</thead><tbody>{body}</tbody></table>"
-    return f"<div>{paragraph(heading)}{table}{paragraph(footer)}</div>"
+    return f'<div class="{NO_MATH}">{paragraph(heading)}{table}{paragraph(footer)}</div>'
 
 
-def html_details(summary: str, content: str) -> str:
-    """Return `content` in a collapsed section."""
-    return f"<details><summary>{escape(summary)}</summary>{content}</details>"
+def html_text(text: str) -> str:
+    """Return text as a terminal shows it."""
+    return (
+        f'<pre style="margin:8px;font-family:monospace;white-space:pre-wrap">{escape(text)}</pre>'
+    )
+
+
+def html_details(summary: str, text: str) -> str:
+    """Return `text` in a collapsed section."""
+    heading = f'<summary class="{NO_MATH}">{escape(summary)}</summary>'
+    return f"<details>{heading}{html_text(text)}</details>"

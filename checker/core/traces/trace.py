@@ -15,7 +15,7 @@ from dataclasses import field, replace
 from functools import partial
 from pathlib import Path
 from textwrap import wrap
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
 from roamcheck.checker.core.storage.filenames import TraceFiles
 from roamcheck.checker.core.storage.files import write_text
@@ -108,9 +108,12 @@ class StateView:
 
 
 def state_view(presenter: Presenter, model: Model, state: State) -> StateView:
+    from .shown_nodes import ShownNodes
+
     queues = LinkSlots.of(model).queues(state)
+    nodes = presenter.nodes(model, state)
     return StateView(
-        {name: live_node(node) for name, node in presenter.nodes(model, state).items()},
+        ShownNodes({name: live_node(node) for name, node in nodes.items()}, nodes),
         tuple((u, v, unpack(m)) for (u, v, _), queue in queues.items() for m in queue),
     )
 
@@ -720,15 +723,12 @@ class Trace:
         return "\n".join([*wrap_lines(self.deviation_lines()), self.system.presenter.explain(self)])
 
     def _repr_html_(self) -> str:
-        from roamcheck.checker.core.support.html import html_table
+        from roamcheck.checker.core.support.html import html_details
 
-        rows = [
-            (s.label, str(s), "\n".join(map(str, s.displayed_changes))) for s in self.merged_steps
-        ]
-        footer = [] if self.loop_start is None else [self.repetition]
-        footer += [line.removeprefix("   ") for line in self.conclusion()]
-        heading = [*self.system.heading(), *self.deviation_lines()]
-        return html_table(heading, ("step", "action", "changes"), rows, footer)
+        return self._draw() + html_details("What each step changes", str(self))
+
+    # Returns the headline and chart. The checker cannot import the pages, so `app/api.py` sets it.
+    _draw: ClassVar[Callable[[Trace], str]] = lambda _: ""
 
 
 def numbers_of(run: Sequence[TraceStep]) -> range:

@@ -13,7 +13,7 @@ import pytest
 from test_pages import hostile_page
 
 from roamcheck import check, load, replay
-from roamcheck.app.pages import export, page, sweep_causes, sweep_page
+from roamcheck.app.pages import export, page, sweep_page
 from roamcheck.app.pages.server import serve
 from roamcheck.checker.core.storage.files import write_text
 from support.deviating import deviating_trace
@@ -128,7 +128,7 @@ def test_arrows_end_beside_their_steps_and_numbers_clear_the_chart(tab: Any) -> 
     pages = [
         (own, folded),
         (own.replace('id="unfold"', 'id="unfold" checked'), set()),
-        (sweep_page.document("out", "", ["Fails"], sweep_causes.chart(view), {}), folded),
+        (sweep_page.document("out", "", ["Fails"], page.static_chart(view), {}), folded),
     ]
     for markup, hidden in pages:
         tab.goto("about:blank")

@@ -134,7 +134,7 @@ def test_reference_engine_checks_liveness_of_a_network():
 
 
 def test_check_result_is_falsy_when_violated_and_escapes_html():
-    result = check(dialling([Tell("a", "<b>")], always=[lambda a: not a.got]))
+    result = check(dialling([Tell("a", "<u>")], always=[lambda a: not a.got]))
     assert not result
-    assert "&lt;b&gt;" in result._repr_html_()
-    assert "<b>" not in result._repr_html_()
+    assert "&lt;u&gt;" in result._repr_html_()
+    assert "<u>" not in result._repr_html_()

@@ -3,6 +3,7 @@
 # make check              lint, types and the cheap tests
 # make check-integration  the other tests that CI runs, as tests/costs.txt lists them; then check-newest
 # make check-newest       the tests of the extension, nodes, guards and prover on the newest supported Python, which is installed if it is missing
+# make check-windows      the main commands and the tests of isolation under Wine; it needs wine and micromamba
 # make check-all          every test, in a fresh process for each folder; the first quarter of the folders: SHARD=1/4
 # make measure            record what each new test costs and covers, and choose the tiers; to measure again: AGAIN='tests/spec'
 # make bench              time whole commands beside Spin and a naive BFS; options: ARGS='--help'
@@ -41,7 +42,7 @@ $(PIP) install --no-compile $$($(DEPENDENCIES) $(1)) && wait
 @touch $(VENV)/installed-for-demo
 endef
 
-.PHONY: demo sweep check check-integration check-newest check-all measure bench docs install clean lint types fast-tests FORCE
+.PHONY: demo sweep check check-integration check-newest check-windows check-all measure bench docs install clean lint types fast-tests FORCE
 
 demo: $(VENV)/installed-for-demo
 	@echo '$$ roamcheck check client-then-broker --property delivered'
@@ -183,6 +184,9 @@ else
 		echo 'See $(VENV)/python$(NEWEST_PYTHON).log. To go without these tests, set ROAMCHECK_SKIP=newest-python.'; exit 1; } >&2
 	PYTHONDONTWRITEBYTECODE= '$(NEWEST)/bin/python' -m pytest -n auto --maxprocesses 8 --dist loadgroup $(NEWEST_SELECTION) $(NEWEST_TESTS)
 endif
+
+check-windows:
+	PYTHON='$(PYTHON)' bash .ci/check-windows $(VENV)/windows $(ARGS)
 
 # A process grows with the tests that it has run, so each folder gets its own. The long ones start first, so that none is left for the end.
 LONGEST_FOLDERS := tests/checker/cluster tests/repository tests/checker/distributed_search tests/checker/sweeps tests/programs tests/checker/papers tests/checker/core

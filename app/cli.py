@@ -119,10 +119,15 @@ def main() -> None:
     stdout = CheckedStream(sys.stdout)
     sys.stdout = cast(TextIO, stdout)
     sys.stderr = cast(TextIO, CheckedStream(sys.stderr, is_optional=True))
+    arguments = sys.argv[1:]
+    if os.name == "nt":
+        from roamcheck.checker.core.support.windows import expand_wildcards
+
+        arguments = expand_wildcards(arguments)
     try:
         try:
             # Calling commands() would turn a closed pipe into exit code 1, which means "violated".
-            with own_logging(), commands.make_context("roamcheck", sys.argv[1:]) as context:
+            with own_logging(), commands.make_context("roamcheck", arguments) as context:
                 commands.invoke(context)
         finally:
             stdout.finish()  # raises OutputError if output was lost
@@ -211,7 +216,7 @@ class LazyGroup(click.Group):
     epilog=(
         "\b\nExamples:\n"
         "  roamcheck check client-then-broker             MFT-PubSub loses an event\n"
-        "  roamcheck init && roamcheck check protocol.py  a protocol of your own"
+        "  roamcheck init; roamcheck check protocol.py    a protocol of your own"
     ),
 )
 @click.version_option(__version__, prog_name="roamcheck")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import io
 import os
 import sys
-from errno import EIO, EPIPE
+from errno import EINVAL, EIO, EPIPE
 from typing import Any, TextIO
 
 from roamcheck.checker.core.support.text import escape_controls, wrap_lines
@@ -31,6 +31,7 @@ class OutputError(Exception):
     def __init__(self, cause: OSError) -> None:
         super().__init__(cause.strerror or str(cause))
         self.is_disconnected = cause.errno in (EPIPE, EIO)  # the pipe or terminal was closed
+        self.is_disconnected |= os.name == "nt" and cause.errno == EINVAL  # its name for EPIPE
 
 
 def null_stream() -> TextIO:
@@ -48,6 +49,10 @@ class CheckedStream:
         stream = stream or null_stream()  # None if the parent process closed it
         if isinstance(stream, io.TextIOWrapper):  # escape what the terminal cannot encode
             stream.reconfigure(errors="backslashreplace")
+            if not stream.encoding.lower().startswith("utf"):
+                from .spelling import SPELL_OUT
+
+                stream.reconfigure(errors=SPELL_OUT)
         self.stream = stream
         self.is_optional = is_optional
         self.error: OutputError | None = None  # set once a write has failed

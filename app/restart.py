@@ -36,6 +36,10 @@ def restart_under(seed: str) -> None:
     # If nothing would change, an option such as -R overrides the variable.
     if arguments != sys.orig_argv[1:] or os.environ.get(VARIABLE) != seed:
         with suppress(OSError):
+            if os.name == "nt":
+                from roamcheck.checker.core.support.windows import run_instead
+
+                run_instead([sys.executable, *arguments], environment)
             os.execve(sys.executable, [sys.executable, *arguments], environment)
 
 
@@ -54,8 +58,9 @@ def owns_process() -> bool:
         modules.append(frame.f_globals.get("__name__"))
     while modules[-1] == "runpy":
         modules.pop()
-    if os.name != "posix" or modules[-2:] != [LAUNCHER, "__main__"]:
+    if modules[-2:] != [LAUNCHER, "__main__"]:
         return False
     script, *arguments = sys.orig_argv[-len(sys.argv) :]
-    is_ours = any(name.endswith("roamcheck") for name in (script, os.path.realpath(script)))
+    names = script.lower().removesuffix(".exe"), os.path.realpath(script)
+    is_ours = any(name.endswith("roamcheck") for name in names)
     return is_ours and arguments == sys.argv[1:]

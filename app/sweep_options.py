@@ -9,6 +9,7 @@ from typing import TypeVar
 from roamcheck.app.flags import flags_of
 from roamcheck.checker.core.storage.files import require_writable_folder
 from roamcheck.checker.core.support.extras import install_hint
+from roamcheck.checker.core.support.windows import refuse_on_windows
 from roamcheck.checker.core.verdicts.ending import Command
 from roamcheck.checker.core.verdicts.gate import Gate
 from roamcheck.checker.questions.sweeps import NO_SPARK as NO_SPARK
@@ -27,6 +28,8 @@ spark_options = flags_of(Sweep, "master", "conf")
 
 def require_extra(folder: str, *, on_spark: bool) -> None:
     """Raise EngineSetupError if a package is missing, and name the smallest extra that will do."""
+    if on_spark:
+        refuse_on_windows("Spark", f"pass --master {NO_SPARK}")
     has_pyarrow = find_spec("pyarrow") is not None
     if on_spark and find_spec("pyspark") is None:
         advice = install_hint("spark")

@@ -27,6 +27,7 @@ from roamcheck.checker.core.support.options import (
     require_integer,
 )
 from roamcheck.checker.core.support.text import wrap_lines
+from roamcheck.checker.core.support.windows import refuse_on_windows
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.wording.closing import closing_text
 from roamcheck.checker.papers.radio import Radio, budgeted_radio, parse_radio
@@ -411,6 +412,7 @@ def sweep_to_frame(
     from roamcheck.checker.sweeps.stores.cluster_stores import CachedStore
     from roamcheck.checker.sweeps.stores.frames import spark_schema
 
+    refuse_on_windows("Spark", "run `roamcheck sweep --master none`")
     if spark is None and (spark := active_session()) is None:
         raise UsageError(
             "sweep() needs a SparkSession: pass spark=SparkSession.builder.getOrCreate()"

@@ -12,6 +12,10 @@ from .sources import source_digest
 EXTENSION = f"{__name__}.extension"
 # pip would otherwise keep the installation, or reuse the wheel that it built for it.
 REINSTALL = "reinstall with pip install --force-reinstall --no-cache-dir"
+REPAIRS = {
+    "linux": "install Python's headers and a C compiler (on Debian: apt install python3-dev gcc)",
+    "darwin": "install a C compiler (xcode-select --install)",
+}
 
 
 def is_built() -> bool:
@@ -32,10 +36,10 @@ def _load() -> str | None:
             return None
         extension = import_module(EXTENSION)
     except ModuleNotFoundError:
-        return (
-            "roamcheck was installed without its C extension; install Python's headers and a C"
-            f" compiler (apt install python3-dev gcc), then {REINSTALL}"
-        )
+        if os.name == "nt":
+            return "roamcheck has no C extension on Windows; use WSL"
+        repair = REPAIRS.get(sys.platform, REPAIRS["linux"])
+        return f"roamcheck was installed without its C extension; {repair}, then {REINSTALL}"
     except (ImportError, OSError) as error:
         return f"roamcheck's C extension cannot be loaded ({error}); {REINSTALL}"
     if getattr(extension, "SOURCE_DIGEST", None) != source_digest():

@@ -13,6 +13,7 @@ from functools import partial
 from inspect import iscoroutinefunction
 from typing import Any, ClassVar, TypeVar
 
+from roamcheck.checker.core.support.windows import refuse_on_windows
 from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.class_node import Effects, Node, handler_effects
 from roamcheck.nodes.errors import ModelError
@@ -342,6 +343,8 @@ setattr(Program, ELAPSE, handle_tick)  # the compiler names the event, and looks
 @class_cache
 def require_program_class(kind: type[Program]) -> None:
     """Refuse a class without a `main`, or with a method that the network would call."""
+    # The simulated disk knows only the paths and calls of POSIX.
+    refuse_on_windows("checking a Program")
     if kind.main is Program.main or not iscoroutinefunction(kind.main):
         raise ModelError(f"{kind.__name__} is a Program, so it needs `async def main(self)`")
     # A subclass must not override, by accident, a private member on which steps rely.

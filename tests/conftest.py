@@ -14,7 +14,8 @@ from support.tiers import assign_tiers, read_costs
 
 # A shell starts background jobs with these signals ignored, and subprocesses inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)
-signal.signal(signal.SIGHUP, signal.SIG_DFL)
+if hasattr(signal, "SIGHUP"):
+    signal.signal(signal.SIGHUP, signal.SIG_DFL)
 
 # Select one with --hypothesis-profile. Tests scale the count with support.profiles.examples.
 settings.register_profile("fast", deadline=None, derandomize=True, max_examples=25)

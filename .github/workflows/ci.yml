@@ -28,6 +28,17 @@ jobs:
         env:
           ROAMCHECK_SKIP: newest-python # it has its own row in the matrix
 
+  windows:
+    runs-on: windows-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.13"
+      - run: pip install '.[sweeps]' pytest
+      - run: pytest '@.ci/windows-tests'
+
   wheels:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 60

@@ -29,6 +29,7 @@ from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.storage.filenames import log_file_name
 from roamcheck.checker.core.storage.files import write_text
 from roamcheck.checker.core.support.text import shell_command
+from roamcheck.checker.core.support.windows import refuse_on_windows
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.verdicts.exit_code import worst
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
@@ -112,6 +113,7 @@ def run(
     Exit code: 0 no violation, 1 a violation or a log that does not match the model, 2 bad input, 3
     a run was cut off, 130 interrupted.
     """
+    refuse_on_windows("`run`")
     lines = report.JsonLines(json_to)
     runs = Runs()
     try:

@@ -25,6 +25,7 @@ from roamcheck.app.options import (
 )
 from roamcheck.checker.core.storage.filenames import log_file_name
 from roamcheck.checker.core.storage.files import FileError, require_writable_folder
+from roamcheck.checker.core.support.windows import refuse_on_windows
 from roamcheck.checker.logs.marker import reject_newer_log
 from roamcheck.checker.logs.writer import LogWriter
 from roamcheck.model.papers.world import World
@@ -97,6 +98,7 @@ def serve(
 
     Exit code: 0 interrupted, 2 bad input.
     """
+    refuse_on_windows("`serve`")
     lines = report.JsonLines(json_to)
     # This protocol name selects a standalone broker for applications, instead of a model's node.
     if name == REPAIRED:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -40,6 +39,7 @@ from roamcheck.checker.core.support.facts import Fact
 from roamcheck.checker.core.support.output import HandlerOutput, output_shown
 from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.support.time_limit import TimeLimit
+from roamcheck.checker.core.support.windows import relative_path
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.spaces import ReferenceSpace
 from roamcheck.checker.core.traces.stored.folder import read_header
@@ -672,6 +672,6 @@ def fail(item: pytest.Item, message: str, *traces: Trace) -> NoReturn:
         error.roamcheck_traces = Evidence(traces)  # type: ignore[attr-defined]
         raise error
     if (line := current_line(item)) is not None:
-        file = os.path.relpath(item.path, item.config.invocation_params.dir)
+        file = relative_path(item.path, item.config.invocation_params.dir)
         message = f"{file}:{line}: {message}"
     pytest.fail(message, pytrace=False)

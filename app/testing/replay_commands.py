@@ -17,7 +17,7 @@ import pytest
 from roamcheck.app.next_steps import replay_options
 from roamcheck.checker.core.networks.loading import split_target
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.support.text import shell_command
+from roamcheck.checker.core.support.windows import program_command
 from roamcheck.checker.core.system.system import System
 
 from .engines import suite_defaults
@@ -41,7 +41,7 @@ def replay_command(item: pytest.Item, system: System, path: Path) -> str:
     """Return it on one line, with absolute paths, since a test may have changed its directory."""
     options = replay_options(system)
     if is_patched(item) or not is_loadable(system):
-        return shell_command(*pytest_words(item, path))
+        return program_command(pytest_words(item, path))
     folders = [*map(str, item.config.getini("pythonpath"))] if options else []
     for index in range(1, len(options), 2):
         file, _ = split_target(options[index])
@@ -49,11 +49,11 @@ def replay_command(item: pytest.Item, system: System, path: Path) -> str:
             options[index] = os.path.abspath(file) + options[index].removeprefix(file)
         elif isinstance(system, NetworkSystem) and system.project is not None:  # a module's name
             folders += system.project.roots
-    command = shell_command(*program("roamcheck"), "replay", path, *options, "--open")
+    words = [*program("roamcheck"), "replay", str(path), *options, "--open"]
     if not folders:
-        return command
+        return program_command(words)
     folders += filter(None, [os.environ.get("PYTHONPATH")])
-    return f"PYTHONPATH={shell_command(os.pathsep.join(folders))} {command}"
+    return program_command(words, PYTHONPATH=os.pathsep.join(folders))
 
 
 def is_loadable(system: System) -> bool:

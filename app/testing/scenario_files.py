@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
@@ -11,6 +10,7 @@ from typing import Any
 import pytest
 
 from roamcheck.app import api
+from roamcheck.checker.core.support.windows import relative_path
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.papers.config import make_config
 from roamcheck.checker.papers.scenario_files import load_scenario
@@ -42,17 +42,17 @@ class ScenarioFile(pytest.File):
         """
         protocol: str | Variant | None = expectation.protocol
         if is_variant_file(protocol):
-            protocol = load_variant(os.path.relpath(self.path.parent / str(protocol)))
+            protocol = load_variant(relative_path(self.path.parent / str(protocol)))
         readings = expectation.readings
         config = make_config(scenario, protocol=protocol, readings=readings)
         if (why := config.why_not_applicable()) is not None:
-            raise UsageError(f"{os.path.relpath(self.path)}: cannot be checked: {why}")
+            raise UsageError(f"{relative_path(self.path)}: cannot be checked: {why}")
         variant = "-".join(filter(None, (expectation.protocol, readings)))
         listed = {expected.property: expected for expected in expectation.properties}
         names = [*PROPERTIES, *(each.name for each in config.definition.properties)]
         if unknown := min(listed.keys() - names, default=None):
             raise UsageError(
-                f"{os.path.relpath(self.path)}: {expectation.protocol} has no property"
+                f"{relative_path(self.path)}: {expectation.protocol} has no property"
                 f" {unknown!r}; {choices_hint('properties', names, unknown)}"
             )
         for name in names:

@@ -21,6 +21,7 @@ from roamcheck.checker.core.storage.scratch import scratch
 from roamcheck.checker.core.support.extras import install_hint
 from roamcheck.checker.core.support.interrupts import defer_interrupts
 from roamcheck.checker.core.support.time_limit import never_forced
+from roamcheck.checker.core.support.windows import refuse_on_windows
 from roamcheck.nodes.errors import EngineSetupError, UsageError
 
 from .failures import summarize_error
@@ -70,6 +71,7 @@ def spark_session(
 
     Raises EngineSetupError, UsageError. Pass exceptions from inside the block to `summarize_error`.
     """
+    refuse_on_windows("Spark")
     # PySpark warns even where only Arrow tables are passed. A user's `toPandas` still warns.
     warnings.filterwarnings(
         "ignore",

@@ -145,7 +145,7 @@ class HuntWorkers(Generic[R]):
     ) -> None:
         """`leading` counts the failures of the seeds that the hunt has run by itself."""
         if not CAN_FORK:
-            raise UsageError("--workers needs os.fork, which this platform lacks")
+            raise UsageError("--workers needs os.fork, which Windows lacks; omit it, or use WSL")
         if count > MAX_WORKERS:
             raise UsageError(f"workers must be at most {MAX_WORKERS}, got {count}")
         self.hunter = hunter

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from roamcheck.checker.core.support.text import shell_command
+from roamcheck.checker.core.support.windows import relative_path
 from roamcheck.model.papers.scenario import Scenario
 from roamcheck.model.papers.scenario.tables import is_text_character
 from roamcheck.nodes.notices import Code, Notice
@@ -100,4 +101,4 @@ def locate(variant_file: str, scenario_file: str | None) -> str | None:
     """
     folders = Path(os.path.abspath(scenario_file)).parents if scenario_file else ()
     paths = (folder / variant_file for folder in (Path(), *folders))
-    return next(map(os.path.relpath, filter(os.path.isfile, paths)), None)
+    return next(map(relative_path, filter(os.path.isfile, paths)), None)

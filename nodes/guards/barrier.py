@@ -167,6 +167,8 @@ def contained(harmless: Iterable[object] = (), model: object = None) -> Iterator
     try:
         with ExitStack() as undo:
             with LOCK, unexamined():
+                if os.name == "nt":
+                    refuse_early_references(block, model)
                 if not BLOCKS:
                     raise_barrier()
                 if native_sockets.cache_info().currsize and (sockets := native_sockets()):
@@ -231,6 +233,17 @@ def keep_finalizable(reachable: Mapping[int, object]) -> None:
         for each in gc.get_objects():
             if type(each) in kinds and id(each) not in reachable:
                 ctypes.pythonapi.Py_IncRef(ctypes.py_object(each))
+
+
+def refuse_early_references(block: Block, model: object) -> None:
+    from .early_references import unguarded_calls
+
+    for rule, arguments in unguarded_calls(model):
+        if not block.allows(rule) and applies(rule, arguments):
+            raise ModelError(
+                f"the model keeps a reference to {rule.name}(), which could {rule.harm.value};"
+                " that cannot be stopped on Windows, so remove the reference, or use WSL"
+            )
 
 
 def raise_barrier() -> None:
@@ -311,7 +324,7 @@ def is_foreign_extension(module: object) -> bool:
 @cache
 def native_sockets() -> NativeSockets | None:
     """Most checks load no C library, and need not pay for this."""
-    if "CS_GNU_LIBC_VERSION" not in os.confstr_names or sys.maxsize < 2**32:
+    if "CS_GNU_LIBC_VERSION" not in getattr(os, "confstr_names", ()) or sys.maxsize < 2**32:
         return None
     try:
         os.confstr("CS_GNU_LIBC_VERSION")

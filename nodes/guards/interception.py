@@ -39,7 +39,7 @@ PUBLIC_MODULES = {
 }
 LIBRARIES = ("numpy", "pyarrow", "grpc", "zmq", "confluent_kafka")
 IMMUTABLE_TYPE = 1 << 8  # in `type.__flags__`
-FLAGS_WORD = 21  # the position of `tp_flags` in a `PyTypeObject`
+FLAGS_OFFSET = 21 * tuple.__itemsize__  # `tp_flags` follows 21 pointers in a `PyTypeObject`
 LOAD_EXTENSION = "_imp.exec_dynamic"
 
 
@@ -192,11 +192,11 @@ def force_attribute(owner: object, name: str, value: object) -> None:
         import ctypes  # slow to load
 
         if name == "__init__":  # it is called through a slot, which only `setattr` updates
-            flags = (ctypes.c_ulong * (FLAGS_WORD + 1)).from_address(id(owner))
+            flags = ctypes.c_ulong.from_address(id(owner) + FLAGS_OFFSET)
             immutable = owner.__flags__ & IMMUTABLE_TYPE
-            flags[FLAGS_WORD] ^= immutable
+            flags.value ^= immutable
             setattr(owner, name, value)
-            flags[FLAGS_WORD] |= immutable
+            flags.value |= immutable
             return
         [namespace] = gc.get_referents(vars(owner))
         namespace[name] = value

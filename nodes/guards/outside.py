@@ -16,7 +16,9 @@ from typing import Any, NamedTuple
 from roamcheck.nodes.inspection import is_a, own_dict, stored_attribute
 
 WRITE_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
-OUTPUT_PATHS = (os.devnull, "/dev/stdout", "/dev/stderr", "/dev/tty")
+WRITE_FLAGS |= getattr(os, "O_TEMPORARY", 0)  # Windows deletes such a file when it is closed
+TERMINALS = ("CON", "CONOUT$") if os.name == "nt" else ("/dev/stdout", "/dev/stderr", "/dev/tty")
+OUTPUT_PATHS = (os.devnull, *TERMINALS)
 UNSHARED_MAPPINGS = (1, 3)  # mmap.ACCESS_READ and ACCESS_COPY
 POOLS = ("concurrent.futures.thread", "concurrent.futures.process", "multiprocessing.pool")
 FIRST_VIRTUAL_DESCRIPTOR = 2**30  # of a program's disk; no real one is that large
@@ -63,12 +65,16 @@ def is_outside(descriptor: int, *_: object) -> bool:
     """Return whether a file descriptor leads elsewhere than to the check's own output."""
     if descriptor in (1, 2) or not is_real(descriptor) or os.isatty(descriptor):
         return False
-    status = os.fstat(descriptor)
     for stream in (sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__):
         with suppress(AttributeError, OSError, ValueError):  # it may be in memory, or closed
-            if stream is not None and os.path.samestat(status, os.fstat(stream.fileno())):
+            if stream is not None and is_same_file(descriptor, stream.fileno()):
                 return False
-    return not os.path.samestat(status, os.stat(os.devnull))
+    return not is_same_file(descriptor, os.devnull)
+
+
+def is_same_file(descriptor: int, other: int | str) -> bool:
+    status = os.fstat(descriptor)  # on Windows, all pipes and devices have the inode 0
+    return os.path.samestat(status, os.stat(other)) if status.st_ino else descriptor == other
 
 
 def writes_outside(stream: Any, *_: object) -> bool:
@@ -195,7 +201,7 @@ DESCRIPTOR_USES = [
 EVENTS = {
     "open": Rule("open", Harm.FILE, opens_for_writing),
     **rules(Harm.FILE, f"{FILE_EVENTS} truncate utime lockf", "os."),
-    **rules(Harm.FILE, "fcntl.flock fcntl.lockf syslog.syslog"),
+    **rules(Harm.FILE, "fcntl.flock fcntl.lockf msvcrt.locking syslog.syslog"),
     **rules(Harm.FILE, "CreateKey DeleteKey DeleteValue SaveKey SetValue", "winreg."),
     "mmap.__new__": Rule("mmap.mmap", Harm.FILE, maps_for_writing),
     "sqlite3.connect": Rule("sqlite3.connect", Harm.FILE, creates_database),
@@ -261,3 +267,14 @@ FUNCTIONS = {
     **THREAD_STARTS,  # some releases of Python lack their event
     "_queue.SimpleQueue.put": Rule("Executor.submit", Harm.THREAD, is_called_by_pool),
 }
+if os.name == "nt":  # `shutil`, `subprocess`, `multiprocessing` and `asyncio` bypass `os` there
+    FUNCTIONS |= {
+        **rules(Harm.FILE, "CopyFile2 CreateFile CreateFileMapping CreateJunction", "_winapi."),
+        **rules(Harm.FILE, "_winapi.WriteFile _overlapped.Overlapped.WriteFile"),
+        **rules(Harm.SOCKET, "_winapi.CreateNamedPipe _multiprocessing.send"),
+        **rules(Harm.SOCKET, "BindLocal ConnectPipe WSAConnect", "_overlapped."),
+        **rules(Harm.SOCKET, "ConnectEx TransmitFile WSASend WSASendTo", "_overlapped.Overlapped."),
+        "_winapi.CreateProcess": Rule("subprocess.Popen", Harm.PROCESS),
+        "_winapi.TerminateProcess": Rule("os.kill", Harm.SIGNAL),
+        "_winapi.ExitProcess": Rule("os._exit", Harm.EXIT),
+    }

@@ -52,6 +52,13 @@ def test_an_option_of_the_kernels_is_refused_with_the_fix(option, tmp_path):
     assert native.REINSTALL in line
 
 
+def test_debug_gives_the_verdict_and_says_what_it_leaves_out(tmp_path):
+    command = ("check", EXAMPLES / "two_phase_commit.py", "--debug", "--json=-")
+    process = without_extension(tmp_path, *command)
+    assert outcome(process) == outcome(roamcheck(*command, cwd=tmp_path))
+    assert process.stderr.count("--debug") == 1
+
+
 WITH_REPORT = f"""
 import sys
 sys.modules[{native.EXTENSION!r}] = None

@@ -15,6 +15,7 @@ from subprocess import CompletedProcess
 from unittest.mock import patch
 
 from roamcheck.app.cli import main
+from roamcheck.checker.core.support.interrupts import STOP_SIGNALS
 from roamcheck.nodes.guards.barrier import uncontained
 
 
@@ -31,7 +32,7 @@ def roamcheck(*args, cwd=None, feed=None):
         )
         for logger in (logging.getLogger(), logging.getLogger("roamcheck")):
             stack.enter_context(patch.object(logger, "handlers", []))
-        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        for number in STOP_SIGNALS:
             stack.callback(signal.signal, number, signal.getsignal(number))
         stack.callback(gc.set_threshold, *gc.get_threshold())
         try:

@@ -44,7 +44,6 @@ def observe(call, until=None):
             with (
                 patch(until, intercept) if until else nullcontext(),
                 patch("roamcheck.checker.core.support.forks.CAN_FORK", not until),
-                patch("roamcheck.checker.sweeps.plans.networks.CAN_FORK", not until),
             ):
                 result = call()
         except Intercepted as arguments:

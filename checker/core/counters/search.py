@@ -12,7 +12,7 @@ from functools import partial
 
 from roamcheck.checker.core import dispatch
 from roamcheck.checker.core.dispatch import Engine, Observer, ReferenceEngine
-from roamcheck.checker.core.engines.handover import explore_compiled
+from roamcheck.checker.core.engines.handover import can_validate_steps, explore_compiled
 from roamcheck.checker.core.engines.symmetry.applicability import SymmetryUnavailable
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.search.context import SearchContext
@@ -173,7 +173,7 @@ class CounterSearch:
         if isinstance(self.engine, ReferenceEngine):
             return NormalReferenceSearch(model, *limits, context).explore(progress)
         search = None
-        if options.max_memory is None and not options.debug:
+        if options.max_memory is None and not (options.debug and can_validate_steps()):
             search = NormalMemoizedSearch(model, *limits, context)
             found = search.explore(progress)
             if not search.hands_over:

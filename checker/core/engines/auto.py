@@ -55,7 +55,11 @@ def explore(
     spill_limit = runtime.spill_limit(options.max_memory)
     if spill_limit is None and options.max_memory is not None:
         context = context._replace(max_memory=options.max_memory)
-    starts_compiled = spill_limit is not None or options.debug
+    starts_compiled = spill_limit is not None
+    if options.debug:
+        from .handover import can_validate_steps
+
+        starts_compiled |= can_validate_steps()
     phase = PythonPhase(model, context, limits, options.reduce and is_reducible(model))
     notes: tuple[str, ...] = ()
     if (checkpoint is None and not starts_compiled) or needs_python(model):

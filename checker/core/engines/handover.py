@@ -75,6 +75,18 @@ def note_missing_kernels() -> None:
     LOG.warning("note: large searches stay in Python, which is slower: %s", native.why_missing())
 
 
+def can_validate_steps() -> bool:
+    """Return whether `--debug` can select the compiled engine. If not, say what is left out."""
+    if not native.is_built():
+        note_unvalidated_steps()
+    return native.is_built()
+
+
+@cache
+def note_unvalidated_steps() -> None:
+    LOG.warning("note: --debug does not validate footprints here: %s", native.why_missing())
+
+
 def hand_over_if_wide(search: MemoizedSearch) -> int | None:
     """Return the number of states at which to decide again, or None to hand over now."""
     states = len(search.states)

@@ -98,8 +98,8 @@ def write_text(path: Path, text: str) -> None:
         mode = stat.S_IMODE(path.stat().st_mode) if path.exists() else 0o666 & ~_umask()
         handle, temporary = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name[:40]}.")
         try:
-            with os.fdopen(handle, "w", encoding="utf-8", errors="backslashreplace") as file:
-                file.write(text)
+            with os.fdopen(handle, "wb") as file:  # the same bytes on Windows, so hashes agree
+                file.write(text.encode(errors="backslashreplace"))
             Path(temporary).chmod(mode)
             Path(temporary).replace(path)
         except BaseException:

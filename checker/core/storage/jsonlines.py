@@ -11,9 +11,9 @@ from roamcheck.checker.core.support.text import escape_controls
 COMMENT_PREFIX = "x-"
 
 
-def encode_line(value: object) -> str:
+def encode_line(value: object, ensure_ascii: bool = False) -> str:
     """Return `value` as JSON without any character that a tool might take for a line break."""
-    return escape_controls(json.dumps(value, ensure_ascii=False))
+    return escape_controls(json.dumps(value, ensure_ascii=ensure_ascii))
 
 
 def content_lines(text: str) -> Iterator[tuple[int, str]]:

@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import json
 import re
-import shlex
 import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
+
+from .windows import program_command
 
 if TYPE_CHECKING:
     from importlib.metadata import Distribution
@@ -31,7 +32,7 @@ def install_hint(extra: Extra) -> str:
         command = []
     if not command:
         return f"run pip install '.[{extra}]' in roamcheck's source folder"
-    return f"run {shlex.join(command)}"
+    return f"run {program_command(command)}"
 
 
 def install_command(extra: Extra, distribution: Distribution, prefix: Path) -> list[str]:

@@ -56,8 +56,6 @@ class ForkedFunction(Generic[Request, Reply]):
 
     def __call__(self, request: Request) -> Reply:
         """Return or raise what the function does. Also raises ProcessDiedError."""
-        if not CAN_FORK:
-            return self.function(request)
         if self.pid is not None and self.connection.poll():  # it has ended while it was idle
             self.close()
         try:
@@ -206,9 +204,14 @@ def describe_death(status: int | None) -> str:
     return f"was killed by {names.get(-code, f'signal {-code}')}"
 
 
+def may_fork_unasked() -> bool:
+    """Return whether a command may fork without `--workers`, by which the user takes the risk."""
+    return CAN_FORK and IS_FORK_SAFE
+
+
 def unasked_workers() -> int:
     """Return how many processes a command without `--workers` uses after SECONDS_BEFORE_WORKERS."""
-    if not IS_FORK_SAFE:
+    if not may_fork_unasked():
         return 1
     fitting = available() / max(1, WORKER_GROWTH * peak_resident())
     return max(1, int(min(usable_cores(), fitting, MAX_UNASKED_WORKERS)))

@@ -93,6 +93,7 @@ class EngineOptions:
         if self.deviations is not None:
             return
         needs_kernels = ["--engine spark"] if engine == "spark" else self.kernel_flags()
+        needs_kernels = [flag for flag in needs_kernels if flag != "--debug"]  # it does more
         if needs_kernels and not native.is_built():
             raise UsageError(f"{needs_kernels[0]} is unavailable: {native.why_missing()}")
 

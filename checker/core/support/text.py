@@ -165,5 +165,9 @@ def _column_widths(table: Sequence[Sequence[str]], width: int) -> list[int]:
 
 
 def shell_command(*words: object) -> str:
-    """Return a command, or a part of one, that a POSIX shell splits into exactly these words."""
+    """Return a command, or a part of one, that the shell splits into exactly these words."""
+    if os.name == "nt":
+        from .windows import powershell_word
+
+        return " ".join(powershell_word(str(word)) for word in words)
     return shlex.join(map(str, words))

@@ -12,6 +12,7 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.support.facts import Fact, detail
 from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.support.windows import IS_WINDOWS
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.graphs.adjacency import Graph
@@ -112,6 +113,8 @@ def check_options(hunt: NetworkHunt, graph: Graph, name: str, moves: int) -> tup
     # Double quotes spare the shell's escapes.
     # `--set` reads Python, which would take JSON's escape of an emoji for two other characters.
     params = {**system.params, GRAPH: json.dumps(graph, separators=(",", ":"), ensure_ascii=False)}
+    if IS_WINDOWS:  # before 7.3, PowerShell drops the double quotes within an argument
+        params[GRAPH] = repr(graph)
     return setting_options(hunt, params, name)
 
 

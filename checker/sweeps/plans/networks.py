@@ -18,7 +18,7 @@ from roamcheck.checker.core.loading.libraries import require_libraries
 from roamcheck.checker.core.networks.system import NetworkSystem, unchecked_lines
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.storage.resume import SOURCES
-from roamcheck.checker.core.support.forks import CAN_FORK, ForkedFunction, ProcessDiedError
+from roamcheck.checker.core.support.forks import ForkedFunction, ProcessDiedError, may_fork_unasked
 from roamcheck.checker.core.support.options import SamplingOptions
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.distributed_search.shipping import ShippedTarget, ship
@@ -256,7 +256,7 @@ def load_sample(target: ShippedTarget, points: Sequence[Point], world: str | Non
     deaths: list[str] = []
     for index in dict.fromkeys([0, len(points) // 2, len(points) - 1, *range(len(points))]):
         try:
-            if CAN_FORK:
+            if may_fork_unasked():
                 with closing(ForkedFunction(rehearse)) as rehearsal:
                     rehearsal(index)
             return load(index)

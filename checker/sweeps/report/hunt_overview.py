@@ -9,6 +9,7 @@ from textwrap import shorten
 from typing import NamedTuple
 
 from roamcheck.checker.core.support.text import plural, shell_command
+from roamcheck.checker.core.support.windows import IS_WINDOWS
 from roamcheck.checker.core.traces.elapsed import format_seconds
 from roamcheck.checker.core.verdicts.unreached import MAX_SHOWN, Unreached
 from roamcheck.checker.core.wording.display import display_heading
@@ -318,6 +319,8 @@ def cause_command(cause: Row) -> str:
     if cause["trace"]:
         return replay_command(cause)
     if "network" in cause:
+        if IS_WINDOWS:  # before 7.3, PowerShell drops the double quotes within an argument
+            return shell_command("--set", f"graph={cause['graph']!r}")
         return f"--set graph={shell_command(json.dumps(cause['graph'], ensure_ascii=False))}"
     command = ["roamcheck", "check", cause["scenario_file"], *variant_options(cause)]
     if cause["mutant"]:

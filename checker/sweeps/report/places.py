@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 
 from roamcheck.checker.core.networks.loading import split_target
+from roamcheck.checker.core.support.windows import relative_path
 from roamcheck.checker.sweeps.stores.store import DIRECTORY, Store
 
 from .kinds import (
@@ -40,4 +41,4 @@ def local_target(target: str, folders: list[str]) -> str:
         return target
     # The system resolves ".." after a symbolic link, but `relpath` would cancel it first.
     folder, name = os.path.split(found)
-    return os.path.relpath(os.path.join(os.path.realpath(folder), name)) + target.removeprefix(file)
+    return relative_path(os.path.join(os.path.realpath(folder), name)) + target.removeprefix(file)

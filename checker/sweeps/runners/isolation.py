@@ -6,6 +6,8 @@ never learns which job was running.
 One process runs job after job, and keeps its caches. After a death, the jobs that it had are run
 singly, so that the next death has one suspect. That job may be innocent, since the system kills a
 process for the memory that others use too, so it gets a second chance in a new process.
+
+Where a fork is unsafe or impossible, the jobs run in the calling process.
 """
 
 from __future__ import annotations
@@ -48,7 +50,7 @@ class JobProcess:
 
     def run_in_child(self, jobs: Sequence[Job]) -> list[Row]:
         """Return the rows of the first jobs: at least one, and those that begin in time."""
-        if isinstance(self.execute, KeepsModels) and forks.CAN_FORK:
+        if isinstance(self.execute, KeepsModels) and forks.may_fork_unasked():
             self.execute.take_process()
         with self.relay.in_child(ends_search=True) if self.relay else nullcontext():
             if isinstance(self.execute, SharesSetup):
@@ -57,7 +59,7 @@ class JobProcess:
 
     def call(self, jobs: Sequence[Job]) -> list[Row]:
         with self.relay.awaiting() if self.relay else nullcontext():
-            return self.child(jobs)
+            return self.child(jobs) if forks.may_fork_unasked() else self.run_in_child(jobs)
 
     def run(self, job: Job) -> Row:
         """Return the job's row. Raises what `run_job` raises."""

@@ -23,7 +23,12 @@ from roamcheck.checker.core.diagnosis.run import log_note
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.storage.files import FileError
-from roamcheck.checker.core.support.forks import ForkedFunction, ProcessDiedError, WorkerDied
+from roamcheck.checker.core.support.forks import (
+    ForkedFunction,
+    ProcessDiedError,
+    WorkerDied,
+    may_fork_unasked,
+)
 from roamcheck.checker.core.support.output import HandlerOutput
 from roamcheck.checker.core.system.system import System, Uses
 from roamcheck.checker.explorer.sampling.sampler import RunLedger
@@ -79,6 +84,8 @@ class PlanJobs:
     marks: list[Entry]  # that it has accepted, and so before any plan of this round
 
     def __call__(self, job: Job) -> JobRow:
+        if not may_fork_unasked():  # asked here, since the driver's platform does not matter
+            return {"error": "these jobs fork, which is safe only on Linux; use check --deviations"}
         try:
             return {"result": self.template(job.payload)}
         except ProcessDiedError as death:

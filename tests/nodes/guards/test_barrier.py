@@ -20,6 +20,8 @@ from roamcheck.nodes.guards.barrier import contained
 from roamcheck.programs.runtime.discarded import COPIES
 from support.commands import roamcheck
 
+IS_WINDOWS = os.name == "nt"
+SIGNAL = signal.SIGBREAK if IS_WINDOWS else signal.SIGUSR1
 PRELUDE = """\
 import asyncio, atexit, csv, dbm.dumb, io, logging, mmap, multiprocessing, os, pickle, shutil
 import signal, socket, sqlite3, subprocess, tempfile, threading
@@ -67,8 +69,8 @@ WAYS = {
         "D.execute('/* select */ with x as (select 1) delete from t')",
     ),
     "copy a database": ("", "sqlite3.connect(':memory:').execute('vacuum into ?', [NEW])"),
-    "kill": ("", "os.kill(os.getpid(), signal.SIGUSR1)"),
-    "raise a signal": ("", "signal.raise_signal(signal.SIGUSR1)"),
+    "kill": ("", f"os.kill(os.getpid(), {SIGNAL})"),
+    "raise a signal": ("", f"signal.raise_signal({SIGNAL})"),
     "alarm": ("", "signal.alarm(1)"),
     "exit": ("", "_exit(0)"),
     "abort": ("", "os.abort()"),
@@ -87,6 +89,23 @@ WAYS = {
     ),
     "swallowed": ("", "try: list(map(os.remove, [OLD]))\nexcept BaseException: pass"),
 }
+if IS_WINDOWS:
+    del WAYS["fifo"], WAYS["alarm"], WAYS["fork"]
+    WAYS |= {
+        "copy": ("", "shutil.copy2(OLD, NEW)"),
+        "copy from C": ("import _winapi", "_winapi.CopyFile2(OLD, NEW, 0)"),
+        "junction": ("import _winapi", "_winapi.CreateJunction(FOLDER, NEW)"),
+        "handle": ("import _winapi", "_winapi.CreateFile(NEW, 1 << 30, 0, 0, 2, 0, 0)"),
+        "delete on close": ("", "os.close(os.open(OLD, os.O_TEMPORARY))"),
+        "lock": ("import msvcrt; FILE = open(OLD)", "msvcrt.locking(FILE.fileno(), 2, 1)"),
+        "pipe": ("R, W = os.pipe()", "list(map(os.write, [W], [b'x']))"),
+        "named pipe": ("A, B = multiprocessing.Pipe()", "A.send(1)"),
+        "spawn": ("", "multiprocessing.Process(target=os.remove, args=[OLD]).start()"),
+        "overlapped": (
+            f"import _overlapped; {WAYS['open socket'][0]}",
+            "_overlapped.Overlapped().WSASend(S.fileno(), b'x', 0)",
+        ),
+    }
 # A program does these on its own disk.
 ON_OWN_DISK = {
     *("create", "overwrite", "truncate", "rename", "delete", "delete a tree", "link", "chmod"),
@@ -179,7 +198,7 @@ class Outside:
         assert self.files() == self.before
         assert (self.folder / "old").read_text() == "the user's own"
         assert not self.signals
-        assert signal.alarm(0) == 0
+        assert IS_WINDOWS or signal.alarm(0) == 0
         with pytest.raises(BlockingIOError):
             self.receiver.recv(1)
 
@@ -190,9 +209,9 @@ def outside(tmp_path):
         receiver.bind(("127.0.0.1", 0))
         receiver.setblocking(False)
         world = Outside(tmp_path, receiver)
-        previous = signal.signal(signal.SIGUSR1, lambda *_: world.signals.append(1))
+        previous = signal.signal(SIGNAL, lambda *_: world.signals.append(1))
         yield world
-        signal.signal(signal.SIGUSR1, previous)
+        signal.signal(SIGNAL, previous)
 
 
 def use(kind, path, command="check"):
@@ -210,6 +229,10 @@ pytestmark = pytest.mark.filterwarnings(
 def test_no_way_changes_the_outside_from_any_kind_of_code(way, kind, outside):
     done = use(kind, outside.model(kind, *WAYS[way]))
     outside.assert_unchanged()
+    if IS_WINDOWS and (kind == "program" or "WSL" in done.stderr):  # refused before it runs
+        assert done.returncode == 2
+        assert "WSL" in done.stderr
+        return
     if kind == "program" and way in ON_OWN_DISK:
         assert done.returncode == 0, done.stderr
         return
@@ -265,7 +288,7 @@ def test_a_proof_changes_nothing(outside):
         ("LOG.addHandler(logging.StreamHandler(open(OLD, 'a')))", "LOG.error('x')"),
         ("LOG.addHandler(RotatingFileHandler(OLD, 'a', 1, 1))", "LOG.error('x')"),
         ("", "logging.FileHandler(NEW).emit(logging.makeLogRecord({}))"),
-        ("", "signal.signal(signal.SIGUSR1, signal.SIG_IGN)"),
+        ("", f"signal.signal({SIGNAL}, signal.SIG_IGN)"),
         ("D = sqlite3.connect(DB)", "assert D.execute('select * from t').fetchall() == [(1,)]"),
         ("", "sqlite3.connect(':memory:').executescript('create table t (x); drop table t')"),
         pytest.param(
@@ -277,7 +300,7 @@ def test_a_proof_changes_nothing(outside):
     ],
 )
 def test_code_that_does_no_harm_is_not_refused(setup, code, kind, outside):
-    handler = signal.getsignal(signal.SIGUSR1)
+    handler = signal.getsignal(SIGNAL)
     log = logging.getLogger("barrier")
     try:
         assert check(outside.model(kind, f"LOG = logging.getLogger('barrier')\n{setup}", code)).ok
@@ -286,7 +309,7 @@ def test_code_that_does_no_harm_is_not_refused(setup, code, kind, outside):
             log.removeHandler(each)
             each.flush()
     outside.assert_unchanged()
-    assert signal.getsignal(signal.SIGUSR1) is handler
+    assert signal.getsignal(SIGNAL) is handler
 
 
 @pytest.mark.parametrize(

@@ -268,7 +268,6 @@ def test_large_search_without_the_extension_says_so_once(early_hand_over, no_ext
         {"workers": 2},
         {"max_memory": 1 << 30},
         {"checkpoint": "x"},
-        {"debug": True},
         {"engine": "spark"},
     ],
     ids=str,

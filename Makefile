@@ -100,7 +100,7 @@ sweep: $(VENV)/installed-for-sweep
 	$(call compare,scenarios,reliable,comparison)
 	$(call compare,scenarios,silent:1,silent-loss)
 	$(call compare,crashes,reliable,erased-state)
-	@echo; echo '# 3 of 4: Spark hunts in networks of up to 32 brokers, guided by Hypothesis'
+	@echo; echo '# 3 of 4: Spark hunts in networks of up to 32 brokers, with plans that Hypothesis draws'
 	$(BIN)/roamcheck sweep --brokers 2-32 --seeds 2000 \
 	  --protocol mft-pubsub --protocol '$(PROTOCOL)' \
 	  --out build/sweep/hunt --json build/sweep/hunt.json \

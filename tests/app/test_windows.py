@@ -83,8 +83,8 @@ class TestCommands:
         run(1, "roamcheck", "hunt", "--protocol", "mine.py", "--regressions", "--first")
         pattern = "roamcheck-traces/*+mine.jsonl"
         trace = pattern if windows.IS_WINDOWS else next(folder.glob(pattern))
-        output = run(0, "roamcheck", "replay", trace, "--protocol", "mine.py", "--open")
-        assert "file:///" in output
+        run(0, "roamcheck", "replay", trace, "--protocol", "mine.py", "--open")
+        assert any(folder.glob("roamcheck-traces/*.html"))
         assert "no-routing-loop" in run(1, "pytest", "--roamcheck-strict", "test_mine.py")
 
     def test_a_sweep_is_reported(self, run, folder):

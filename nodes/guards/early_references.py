@@ -29,7 +29,7 @@ def unguarded_calls(model: object) -> Iterator[tuple[Rule, tuple[Any, ...]]]:
         if is_a(value, mmap) and not value.closed and not memoryview(value).readonly:
             yield FUNCTIONS["mmap.mmap.__setitem__"], (value,)
         elif is_a(value, BuiltinFunctionType):
-            owner = value.__self__
+            owner: Any = value.__self__
             if is_module_function(value):
                 homes = [owner.__name__]
             else:

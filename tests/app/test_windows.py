@@ -1,5 +1,7 @@
 """The main job on Windows. Elsewhere, the same commands run without what Windows lacks."""
 
+import csv
+import io
 import json
 import os
 import re
@@ -11,6 +13,8 @@ from pathlib import Path
 import pytest
 
 from roamcheck.checker.core.support import forks, windows
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.guards.barrier import Block, refuse_early_references
 from support.commands import roamcheck
 
 ROOT = Path(__file__).parents[2]
@@ -148,6 +152,14 @@ def test_a_sweep_does_not_fork_where_that_is_unsafe(folder, monkeypatch):
 )
 def test_a_word_is_quoted_for_powershell(word, quoted):
     assert windows.powershell_word(word) == quoted
+
+
+def test_a_kept_write_is_refused_only_if_it_could_do_harm(folder):
+    with (folder / "rows.csv").open("w") as file:
+        refuse_early_references(Block([]), [file, csv.writer(io.StringIO())])
+        refuse_early_references(Block(["open"]), [csv.writer(file)])
+        with pytest.raises(ModelError):
+            refuse_early_references(Block([]), [csv.writer(file)])
 
 
 def test_powershell_calls_a_quoted_program(monkeypatch):

@@ -1,4 +1,4 @@
-"""The manual has an entry for each code of a warning, and quotes each refusal of the source."""
+"""The manual has an entry for each code of a warning, and for each refusal that needs one."""
 
 from __future__ import annotations
 
@@ -47,6 +47,8 @@ PLAIN = (
     *("is not installed", "cannot write the log", "save it as UTF-8", "spark.submit.pyFiles:"),
     *("note: ", "error: ", "interrupted; ", "warning: …: in the … world"),
 )
+# The words of messages that give their own remedy, which an entry would only repeat.
+SELF_EXPLAINING = Path(__file__).with_name("self_explaining.txt").read_text("utf-8").splitlines()
 # The words of warnings that get their code far from their text.
 CODED = ("changes its copy of a", "holds the real time of its import", "slow down the faster loops")
 
@@ -175,7 +177,7 @@ def test_each_warning_and_refusal_has_an_entry() -> None:
     missing = [
         f"{place}: {text}"
         for place, text in found.items()
-        if not any(words in text for words in (*phrases, *PLAIN, *CODED))
+        if not any(words in text for words in (*phrases, *PLAIN, *SELF_EXPLAINING, *CODED))
     ]
     assert not missing, "\n".join(["add these to docs/reference/refusals.md:", *missing])
 

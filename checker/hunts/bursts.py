@@ -58,4 +58,4 @@ def largest_limit(limits: Iterable[Limit]) -> int:
 
 def burst_fact(period: int, bounds: str) -> Fact:
     """Return the heading's row. `bounds` are those of such a run, as in "up to 90 events"."""
-    return Fact("bursts", f"1 run in {period} is small, but has {bounds}")
+    return Fact("bursts", f"1 run in {period} has few nodes, but {bounds}")

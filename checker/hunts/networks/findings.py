@@ -46,6 +46,8 @@ class GraphFinding(Finding):
         assert self.discovery is not None
         found = f"{plural(self.found_size, 'node')}, {plural(self.discovery.length, 'step')}"
         size = f"{plural(len(self.graph), 'node')} and {plural(self.moves, 'move')}"
+        if self.has_bursts:  # or else its trace would seem to exceed the usual bounds
+            found += ", with bursts"
         return f"seed {self.seed} ({found}), shrunk to {size}"
 
     def facts(self) -> list[str]:

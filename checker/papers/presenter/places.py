@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from roamcheck.checker.core.traces.trace import Trace
@@ -11,14 +12,18 @@ MAX_LISTED_STEPS = 5
 
 
 def variant_places(trace: Trace) -> Iterator[str]:
-    """Yield "mine.py:5 (is_closer), steps 7 and 9" for each function, the last one to run first."""
-    lines: dict[tuple[str, str], set[int]] = {}
+    """Yield "mine.py:5 (is_closer), steps 7 and 9" for each function, the last one to run first.
+
+    In a burst, most code has run many times without harm. So functions with a rare line come first.
+    """
+    lines: dict[tuple[str, str], Counter[int]] = {}
     steps: dict[tuple[str, str], list[int]] = {}
     for step in reversed(trace.steps):
         for function, numbers in variant_functions(step.step, step.before).items():
-            lines.setdefault(function, set()).update(numbers)
+            lines.setdefault(function, Counter()).update(numbers)
             steps.setdefault(function, []).append(step.number)
-    for (file, name), numbers in lines.items():
+    ranked = sorted(lines.items(), key=lambda entry: min(entry[1].values()) > MAX_LISTED_STEPS)
+    for (file, name), numbers in ranked:
         ranges = format_ranges(tuple(sorted(numbers)))
         yield f"{file}:{ranges} ({name}), {steps_text(sorted(steps[file, name]))}"
 

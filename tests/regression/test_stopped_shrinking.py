@@ -3,6 +3,7 @@
 import json
 import os
 import signal
+import time
 from pathlib import Path
 
 import pytest
@@ -18,6 +19,7 @@ from roamcheck.checker.hunts.search import SeedSearch
 from roamcheck.checker.papers.hunts import shrinking as papers
 from roamcheck.checker.scopes.networks import confirmation
 from roamcheck.checker.sweeps import jobs
+from roamcheck.checker.sweeps.plans.rows import JobChecker
 from roamcheck.checker.sweeps.runners.tasks import RowBuffer
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.nodes.guards.barrier import uncontained
@@ -131,6 +133,22 @@ def test_the_time_limit_ends_the_shrinking(kind, monkeypatch):
     done = stopped(kind, pass_time, "--seconds=1000")
     assert done.returncode == 1, done.stderr
     assert_reported(kind, done)
+
+
+def test_a_sweep_does_not_wait_for_a_job_without_a_failure(monkeypatch):
+    stop = signalling(signal.SIGTERM)
+
+    def passing(*_):
+        check_interrupt()
+        stop()
+        for _ in range(1000):
+            time.sleep(0.01)
+            check_interrupt()
+        Path("finished").touch()
+
+    monkeypatch.setattr(JobChecker, "run", passing)
+    assert run("sweep-search").returncode == 130
+    assert not Path("finished").exists()
 
 
 def test_a_workers_progress_is_kept():

@@ -99,6 +99,9 @@ class StopRelay(PolledLimit):
             for number in STOP_SIGNALS:
                 signal.signal(number, signal.SIG_IGN)
             THREAD.time_limit = self if ends_search else None
+        if ends_search:
+            # The child begins within `awaiting`, whose polls would pass for those of a shrinker.
+            THREAD.must_stop = None
         return hurry_when(is_hurried)
 
     def awaiting(self, has_failure: bool = False) -> AbstractContextManager[None]:

@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import nullcontext, suppress
 from itertools import islice
+from pathlib import Path
 from time import monotonic
 
 from roamcheck.checker.core.support import forks
@@ -32,6 +33,8 @@ from roamcheck.checker.sweeps.jobs import (
 )
 from roamcheck.checker.sweeps.schema import JobRow, Row
 
+from .stop_files import StopFiles
+
 SECONDS_PER_CALL = 0.05  # for which a call to the child goes on to further jobs
 # Likewise for `SharesSetup`. An interrupt loses the call's rows, and progress waits for them.
 SECONDS_PER_SETUP = 0.5
@@ -45,6 +48,7 @@ class JobProcess:
     def __init__(self, execute: JobFunction, relay: StopRelay | None = None) -> None:
         self.execute = execute
         self.relay = relay  # None on Spark, whose executors learn of no signal
+        self.stop_files: StopFiles | None = None  # which take its place there
         self.owes_finding = False  # whether `run_all` has yet to yield a row that a stop has saved
         self.child = ForkedFunction(self.run_in_child, IDLE_SECONDS)
 
@@ -55,7 +59,9 @@ class JobProcess:
         with self.relay.in_child(ends_search=True) if self.relay else nullcontext():
             if isinstance(self.execute, SharesSetup):
                 return self.execute.run_together(begun_within(SECONDS_PER_SETUP, jobs))
-            return [run_job(self.execute, job) for job in begun_within(SECONDS_PER_CALL, jobs)]
+            # A hunt needs none: its failing seeds are stored before they are shrunk.
+            with self.stop_files.in_child() if self.stop_files else nullcontext():
+                return [run_job(self.execute, job) for job in begun_within(SECONDS_PER_CALL, jobs)]
 
     def call(self, jobs: Sequence[Job]) -> list[Row]:
         with self.relay.awaiting() if self.relay else nullcontext():
@@ -121,10 +127,14 @@ def begun_within(seconds: float, jobs: Iterable[Job]) -> Iterator[Job]:
 _kept: dict[str, JobProcess] = {}  # at most one entry, by run ID
 
 
-def kept_process(run_id: str, execute: JobFunction) -> JobProcess:
-    """Return the process that a Spark worker keeps between the tasks of a run, for its caches."""
+def kept_process(run_id: str, execute: JobFunction, out: Path | None = None) -> JobProcess:
+    """Return the process that a Spark worker keeps between the tasks of a run, for its caches.
+
+    `out` is the sweep's folder, if this worker sees it.
+    """
     if run_id not in _kept:
         while _kept:
             _kept.popitem()[1].close()
         _kept[run_id] = JobProcess(execute)
+        _kept[run_id].stop_files = StopFiles(out, run_id) if out else None
     return _kept[run_id]

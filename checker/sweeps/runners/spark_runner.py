@@ -36,6 +36,7 @@ from roamcheck.checker.sweeps.stores.sharing import FolderMark
 from roamcheck.checker.sweeps.stores.store import Store
 
 from .isolation import kept_process
+from .stop_files import StopFiles
 from .tasks import TASKS_PER_SLOT, Task, TaskQueue, Timings, run_task
 
 if TYPE_CHECKING:
@@ -113,6 +114,10 @@ def run_on_spark(
                         store.note_executor(hypothesis)
                         queue.finish(tasks[index], timings)
                         done += sum(count for count, _ in timings)
+        except KeyboardInterrupt:
+            if isinstance(store, LocalStore):
+                StopFiles(store.path, run_id).stop_tasks()
+            raise
         finally:
             cancel_all(waves)
 
@@ -133,9 +138,13 @@ def prepare_wave(
     def run(indices: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
         require_same_versions(versions)
         warm_up_worker()
+        out, mark = folder or (None, None)
+        process = kept_process(run_id, execute, out if mark and mark.is_visible() else None)
         for index in (index for batch in indices for index in batch["id"].to_pylist()):
-            rows, timings = run_task(tasks[index], kept_process(run_id, execute), schema)
+            rows, timings = run_task(tasks[index], process, schema)
             output = rows if folder is None else write_or_send(rows, *folder)
+            if process.stop_files:
+                process.stop_files.remove_marker()
             receipt = (
                 timings,
                 hypothesis_version(),

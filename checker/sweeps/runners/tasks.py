@@ -188,11 +188,16 @@ def run_task(task: Task, process: JobProcess, schema: pa.Schema) -> tuple[pa.Tab
     for batch in task.batches:
         start_time = monotonic()
         count = 0
-        for row in process.run_all(batch):
-            rows.add(row)
-            count += 1
-            if rows.is_due():
-                break
+        try:
+            for row in process.run_all(batch):
+                rows.add(row)
+                count += 1
+                if rows.is_due() and not process.owes_finding:
+                    break
+        except KeyboardInterrupt:
+            if process.stop_files and process.stop_files.poll():
+                break  # the stopped driver waits for the rows so far, and reads no timings
+            raise
         timings.append((count, monotonic() - start_time))
         if rows.is_due():
             break

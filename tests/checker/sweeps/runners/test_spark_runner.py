@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
+import signal
 import time
 from collections.abc import Iterator
 from dataclasses import replace
@@ -15,6 +16,9 @@ import pytest
 from roamcheck import EngineSetupError, sweep
 from roamcheck.checker.cluster import actions
 from roamcheck.checker.cluster.failures import SparkJobError
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.support.winding_up import shrinking
+from roamcheck.checker.sweeps.jobs import PROVISIONAL
 from roamcheck.checker.sweeps.plans import results
 from roamcheck.checker.sweeps.plans.sweep import run_sweep
 from roamcheck.checker.sweeps.runners import spark_runner
@@ -178,6 +182,31 @@ def test_slow_job_stalls_no_other_and_the_callers_group_cancels_it(session, tmp_
     finally:
         context._jsc.clearJobGroup()
     assert [row["seed"] for row in stable_rows(tmp_path)["jobs"]] == [None, *range(1, 8)]
+
+
+@pytest.mark.integration
+def test_ctrl_c_keeps_the_row_of_a_job_that_is_shrinking(session, tmp_path) -> None:
+    plan = seeded_plan(range(1))
+    driver = os.getpid()
+
+    def execute(job):
+        row = plan.execute(job)
+        if job.seed is not None:
+            with shrinking():
+                os.kill(driver, signal.SIGINT)
+                while True:
+                    time.sleep(0.01)
+                    check_interrupt()
+        return row
+
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's `&` ignores it
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            sweep_into(tmp_path, replace(plan, execute=execute), session)
+    finally:
+        signal.signal(signal.SIGINT, before)
+    assert sorted(row["attempt"] for row in LocalStore(tmp_path).rows()) == [PROVISIONAL, 1]
+    assert not (tmp_path / "jobs" / "_temporary").exists()
 
 
 def test_rows_that_spark_loses_are_an_error(session, tmp_path, monkeypatch) -> None:

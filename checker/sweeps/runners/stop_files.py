@@ -1,0 +1,72 @@
+"""Passes the driver's Ctrl-C on to the Spark tasks that have a violation to lose.
+
+Spark can only kill a task, so this goes through the sweep's folder. A task creates a *marker* when
+one of its jobs begins to shrink, and removes it once its rows are stored. A stopped driver creates
+the *stop file*, and waits for the markers to go. Only a task with a marker polls for that file.
+
+`StopRelay` does the same without Spark. If a file cannot be written, the task is simply killed.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from time import monotonic, sleep
+from uuid import uuid4
+
+from roamcheck.checker.core.support.interrupts import THREAD, PolledLimit, check_interrupt
+from roamcheck.checker.core.support.winding_up import hurry_when
+from roamcheck.nodes.guards.barrier import uncontained
+
+POLL_SECONDS = 0.1
+MAX_WAIT_SECONDS = 20  # a dead executor leaves its marker, and SIGKILL often follows within 30 s
+
+
+class StopFiles(PolledLimit):
+    def __init__(self, out: Path, run_id: str) -> None:
+        self.folder = out / "jobs" / "_temporary" / run_id  # readers skip it, and `tidy` removes it
+        self.marker = self.folder / f"{uuid4().hex}.shrinking"
+        self.stop_file = self.folder / "stop"
+        self.is_stopped = False
+        self.next_poll = 0.0
+
+    def stop_tasks(self) -> None:
+        """In the driver, wait for the tasks with a marker. A second signal ends the wait."""
+        deadline = monotonic() + MAX_WAIT_SECONDS
+        with suppress(OSError):  # there is no folder unless a job has begun to shrink
+            self.stop_file.touch()
+            while any(self.folder.glob("*.shrinking")) and monotonic() < deadline:
+                sleep(POLL_SECONDS)
+
+    def poll(self) -> bool:
+        if not self.is_stopped and monotonic() >= self.next_poll:
+            self.is_stopped = os.path.exists(self.stop_file)
+            self.next_poll = monotonic() + POLL_SECONDS
+        return self.is_stopped
+
+    @contextmanager
+    def in_child(self) -> Iterator[None]:
+        """Let the stop file interrupt the block's jobs, once their task has a marker."""
+
+        def is_hurried() -> bool:  # only a shrinker asks
+            if THREAD.time_limit is None:
+                THREAD.time_limit = self
+                with uncontained(), suppress(OSError):
+                    self.folder.mkdir(parents=True, exist_ok=True)
+                    self.marker.touch()
+            return self.poll()
+
+        # The violation of an earlier job is not stored before this one ends.
+        THREAD.time_limit = self if os.path.exists(self.marker) else None
+        try:
+            check_interrupt()
+            with hurry_when(is_hurried):
+                yield
+        finally:
+            THREAD.time_limit = None
+
+    def remove_marker(self) -> None:
+        with suppress(OSError):
+            self.marker.unlink()

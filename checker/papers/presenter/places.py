@@ -23,8 +23,8 @@ def variant_places(trace: Trace) -> Iterator[str]:
             lines.setdefault(function, Counter()).update(numbers)
             steps.setdefault(function, []).append(step.number)
     ranked = sorted(lines.items(), key=lambda entry: min(entry[1].values()) > MAX_LISTED_STEPS)
-    for (file, name), numbers in ranked:
-        ranges = format_ranges(tuple(sorted(numbers)))
+    for (file, name), counts in ranked:
+        ranges = format_ranges(tuple(sorted(counts)))
         yield f"{file}:{ranges} ({name}), {steps_text(sorted(steps[file, name]))}"
 
 

@@ -32,7 +32,7 @@ from roamcheck.checker.papers.enumeration.space import (
 from roamcheck.checker.papers.hunts.hunt import make_hunt
 from roamcheck.checker.papers.hunts.system import as_kinds
 from roamcheck.checker.papers.provenance import drawn_for, found_with
-from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.checker.papers.system import DRAWN_TITLE, ScenarioSystem
 from roamcheck.model.papers.scenario import Scenario
 from roamcheck.model.papers.scenario.serializer import to_compact_toml, to_toml
 from roamcheck.nodes.errors import UsageError
@@ -150,7 +150,7 @@ def scenarios(
         candidate = draw_candidate(choose, bounds)
         if candidate is None or filters not in filter_counts:
             reject()
-        scenario = drawn_for(to_scenario(candidate, "drawn", "drawn by Hypothesis"), hunt.config)
+        scenario = drawn_for(to_scenario(candidate, "drawn", DRAWN_TITLE), hunt.config)
         text = ScenarioNote(to_toml(scenario))
         text.scenario = scenario
         note(text)

@@ -62,6 +62,7 @@ ALTERNATIVES = (
     ("bounce", "atomic"),
 )
 ALTERNATIVE_LOSSES = 10
+DRAWN_TITLE = "drawn by Hypothesis"  # of each example of `strategies.scenarios`
 OTHER_SCENARIO = "choose a scenario and readings that call its code"
 
 
@@ -379,6 +380,11 @@ class ScenarioReview(Review):
     input_warnings: Sequence[Notice]
     usage: VariantUsage | None
 
+    @property
+    def is_one_example(self) -> bool:
+        """Hypothesis begins with a trivial scenario, so a warning there would fail every test."""
+        return self.system.config.scenario.title == DRAWN_TITLE
+
     def all_verdicts(self, verdicts: Mapping[str, Verdict]) -> dict[str, Verdict]:
         """Return a verdict for each selected property, including those that do not apply."""
         config = self.system.config
@@ -397,7 +403,7 @@ class ScenarioReview(Review):
         yield from self.input_warnings
         if self.guards is not None:
             yield from dict.fromkeys(self.guards.warnings())  # other processes repeat them
-        if self.usage is not None:
+        if self.usage is not None and not self.is_one_example:
             if exploration is None:
                 yield from self.usage.warnings(f"{OTHER_SCENARIO}, or raise --examples")
             elif exploration.complete:
@@ -424,7 +430,9 @@ class ScenarioReview(Review):
         return self.unsampled()
 
     def unsampled(self) -> Iterator[Unreached]:
-        return iter(()) if self.usage is None else self.usage.notes()
+        return (
+            iter(()) if self.usage is None else self.usage.notes(is_one_example=self.is_one_example)
+        )
 
     def uncovered_guards(self) -> dict[str, list[str]] | None:
         """Return the pseudocode conditions that were never true, never false or never evaluated, or

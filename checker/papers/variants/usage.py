@@ -96,7 +96,9 @@ class VariantUsage:
             text = f"the variant is untested, since {', '.join(names)} never ran; {remedy}"
             yield Notice(Code.UNUSED_FUNCTION, text, names[0] if len(names) == 1 else None)
 
-    def notes(self, listed: Sequence[Unreached] = ()) -> Iterator[Unreached]:
+    def notes(
+        self, listed: Sequence[Unreached] = (), *, is_one_example: bool = False
+    ) -> Iterator[Unreached]:
         """Name the far limits, and the uncalled functions that no warning or `listed` line does."""
         yield from map(far_limit, self.variant.gauge.far())
         places = {(each.file, each.line) for each in listed}
@@ -105,8 +107,9 @@ class VariantUsage:
             for each in self.uncalled()
             if each.code is None or (each.code.co_filename, each.code.co_firstlineno) not in places
         )
-        if self.called():
-            yield from (Unreached("function", f"the variant's {name} never ran") for name in names)
+        missed = "did not run in every example" if is_one_example else "never ran"
+        if is_one_example or self.called():
+            yield from (Unreached("function", f"the variant's {name} {missed}") for name in names)
 
 
 def gauge_limits(world: World) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass
 from functools import partial
@@ -12,9 +11,8 @@ import pyarrow as pa
 
 from roamcheck.checker.cluster.actions import run_with_progress
 from roamcheck.checker.cluster.failures import SparkJobError
-from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.sweeps.schema import Row
-from roamcheck.checker.sweeps.stores.parquet import DAMAGE_HINT
+from roamcheck.checker.sweeps.stores.parquet import refuse_damaged_file
 
 from .tables import (
     MAX_ERRORS,
@@ -80,8 +78,7 @@ class SparkReader:
                 lambda tasks: self.on_progress(f"reading {what}: {tasks}"),
             )
         except SparkJobError as error:
-            if damaged := re.search(r"(\S+\.parquet) is not a Parquet file", str(error)):
-                raise FileError(f"{damaged[1]}: not a valid Parquet file; {DAMAGE_HINT}") from None
+            refuse_damaged_file(str(error))
             raise
 
 

@@ -83,6 +83,12 @@ def reporting_damage(path: Path) -> Iterator[None]:
         raise FileError(f"{path}: not a valid Parquet file: {reason}; {DAMAGE_HINT}") from None
 
 
+def refuse_damaged_file(spark_error: str) -> None:
+    """Raise FileError if Spark's message says that it cannot read a Parquet file."""
+    if damaged := re.search(r"(\S+\.parquet) is not a Parquet file", spark_error):
+        raise FileError(f"{damaged[1]}: not a valid Parquet file; {DAMAGE_HINT}") from None
+
+
 def count_rows(path: Path) -> int:
     """Return the number of rows of a file, without reading them. Raises FileError."""
     with reporting_damage(path), path.open("rb") as file:

@@ -44,6 +44,7 @@ from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.quoting import printable, show
 
 from .frames import Summary, summarize_partitions
+from .parquet import refuse_damaged_file
 from .seed_record import HYPOTHESIS, warn_of_other_hypothesis
 
 if TYPE_CHECKING:
@@ -225,6 +226,7 @@ class Store(ABC):
             raise
         except Exception as error:
             reason = summarize_error(error)
+            refuse_damaged_file(reason)
             if "No FileSystem for scheme" in reason or "ClassNotFoundException" in reason:
                 reason = (
                     f"the scheme {self.location.partition(':')[0]} is not supported by this Spark"

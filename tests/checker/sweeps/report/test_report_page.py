@@ -133,6 +133,8 @@ def test_change_without_room_links_to_a_trace_with_its_cause(pair, tmp_path, mon
         for row in store.rows()
     ]
     store.append(to_table(copies, store.schema))
+    planned = store.manifest()["planned"]
+    store.amend({"planned": planned | {"keys": [*planned["keys"], *(r["job"] for r in copies)]}})
     _, page = page_of(store.path, tmp_path)
     (target,) = re.findall(r'href="#(c\d+)"', page)
     assert re.findall(r'id="(c\d+)"', page) == [target]

@@ -387,6 +387,7 @@ def run_all(lines: list[str], folder: Path) -> None:
 
 
 @pytest.mark.parametrize("block", BLOCKS)
+@pytest.mark.integration
 def test_documented_commands_run_in_order(block, folder):
     run_all([line for line in BLOCKS[block] if not line.startswith(SLOW_PREFIXES)], folder)
 
@@ -399,6 +400,7 @@ def test_documented_commands_run_in_order(block, folder):
         if any(line.startswith(SLOW_PREFIXES) for line in lines)
     ],
 )
+@pytest.mark.integration
 def test_slow_documented_commands_run(block, folder):
     run_all(BLOCKS[block], folder)
 

@@ -323,6 +323,7 @@ def test_only_a_normal_disconnect_discards_the_will(packet, is_published):
 
 @pytest.mark.in_ci
 @pytest.mark.parametrize("role", ["receiver", "sender"])
+@pytest.mark.integration
 def test_qos_0_may_lose_a_message(role):
     model = load(EXAMPLES / "mqtt_client.py", params={"role": role, "qos": 0})
     check(model, deviations=1).assert_holds()

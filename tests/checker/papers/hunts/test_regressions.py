@@ -260,6 +260,7 @@ def test_the_rows_of_a_sweep_say_whose_fault_a_finding_is():
     ("variant", "code", "blames"),
     [("dropping", 1, {"own"}), ("dropping", 3, {"undecided"}), ("same", 3, set())],
 )
+@pytest.mark.integration
 def test_a_sweep_shrinks_only_regressions(request, variant, code, blames):
     if "undecided" in blames:
         request.getfixturevalue("undecided_base")

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from itertools import chain
 from opcode import opmap
+from types import FunctionType
 from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.class_node import Blueprint
-from roamcheck.nodes.guards.reachability import Scan
+from roamcheck.nodes.guards.reachability import Scan, defaults
 from roamcheck.nodes.inspection import contents_of, is_a
 
 LEAST_LIMIT = 3  # usual runs pass smaller numbers
@@ -33,10 +34,13 @@ def is_users(namespace: Mapping[str, Any]) -> bool:
 
 def may_have_limits(nodes: Sequence[Any]) -> bool:
     scan = scan_of(nodes)
+    classes = (watch.target for watch in scan.watches if is_a(watch.target, type))
+    functions = (each for each in scan.visited.values() if type(each) is FunctionType)
     values = chain(
         *(code.co_consts for code, namespace in scan.code.values() if is_users(namespace)),
-        (value for _, value in scan.variables),
+        (value for function in functions for _, value in defaults(function)),
         # From Python 3.13, a class has its line number among its attributes.
+        (v for kind in classes for name, v in vars(kind).items() if name != "__firstlineno__"),
         *(watch.recorded for watch in scan.watches if not is_a(watch.target, type)),
         *(contents_of(each) for each in scan.visited.values() if is_a(each, tuple)),
     )

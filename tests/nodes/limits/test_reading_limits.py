@@ -144,3 +144,41 @@ def test_a_check_of_a_variant_names_its_limit():
 def test_a_model_without_larger_numbers_skips_the_reader():
     assert not may_have_limits([Mote(2)])
     assert may_have_limits([Mote(3)])
+
+
+ONE_NUMBER = """
+from dataclasses import dataclass
+from types import SimpleNamespace
+from typing import NamedTuple
+from roamcheck import Node
+{}
+class Peer(Node):
+    {}
+    def receive(self, sender, message, most={}):
+        self.log = self.log[: {}]
+"""
+
+
+@pytest.mark.in_ci
+@pytest.mark.parametrize(
+    "parts",
+    [
+        ("", "", 0, 9),
+        ("SIZE = 9", "", 0, "SIZE"),
+        ("", "size = 9", 0, "self.size"),
+        ("", "", 9, "most"),
+        ("S = {'size': 9}", "", 0, "S['size']"),
+        ("S = SimpleNamespace(size=9)", "", 0, "S.size"),
+        ("class S: size = 9", "", 0, "S.size"),
+        ("class S(NamedTuple): size: int = 9", "", 0, "S().size"),
+        ("@dataclass(slots=True)\nclass S: size: int = 9", "", 0, "S().size"),
+        ("@dataclass(slots=True)\nclass S: size: int", "s = S(9)", 0, "self.s.size"),
+    ],
+)
+def test_the_screening_sees_a_lone_number_wherever_the_reader_does(parts, tmp_path, monkeypatch):
+    (tmp_path / "lone.py").write_text(ONE_NUMBER.format(*parts))
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.delitem(sys.modules, "lone", raising=False)
+    nodes = [importlib.import_module("lone").Peer()]
+    assert [each.value for each in limits_of_nodes(nodes)] == [9]
+    assert may_have_limits(nodes)

@@ -22,7 +22,7 @@ from .overview import Row
 BASE_OUTCOMES = {
     "holds": "never violates {} in the same scenario",
     "lacks": "has no property {}",
-    "survives": "may violate {} too, but only in another order",
+    "survives": "may violate {} too, in another order",
     "undecided": "could not be checked in full for {}",
 }
 

@@ -32,6 +32,12 @@ def is_users(namespace: Mapping[str, Any]) -> bool:
     return origin_of(namespace) is Origin.USER and not is_bundled
 
 
+def is_large(value: object) -> bool:
+    if type(value) is slice:  # from Python 3.14, `[:9]` is one constant
+        return is_large(value.start) or is_large(value.stop)
+    return type(value) is int and abs(value) >= LEAST_LIMIT
+
+
 def may_have_limits(nodes: Sequence[Any]) -> bool:
     scan = scan_of(nodes)
     classes = (watch.target for watch in scan.watches if is_a(watch.target, type))
@@ -44,7 +50,7 @@ def may_have_limits(nodes: Sequence[Any]) -> bool:
         *(watch.recorded for watch in scan.watches if not is_a(watch.target, type)),
         *(contents_of(each) for each in scan.visited.values() if is_a(each, tuple)),
     )
-    if any(type(value) is int and abs(value) >= LEAST_LIMIT for value in values):
+    if any(map(is_large, values)):
         return True
     # From Python 3.14, a small number is no constant, but the argument of an instruction.
     small = opmap.get("LOAD_SMALL_INT")

@@ -217,6 +217,9 @@ def plot_delivery(summary: DeliverySummary) -> Figure:
         sent = {100 * c["loss"]: c["median_sent"] for c in cells if wording.has_traffic(c)}
         traffic.plot([*sent], [*sent.values()], **style)
         traffic.set_title("transmissions in the median run")
+    for axes in grid[:, -1]:
+        axes.update_datalim([(0, 0)])  # also gives a single rate an axis from zero
+        axes.autoscale()
     grid[0][-1].set_ylim(bottom=0)
     for axes in grid.flat:
         axes.grid(alpha=0.3)

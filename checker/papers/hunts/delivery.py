@@ -8,13 +8,14 @@ step of the environment waits for rest, and no property ends a run.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from hashlib import blake2b
 from itertools import count, islice
 from random import Random
 from typing import Any, NamedTuple
 
+from roamcheck.checker.papers.variants.limits import ChangeGauge
 from roamcheck.model.papers.scenario import Scenario
 from roamcheck.model.papers.scenario.data import MOVES
 from roamcheck.spec.messages import kind, unwrapped
@@ -88,6 +89,10 @@ class LossyRun(RunningBrokers):
         self.attempts = Counter[str]()
         self.longest_wait = 0.0  # in steps
         self.is_restless = False
+        # Each run has its own, so that its row does not depend on the runs before it.
+        self.gauge = ChangeGauge(hunter.hunt.limits, self.world.protocol)
+        self.gauged: dict[str, object] = {}  # the latest state of each node
+        self.gauge_nodes([*self.setup.parents, *self.setup.subscribers])
 
     def counts(self) -> DeliveryCounts:
         """Make the run. Raises what a handler raises."""
@@ -124,7 +129,15 @@ class LossyRun(RunningBrokers):
         self.length += 1
         self.events += step[0] == "publish"
         self.moves += step[0] in MOVES
+        if self.gauge.limits:
+            self.gauge_nodes(self.execution.called)
         return True
+
+    def gauge_nodes(self, names: Iterable[str]) -> None:
+        for name in names:
+            node = self.slots[name].own
+            self.gauge.observe_change(node, self.gauged.get(name))
+            self.gauged[name] = node
 
     def script(self) -> Iterator[RunStep]:
         """Yield the environment's steps. Events fall between the moves, and within them."""

@@ -8,24 +8,23 @@ still the same however the seeds are shared, and the reports soon repeat, as a s
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import fields, replace
+from dataclasses import replace
 from functools import partial
 from types import CodeType, FunctionType
 from typing import Any, cast
 
 from roamcheck.checker.core.networks.unreached import missed_ranges
 from roamcheck.checker.papers.variants.extension import describe_function
+from roamcheck.checker.papers.variants.limits import ChangeGauge
 from roamcheck.checker.papers.variants.linking import LinkedVariant
 from roamcheck.checker.papers.variants.unreached import VariantLines, called_methods, step_functions
 from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.origins import short_path
 from roamcheck.nodes.handler_code import handler_functions
-from roamcheck.nodes.limits.gauge import Gauge
 from roamcheck.nodes.notices import Code, Notice
 from roamcheck.nodes.recording import Recorder, recorded, traced, tracer_restored
 from roamcheck.spec.own import OWN
 from roamcheck.spec.protocols import MODULES
-from roamcheck.spec.state import Subscriber
 
 from .hunter import Hunter
 from .runs import BrokerRun
@@ -37,7 +36,7 @@ class VariantReach:
     def __init__(self, hunter: Hunter) -> None:
         self.world = world = hunter.world
         self.checks = hunter.checks
-        self.gauge = Gauge(hunter.hunt.limits)
+        self.gauge = ChangeGauge(hunter.hunt.limits, world.protocol)
         self.earlier_near: set[int] = set()
         self.variant = cast(LinkedVariant, world.algorithms)
         lines = VariantLines(world)
@@ -47,11 +46,6 @@ class VariantReach:
         self.functions = step_functions(world)
         self.uncalled = {*self.functions}
         classes = world.protocol.broker, world.protocol.subscriber
-        self.bounded = {name for limit in self.gauge.limits for name in limit.attributes}
-        names = {
-            each.name for kind in (*filter(None, classes), Subscriber) for each in fields(kind)
-        }
-        self.bounds_only_fields = self.bounded <= names  # and nothing within their rows
         self.callees = {name: callee_keys([f, *classes]) for name, f in self.functions.items()}
         self.method_callees = callee_keys(called_methods(world))
         self.update()
@@ -75,7 +69,7 @@ class VariantReach:
         self.earlier_lines = {*recorder.lines}
         self.earlier_near = {*self.gauge.near}
         if len(self.gauge.near) < len(self.gauge.limits):
-            self.checks.observe = self.observe
+            self.checks.observe = self.gauge.observe_change
         variant.called.clear()
         # Python 3.11 slows down all code while it traces. One dead line must not do that to a
         # whole hunt, so only the calls that can lead to such a line are traced.
@@ -98,12 +92,6 @@ class VariantReach:
         if (len(recorder.lines), recorder.has_gaps) != before:
             self.update()
         return run
-
-    def observe(self, node: object, old: object) -> None:
-        """To measure a node takes longer than its step, which seldom changes what is bounded."""
-        changes = (getattr(node, n, None) is not getattr(old, n, None) for n in self.bounded)
-        if node is not old and (not self.bounds_only_fields or any(changes)):
-            self.gauge.observe(node)
 
     def stamped(self, run: BrokerRun) -> BrokerRun:
         """Return the run with what is unreached by now."""

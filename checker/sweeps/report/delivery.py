@@ -12,6 +12,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import accumulate, product
+from os.path import basename
 from typing import Any
 
 import pyarrow as pa
@@ -105,7 +106,12 @@ def summarize_delivery(store: Store, asked: Mapping[str, Any]) -> DeliverySummar
             missing += max(0, planned - cell.sent.total() - failed)
         errors += [name | {"number": number, "seed": s, "error": text} for s, text in cell.errors]
         if cell.sent:
-            cells.append(name | cell.to_json() | {"failed_runs": failed, "gain": gains.get(number)})
+            far = [
+                {"file": basename(each.file), "line": each.line, "value": each.value}
+                for each in counts.evidence[number].far_limits
+            ]
+            rest = {"failed_runs": failed, "gain": gains.get(number), "far_limits": far}
+            cells.append(name | cell.to_json() | rest)
     notices = (each for _, found in sorted(counts.evidence.items()) for each in found.warnings())
     return DeliverySummary(
         kind=DELIVERY,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import chain
 
 from roamcheck.checker.core.support.facts import Fact
 from roamcheck.checker.core.support.text import plural
@@ -50,18 +51,19 @@ def run_counts(cells: list[Row]) -> str:
 
 
 def table_row(cell: Row) -> list[str]:
-    gain = cell["gain"]
     return [
         rate_text(cell["loss"]),
         share_text(cell["overall"]),
         share_text(cell["of_owed"]),
-        with_margin(100 * gain["difference"], gain["margin"] and 100 * gain["margin"], "f")
-        if gain
-        else "",
+        gain_text(cell["gain"]) if cell["gain"] else "",
         f"{cell['duplicates'] / cell['runs']:,.2f}",
         f"{percent(cell['converged'] / cell['runs'])}%",
         f"{cell['median_sent']:,.0f}" if has_traffic(cell) else "no end",
     ]
+
+
+def gain_text(gain: Row) -> str:
+    return with_margin(100 * gain["difference"], gain["margin"] and 100 * gain["margin"], "f")
 
 
 def has_traffic(cell: Row) -> bool:
@@ -113,9 +115,33 @@ def delivery_ending(summary: DeliverySummary) -> Ending:
         return ending
     rate = max(cell["loss"] for cell in summary["cells"])
     cells = [cell for cell in summary["cells"] if cell["loss"] == rate]
-    figures = (Fact(c["radio"], f"{share_text(c['overall']):<16}  {c['label']}") for c in cells)
+    figures = map(figure, cells)
     headline = f"% of all events delivered at {rate_text(rate)} loss, in {run_counts(cells)}"
     return ending._replace(word=Word.MEASURED, headline=headline).adding(*figures, *limits(summary))
+
+
+def figure(cell: Row) -> Fact:
+    """The intervals of two protocols can overlap although their paired difference is certain."""
+    gain = f", gain {gain_text(cell['gain'])}" if cell["gain"] else ""
+    return Fact(cell["radio"], f"{share_text(cell['overall']):<16}  {cell['label']}{gain}")
+
+
+def far_limits(summary: DeliverySummary) -> Iterator[Fact]:
+    """Yield each limit of a variant that no run came near, at any rate.
+
+    A window that never fills costs nothing, so its variant would seem as good as the base.
+    """
+    common: dict[str, list[Row]] = {}
+    for cell in summary["cells"]:
+        far = cell["far_limits"]
+        common[cell["protocol"]] = [
+            each for each in common.get(cell["protocol"], far) if each in far
+        ]
+    for limit in chain.from_iterable(common.values()):
+        place = f"{limit['file']}:{limit['line']}"
+        yield Fact("unreached", f"{place}: nothing came near the limit {limit['value']:,}")
+    if any(common.values()):
+        yield Fact("unreached", "to measure a limit's effect, lower it or try more --events")
 
 
 def limits(summary: DeliverySummary) -> Iterator[Fact]:
@@ -132,4 +158,5 @@ def limits(summary: DeliverySummary) -> Iterator[Fact]:
     if restless := sum(cell["restless"] for cell in summary["cells"]):
         text = "did not always come to rest, which inflates sent and doubled"
         yield Fact("restless", f"{plural(restless, 'run')} {text}")
+    yield from far_limits(summary)
     yield Fact("excludes", UNCOVERED)

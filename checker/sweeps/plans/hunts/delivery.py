@@ -87,7 +87,7 @@ class DeliveryWorker(SeedRunner):
         warnings = [] if hunter.guards is None else [*hunter.guards.warnings()]
         return {
             **cast(JobRow, counts._asdict()),
-            **fact_columns(seed, RunFacts(), warnings),
+            **fact_columns(seed, RunFacts(far_limits=run.gauge.far()), warnings),
             "outcome": "measured",
             "exit_code": int(ExitCode.HOLDS),
             "runs": 1,

@@ -71,6 +71,16 @@ def by_job(rows):
     return {row["job"]: row | {"seconds": None} for row in rows}
 
 
+@pytest.mark.parametrize(("events", "far"), [(3, [9]), (90, [])])
+def test_a_limit_is_named_unless_a_run_comes_near_it(events, far):
+    options = f"--brokers=1 --subscribers=1 --moves=1 --kinds=client-move --events={events}"
+    statement = "if len(i.queue('s1')) > 9: sends = ()"
+    base, mine = compare(statement, f"{options} --loss=0 --seeds=2")["cells"]
+    assert base["far_limits"] == []
+    assert [limit["value"] for limit in mine["far_limits"]] == far
+    assert ("mine.py:19" in roamcheck("report", "d").stdout) == bool(far)
+
+
 def test_counts_without_loss():
     (cell,) = measure(f"{ONE_BROKER} --subscribers=2 --seeds=5 --loss=0")["cells"]
     expected = dict.fromkeys(("wanted", "delivered", "owed", "owed_delivered"), 100)

@@ -14,7 +14,7 @@ data.steps.forEach((step, n) => { // the data holds only what each step changed
   step.tables = { ...(n && data.steps[n - 1].tables), ...step.state };
 });
 
-let current = last; // the selected row; consecutive ticks share one, so data.numbers has its step number
+let current = data.opensAt ?? last; // the selected row; consecutive ticks share one, so data.numbers has its step number
 let selection = null; // the name of a node, or the number of a message
 let subscriber = data.subscriber; // whose next hops are drawn
 

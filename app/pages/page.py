@@ -272,6 +272,8 @@ def script_data(view: TraceView) -> dict[str, object]:
         "numbers": view.step_numbers,
         "code": view.code,
         "loop": view.loop,
+        # A long trace may end in routine, far from where it went wrong.
+        "opensAt": view.point_of_no_return if view.folds else None,
         "order": view.order,
         "subscribers": view.subscribers,
         "kind": view.kinds,

@@ -85,6 +85,45 @@ def test_a_loss_says_who_still_has_the_event(latency):
     assert view_of(trace).missing_event == ("s1", "e1:a@b1")
 
 
+class Outbox(pubsub.Broker):
+    def start(self):
+        self.outbox = []
+
+    def on_publish(self, event):
+        self.outbox = [event]
+        self.broadcast(self.clients, event)
+
+    def on_message(self, sender, message):
+        for event in self.outbox:
+            self.send(sender, event)
+
+
+class Flushing(Outbox):
+    def on_message(self, sender, message):
+        super().on_message(sender, message)
+        self.outbox = []
+
+
+class Asking(Reader):
+    def on_attach(self):
+        self.send(self.broker, "hello")
+
+
+@pytest.mark.integration
+def test_a_loss_names_the_step_that_evicts_the_event():
+    trace = trace_of(pubsub.model(Outbox, Asking), "no_loss", brokers=1, events=2)
+    _, second = (step.number for step in trace.steps if step.action == "publish")
+    assert f"In step {second}, b1 drops the event" in words(trace)
+    assert second in trace.system.presenter.focus(trace)[1]
+
+
+@pytest.mark.integration
+def test_to_send_an_event_on_is_no_eviction():
+    trace = trace_of(pubsub.model(Flushing, Asking), "no_loss", brokers=1, moves=2, overlap=2)
+    assert "never gets event e1" in words(trace)
+    assert "drops the event" not in words(trace)
+
+
 def test_a_users_property_and_attributes_stay_in_view():
     def stays(b1):
         return not hasattr(b1, "filters")

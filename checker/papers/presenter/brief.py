@@ -104,7 +104,7 @@ def brief_conclusion(
     if trace.violation is None or trace.property not in EXPLAINERS:
         return trace.conclusion(clip)
     presenter = trace.system.presenter
-    sentence, detail = explain_violation(trace, presenter.messages(trace), config)
+    sentence, detail, _ = explain_violation(trace, presenter.messages(trace), config)
     line = f"   {trace.outcome}: {sentence} {detail}".rstrip()
     lines = [clip(line) if clip else line]
     if trace.property == "no-routing-loop" and not is_loop(trace):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Set
 from typing import NamedTuple
 
 from roamcheck.checker.core.traces.fates import DELIVERED, DROPPED, LOST, RETURNED
@@ -26,6 +26,7 @@ class Explanation(NamedTuple):
 
     sentence: str
     detail: str
+    steps: tuple[int, ...] = ()  # in which a node does the harm, if that is known
 
 
 class Evidence(NamedTuple):
@@ -96,30 +97,33 @@ def explain_undelivered(evidence: Evidence) -> Explanation:
     """Name the event that a subscriber never receives, and say where it was last seen."""
     event = evidence.values["event"]
     subscriber = evidence.values["subscriber"]
-    return Explanation(
-        f"Event {event} never reaches subscriber {subscriber}.",
-        describe_last_location(evidence, event),
-    )
-
-
-def describe_last_location(evidence: Evidence, event: str) -> str:
-    """Return a sentence that says where the event was last queued or transmitted."""
+    sentence = f"Event {event} never reaches subscriber {subscriber}."
     last_state = evidence.trace.vectors[-1]
     for value in last_state:
         if isinstance(value, Broker):
-            waiting = SubscriberId(evidence.values["subscriber"])
+            waiting = SubscriberId(subscriber)
             for owner in (waiting, *dict(value.queues)):
                 if event in held_events(value, owner):
-                    return f"{value.me} still queues it for {owner}. The network is quiescent."
+                    detail = f"{value.me} still queues it for {owner}. The network is quiescent."
+                    return Explanation(sentence, detail)
     # No broker queues the event, so look at the messages that carried it. The copies for other
     # subscribers say nothing about this one's.
-    subscriber = evidence.values["subscriber"]
     others = {each.name for each in evidence.config.scenario.subscribers} - {subscriber}
-    onward = f" to {subscriber} or to another broker" if others else ""
     carried = [m for m in carriers_of(evidence, event) if m.receiver not in others]
     last_arrival = max((m.ended_at or 0 for m in carried), default=0)
-    if removal := describe_removal(evidence, event, after=last_arrival):
-        return removal
+    removal = unsent_removal(evidence, event, after=last_arrival)
+    if removal is None:
+        return Explanation(sentence, describe_last_copy(evidence, carried, others))
+    broker, step = removal
+    detail = f"In step {step}, it left {broker}'s queue for {subscriber} without being sent."
+    return Explanation(sentence, detail, steps=(step,))
+
+
+def describe_last_copy(evidence: Evidence, carried: list[TrackedMessage], others: Set[str]) -> str:
+    """Say where the lost event was last transmitted. `others` are the other subscribers."""
+    event = evidence.values["event"]
+    subscriber = evidence.values["subscriber"]
+    onward = f" to {subscriber} or to another broker" if others else ""
     if not carried:
         return f"No broker has forwarded it{onward}."
     # Take the copy whose transit ended last. On a tie, prefer one that was not delivered.
@@ -147,8 +151,8 @@ def describe_last_location(evidence: Evidence, event: str) -> str:
     }.get(last.fate, "it is still in flight.")
 
 
-def describe_removal(evidence: Evidence, event: str, after: int) -> str | None:
-    """Say when the event left the subscriber's queue unsent, if it did after that step."""
+def unsent_removal(evidence: Evidence, event: str, after: int) -> tuple[str, int] | None:
+    """Return where and when the event left the subscriber's queue unsent, if after that step."""
     subscriber = SubscriberId(evidence.values["subscriber"])
     states = evidence.trace.vectors
     for step in range(len(states) - 1, after, -1):
@@ -158,9 +162,7 @@ def describe_removal(evidence: Evidence, event: str, after: int) -> str | None:
             # A variant's message may carry the event without saying so.
             if any(m.sent_at == step and event in strings_in(m.payload) for m in evidence.messages):
                 return None
-            return (
-                f"In step {step}, it left {broker.me}'s queue for {subscriber} without being sent."
-            )
+            return broker.me, step
     return None
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from roamcheck.checker.core.traces.story import MoveSentence, paragraph
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.papers.config import ScenarioConfig
 from roamcheck.model.papers.overlay import Overlay
@@ -19,25 +20,21 @@ from .explanations import explain_violation
 from .scenario import MOVES
 
 FAULTS = ("lose", "miss", "delay", "repeat")  # by action
-MAX_SENTENCES = 6  # on moves and faults; a run that was not shrunk can have hundreds
 
 
 def story(trace: Trace, config: ScenarioConfig) -> list[str]:
     """Return a paragraph on the moves, if there are any, and one on what goes wrong."""
     if trace.violation is None or trace.is_witness:
         return []
-    moves = [*move_sentences(trace)]
-    # A trace ends at its violation, so the last moves are the nearest to it.
-    if (earlier := len(moves) - MAX_SENTENCES) > 1:
-        moves[:earlier] = [f"First come {earlier:,} moves, publications or faults."]
+    moves = paragraph(move_sentences(trace))
     explanation = explain_violation(trace, trace.system.presenter.messages(trace), config)
     # An exception's text may have many lines. They follow the steps.
     detail, _, _ = explanation.detail.partition("\n")
     failure = f"{explanation.sentence} {detail}".rstrip()
-    return [" ".join(moves), failure] if moves else [failure]
+    return [moves, failure] if moves else [failure]
 
 
-def move_sentences(trace: Trace) -> Iterator[str]:
+def move_sentences(trace: Trace) -> Iterator[MoveSentence]:
     """Yield a sentence for each move, publication or fault.
 
     A client's departure and arrival share one, unless something else happens while it is away.
@@ -46,10 +43,13 @@ def move_sentences(trace: Trace) -> Iterator[str]:
     while steps:
         step = steps.pop(0)
         if steps and (text := client_move(step, steps[0])):
-            yield f"{role(step)} {text} (steps {step.number}–{steps.pop(0).number})."
+            yield MoveSentence(
+                f"{role(step)} {text}", step.action, step.number, steps.pop(0).number
+            )
             continue
-        text = f"{role(step)} {with_place(step)} (step {step.number}).".lstrip()
-        yield re.sub("^the ", "The ", text)  # a name keeps its case
+        text = f"{role(step)} {with_place(step)}".lstrip()
+        text = re.sub("^the ", "The ", text)  # a name keeps its case
+        yield MoveSentence(text, step.action, step.number, step.number)
 
 
 def client_move(departure: TraceStep, arrival: TraceStep) -> str | None:

@@ -203,6 +203,8 @@ class PubSubPresenter(Presenter):
             steps, is_folded = self.fitted(trace, brief, with_citation, conclusion, MAX_ROWS)
         title = f"notation (algorithms of {next(iter(papers))})" if papers else "notation"
         notation = section(title, [*message_notation(shown), *symbols_in(steps)])
+        if papers and not notation:  # the repair has an Alg. 2 too
+            notation = [f"   notation: algorithms of {next(iter(papers))}"]
         # In a few steps, the moves are easy to spot.
         moves = story(trace, self.config)[:-1] if trace.length > MAX_STEPS_WITHOUT_STORY else []
         return "\n".join([*introduction(moves, is_folded), *notation, steps])
@@ -242,7 +244,8 @@ class PubSubPresenter(Presenter):
         return self.join(trace, lines, conclusion(clipped_line)), True
 
     def focus(self, trace: Trace) -> tuple[str, Sequence[int]]:
-        return violation_subject(trace), ()
+        explanation = explain_violation(trace, self.messages(trace), self.config)
+        return violation_subject(trace), explanation.steps
 
     def natural_folds(self, trace: Trace) -> Sequence[Fold]:
         with HandlerOutput().diverted(runs_own_handlers=True):

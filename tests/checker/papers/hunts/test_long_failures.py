@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import search
+from roamcheck.app.pages.export import write_page
 from roamcheck.checker.core.support.halving import blocks
 from roamcheck.checker.papers.hunts import shrinking
 from roamcheck.checker.papers.hunts.findings import ScenarioHunter
@@ -64,6 +65,21 @@ def test_a_long_trace_shows_the_step_that_drops_the_event_and_is_saved_whole() -
     finding.trace.save("long.jsonl")
     whole = command("replay", "long.jsonl", "--protocol", "sized.py:spill", "--to", "steps")
     assert whole.stdout.count("p1: published") == 41
+
+
+@pytest.mark.integration
+def test_an_overflow_leads_to_its_line_and_its_step(tmp_path) -> None:
+    events = [("publish", "p1", f"e{number}") for number in range(1, 42)]
+    trace = finding_after("spill", [AWAY, *events, BACK], shrinks=False).trace
+    overflow = next(s.number for s in trace.steps if getattr(s.message, "event", "") == "e41")
+    assert trace.places() == [f"sized.py:6 (retain), step {overflow}"]
+    story = " ".join(str(trace).split())
+    assert story.startswith("Subscriber s1 ")
+    assert "Then come 39 more like it" in story
+    trace.save("long.jsonl")
+    # Until s1 resumes, it may stay away for ever, and then it misses nothing.
+    critical = next(step.number for step in trace.steps if step.action == "attach")
+    assert f'"opensAt":{critical},' in write_page(trace, tmp_path / "long.jsonl").read_text()
 
 
 def test_a_counter_that_several_kinds_of_move_raise_shrinks_to_one_kind(monkeypatch) -> None:

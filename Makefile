@@ -57,6 +57,8 @@ demo: $(VENV)/installed-for-demo
 # What the published protocol is compared with: a name, or the file of a variant.
 PROTOCOL := mft-pubsub-r
 # A report runs a variant's code to draw its traces, and only if it is named.
+# Simple routing supports no move.
+STATIC_WORKLOAD = $(if $(filter simple-routing,$(PROTOCOL)),--moves 0)
 DRAW_VARIANT = $(if $(findstring .py,$(PROTOCOL)),--model '$(PROTOCOL)')
 
 # The published protocol has violations, so a sweep exits with 1. That can hide a job that failed, which its totals list.
@@ -109,7 +111,7 @@ sweep: $(VENV)/installed-for-sweep
 	$(BIN)/roamcheck report build/sweep/hunt --master none $(DRAW_VARIANT) \
 	  --html build/sweep/report.html > build/sweep/report.txt
 	@echo; echo '# 4 of 4: Spark measures delivery among eight brokers that lose messages'
-	$(BIN)/roamcheck sweep --brokers 8 --loss 0,5%,10%,20% --seeds 50 \
+	$(BIN)/roamcheck sweep --brokers 8 --loss 0,5%,10%,20% --seeds 50 $(STATIC_WORKLOAD) \
 	  --protocol mft-pubsub --protocol '$(PROTOCOL)' --radio detected --radio silent \
 	  --out build/sweep/loss || touch build/sweep/loss.failed
 	$(BIN)/roamcheck report build/sweep/loss --master none --figures build/sweep \

@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from roamcheck.checker.core.support.text import shell_command
 from roamcheck.model import formats
 from roamcheck.model.interface import State
 from roamcheck.model.network import Network
@@ -102,6 +103,12 @@ def config_for_trace(
             raise UsageError("protocol cannot be applied to a loaded model; pass it to load()")
         return header.base_config()
     if protocol is None:
+        if header.variant is not None and is_python(target):
+            # The recorded file, which the usual error names, may be the one before the fix.
+            advice = f"--protocol {shell_command(str(target))}, or in Python with protocol="
+            raise UsageError(
+                f"{path}: is a trace of the variant {header.variant.name}; name it with {advice}"
+            )
         return header.config(path)
     base, variant = split(protocol)
     if base != header.protocol:

@@ -93,7 +93,8 @@ def protocol(deduplicate=True):
     "--variant",
     "algorithm",
     metavar="ALGORITHM",
-    help="Instead, write a variant of a published protocol with a copy of ALGORITHM, such as alg6.",
+    help="Instead, write a variant with a copy of ALGORITHM, such as alg6 of the papers or"
+    " mftr_alg2 of the repair.",
 )
 def init(file: str | None, example: str | None, algorithm: str | None) -> None:
     """Write a commented starter model to FILE (default: protocol.py).

@@ -130,8 +130,15 @@ def test_page_does_not_take_new_fields_for_those_of_the_papers(trace):
     assert box.labels == ("BOX e1",)
 
 
+def test_a_fixed_variant_given_as_a_model_is_named_in_the_advice(trace, tmp_path):
+    trace.save(tmp_path / "trace.jsonl")
+    done = roamcheck("replay", "trace.jsonl", "--model", "fixed.py", "--steps-only", cwd=tmp_path)
+    assert done.returncode == 2
+    assert "--protocol fixed.py" in done.stderr
+
+
 def test_own_property_is_explained_in_its_own_words(trace):
-    sentence, detail = explanation_of(trace)
+    sentence, detail, _ = explanation_of(trace)
     assert "few_receipts" in sentence
     assert "A broker has at most one receipt" in detail
     assert "two</b> are signed" in detail

@@ -44,7 +44,7 @@ MAX_STATES = 20_000
 MAX_ROUNDS = 100  # of a cycle that does not close, for example because it increments a counter
 MAX_TOUR_EDGES = 2_000  # a cycle through all edges of an SCC takes quadratic time to build
 NUMBERINGS = ("way", "which", "move")  # the arguments of a step that an edit may renumber
-CAVEAT = "One schedule proves nothing about the others; run `roamcheck check`."
+CAVEAT = "One schedule proves nothing about the others; repeat the check or hunt."
 # These are judged only where an execution has come to rest, or goes on forever.
 FINAL_KINDS = (PropertyKind.QUIESCENT, *LIVENESS_KINDS)
 # A state in which the predicates of these are true can be no part of a violation.

@@ -21,14 +21,13 @@ from roamcheck.checker.sweeps.schema import IDENTITY, JOBS, VIOLATIONS, JobRow
 
 from . import frames, store
 from .parquet import table_rows
-from .store import MANIFEST, Store
+from .store import AMENDMENTS, MANIFEST, Store
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
 
 
 T = TypeVar("T")
-AMENDMENTS = "resumed.json"  # a folder with the changes to a manifest that cannot be replaced
 
 
 class ClusterStore(Store):
@@ -97,10 +96,7 @@ class RemoteStore(ClusterStore):
         if not (texts := self.read_texts(MANIFEST)):
             return None
         manifest = store.parse_manifest("".join(texts), f"{self.location}/{MANIFEST}")
-        with self.translating_errors():
-            for _, counts in sorted(map(json.loads, self.read_texts(AMENDMENTS))):
-                manifest |= counts
-        return manifest
+        return store.amended(manifest, self.read_texts(AMENDMENTS), self.location)
 
     def amend(self, counts: Mapping[str, object]) -> None:
         position = len(self.read_texts(AMENDMENTS))

@@ -62,7 +62,7 @@ from .parquet import (
 )
 from .seed_record import HYPOTHESIS
 from .sharing import FolderMark, is_seen_by_executors
-from .store import MANIFEST, PLANNED, Query, Store
+from .store import AMENDMENTS, MANIFEST, PLANNED, Query, Store
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
@@ -105,7 +105,15 @@ class LocalStore(Store):
         path = str(self.manifest_path())
         if not exists(path):
             return None
-        return store.parse_manifest(read_text(path, MAX_MANIFEST_BYTES), path)
+        manifest = store.parse_manifest(read_text(path, MAX_MANIFEST_BYTES), path)
+        texts = (read_text(str(file), MAX_MANIFEST_BYTES) for file in self.amendment_files())
+        return store.amended(manifest, filter(None, texts), self.location)
+
+    def amendment_files(self) -> list[Path]:
+        """Only a sweep that was resumed at a URI has any. This folder may be a copy of that."""
+        if not os.path.isdir(self.path / MANIFEST):
+            return []
+        return [*(self.path / AMENDMENTS).glob("part-*")]
 
     def manifest_path(self) -> Path:
         """Return the manifest's file, which is in a subfolder if Spark wrote it to a URI."""
@@ -130,7 +138,7 @@ class LocalStore(Store):
             self.claim(current, resume)
         elif not store.is_same_release(stored):
             findings = [FINDINGS] if stored.get("kind") == store.HUNT else []
-            self.archive([*findings, *SWEEP_ENTRIES], current, resume)
+            self.archive([*findings, AMENDMENTS, *SWEEP_ENTRIES], current, resume)
         # Without stored rows there is nothing to lose, so the inputs may differ.
         elif self.files():
             store.require_same_inputs(self.location, stored, current, resume)
@@ -153,6 +161,8 @@ class LocalStore(Store):
         path = self.manifest_path()
         write_manifest(path, manifest)
         path.with_name(f".{path.name}.crc").unlink(missing_ok=True)  # Hadoop's, now outdated
+        if self.amendment_files():  # they would override the new manifest
+            rmtree(self.path / AMENDMENTS)
 
     def claim(self, manifest: Mapping[str, Any], resume: bool) -> None:
         """Make room in a folder without a manifest, which may hold an earlier release's grid.

@@ -18,6 +18,7 @@ never written, so a killed driver loses nothing.
 
 from __future__ import annotations
 
+import json
 import logging
 import os
 from abc import ABC, abstractmethod
@@ -68,6 +69,7 @@ CURRENT_FORMATS = (
 )
 FORMATS = (*CURRENT_FORMATS, "roamcheck-sweep/1")
 DIRECTORY = "directory"  # in a manifest: where the sweep ran, to which its paths are relative
+AMENDMENTS = "resumed.json"  # a folder with the changes to a manifest that cannot be replaced
 PLANNED = "planned"  # in a manifest; see `provenance.py`
 T = TypeVar("T")
 
@@ -296,6 +298,16 @@ def parse_manifest(text: str, where: str) -> dict[str, Any]:
         )
     if not isinstance(asked, dict):
         raise FileError(f'{where}: damaged: "asked" is not an object; name another folder')
+    return manifest
+
+
+def amended(manifest: dict[str, Any], amendments: Iterable[str], location: str) -> dict[str, Any]:
+    """Apply the texts of the folder AMENDMENTS, in their order. Raises FileError."""
+    try:
+        for _, changes in sorted(map(json.loads, amendments)):
+            manifest = manifest | changes
+    except (ValueError, TypeError):
+        raise FileError(f"{location}/{AMENDMENTS}: damaged; name another folder") from None
     return manifest
 
 

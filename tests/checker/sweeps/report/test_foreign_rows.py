@@ -103,3 +103,25 @@ def test_added_rows_are_refused_at_a_uri(tmp_path):
         copytree(tmp_path / "other/jobs", tmp_path / "own/jobs", dirs_exist_ok=True)
         with pytest.raises(FileError, match="another sweep"):
             require_own_rows(RemoteStore(store.location, session), store.manifest())
+
+
+@pytest.mark.in_ci
+def test_the_copy_of_a_sweep_that_was_resumed_at_a_uri_is_its_own(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("held.py").write_text(MODEL)
+    sweep = ("sweep", "held.py:net", "--master=none", "--out=d", "--resume")
+    manifest = Path("d/sweep.json")
+    roamcheck(*sweep, "--set=n=1,2")
+    first = manifest.read_text()
+    roamcheck(*sweep, "--set=n=1,2,3")
+    changes = {key: json.loads(manifest.read_text())[key] for key in ("planned", "questions")}
+    manifest.unlink()
+    for name, text in (("sweep.json", first), ("resumed.json", json.dumps([0, changes]))):
+        Path("d", name).mkdir()
+        Path("d", name, "part-0.txt").write_text(text)
+    assert roamcheck("report", "d", "--master=none").returncode == 0
+    copytree("d", "damaged")
+    Path("damaged/resumed.json/part-0.txt").write_text("[0")
+    assert roamcheck("report", "damaged", "--master=none").returncode == 2
+    assert roamcheck(*sweep, "--set=n=1,2,3,4").returncode == 0
+    assert roamcheck("report", "d", "--master=none").returncode == 0

@@ -98,12 +98,14 @@ def own_logging() -> Iterator[None]:
     # Py4J also logs to the root logger itself.
     logging.root.addFilter(lambda record: f"{os.sep}py4j{os.sep}" not in record.pathname)
     log = logging.getLogger("roamcheck")
-    log.addHandler(StderrHandler())
+    handler = StderrHandler()
+    log.addHandler(handler)
     log.propagate = False  # a handler that the model adds would repeat each note
     try:
         yield
     finally:
         log.propagate = True
+        log.removeHandler(handler)  # or the next command of this process would say all twice
 
 
 def main() -> None:

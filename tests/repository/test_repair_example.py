@@ -1,5 +1,6 @@
 """The repair as a user's file behaves exactly as the bundled one, with which it shares no code."""
 
+from dataclasses import replace
 from functools import cache
 from pathlib import Path
 
@@ -54,7 +55,9 @@ def test_same_runs_in_a_hunt():
     seeds = 60
 
     def runs(protocol):
-        hunter = Hunter(load_hunt(protocol=protocol, brokers="2-32").hunt)
+        # Only a variant with state of its own gets bursts, which would be other runs.
+        hunt = load_hunt(protocol=protocol, brokers="2-32").hunt
+        hunter = Hunter(replace(hunt, burst_limits=None))
         with hunter.guarded():
             return [hunter.run(seed) for seed in range(seeds)]
 

@@ -41,6 +41,7 @@ STEP_BUDGET = 300_000  # per run; only a failure that needs a large network uses
 # all edits together would use up any budget. A run of 30 moves has fewer, even with its returns.
 LONG = 64
 LONG_STEP_BUDGET = 150_000
+LAST_MOVES = (1, 4, 16)  # how many `last_moves` tries to keep
 SUBSCRIBERS_PER_STEP = 4  # that are charged as one more step
 RANDOM_SCHEDULES = 4  # per candidate, once nothing else makes progress
 RANDOM_STEP_BUDGET = 6_000
@@ -241,6 +242,8 @@ class Shrinker:
         # Most failures concern one subscriber, and every later candidate is cheaper without others.
         culprit = dict(self.run.failure.violation.values).get("subscriber")
         self.improve(without_subscribers(self.best, self.best.setup.subscribers.keys() - {culprit}))
+        if self.has_burst() and len(self.best.setup.subscribers) >= MIN_REPEATS:
+            self.apply([last_moves])
         if self.best.is_long():
             self.budget = LONG_STEP_BUDGET
             self.apply(LONG_EDITS)
@@ -347,7 +350,9 @@ Edit = Callable[[Shrinker], Iterator[Script]]
 
 
 def fewer_subscribers(shrinker: Shrinker) -> Iterator[Script]:
-    sampled_above = MIN_REPEATS if shrinker.has_burst() else inf
+    """Subscribers differ in their places, so each is tried, unless that would cost too much."""
+    affordable = MIN_REPEATS if len(shrinker.best.choices()) >= MIN_REPEATS else LONG
+    sampled_above = affordable if shrinker.has_burst() else inf
     for block in blocks(lambda: [*shrinker.best.setup.subscribers], sampled_above):
         yield without_subscribers(shrinker.best, block)
 
@@ -418,17 +423,33 @@ def fewer_brokers(shrinker: Shrinker) -> Iterator[Script]:
 def later_starts(shrinker: Shrinker) -> Iterator[Script]:
     """Start where some moves would lead, instead of making them."""
     for block in shrinker.cuts(lambda: shrinker.best.choices()):
+        candidate = started_after(shrinker.best, block)
+        if candidate.setup != shrinker.best.setup:
+            yield candidate
+
+
+def last_moves(shrinker: Shrinker) -> Iterator[Script]:
+    """Start shortly before the end.
+
+    A burst may have both a crowd and many moves, although its failure needs only the crowd. Each
+    long candidate then costs so much that the other edits would spend the budget on a few.
+    """
+    for kept in LAST_MOVES:
         script = shrinker.best
-        setup = script.setup
-        dropped = [*block]
-        for k in block:
-            action, subject, _ = step = script.steps[k].step
-            setup = after_move(setup, step)
-            if action == "attach":
-                journey = (("detach", subject), ("attach", subject))
-                dropped += [j for j in range(k) if script.steps[j].step[:2] in journey]
-        if setup != script.setup:
-            yield script.without(dropped)._replace(setup=setup)
+        if len(script.choices()) > kept:
+            yield started_after(script, script.choices()[:-kept])
+
+
+def started_after(script: Script, positions: Sequence[int]) -> Script:
+    setup = script.setup
+    dropped = [*positions]
+    for k in positions:
+        action, subject, _ = step = script.steps[k].step
+        setup = after_move(setup, step)
+        if action == "attach":
+            journey = (("detach", subject), ("attach", subject))
+            dropped += [j for j in range(k) if script.steps[j].step[:2] in journey]
+    return script.without(dropped)._replace(setup=setup)
 
 
 def simpler_clients(shrinker: Shrinker) -> Iterator[Script]:

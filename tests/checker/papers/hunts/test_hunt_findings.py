@@ -120,6 +120,7 @@ def test_a_mutant_is_confirmed_and_named_by_its_moves(tmp_path):
     assert roamcheck.check(saved(finding, tmp_path)).ok
 
 
+@pytest.mark.in_ci
 def test_an_exception_keeps_exactly_the_subscribers_that_it_needs(tmp_path):
     protocol = variant_file(tmp_path, "len(m.children) <= 20")
     finding = first_finding(hunter_of(8, subscribers=range(32, 33), protocol=protocol))

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 
 from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.traces.calm_phases import without_middles
+from roamcheck.checker.core.traces.calm_phases import truth_steps, without_middles
 from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.news import (
@@ -35,6 +35,7 @@ from roamcheck.nodes.snapshot import Snapshot
 # So many steps, apart from ticks, are quickly read. A trace with no more routine is shown whole. So
 # is such a cycle, in which the lack of news is the failure.
 FEW_STEPS = 10
+MAX_TRUTH_STEPS = 4  # each move of a burst may break convergence for a while
 MAX_CHANGES = 6  # of one node in a fold; a dict may gain a key in every round
 
 
@@ -59,6 +60,11 @@ def round_folds(trace: Trace) -> list[Fold]:
     if sum(len(without_ticks(run)) for run in runs) <= FEW_STEPS:
         return []
     return [fold_of(run, news) for run in runs]
+
+
+def last_truth_steps(trace: Trace) -> list[int]:
+    """Return steps that must outlast the folding of repetitions, to which they look like any."""
+    return sorted(truth_steps(trace, Truths(trace)))[-MAX_TRUTH_STEPS:]
 
 
 def without_ticks(steps: Sequence[TraceStep]) -> list[TraceStep]:

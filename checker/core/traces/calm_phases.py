@@ -37,10 +37,14 @@ def without_middles(trace: Trace, news: set[int], truths: Truths) -> set[int]:
     if not middles:
         return news
     shown = {n for n in news if n not in middles or not may_be_routine(trace.steps[n - 1])}
+    return shown | middles.intersection(truth_steps(trace, truths))
+
+
+def truth_steps(trace: Trace, truths: Truths) -> Iterator[int]:
+    """Yield the number of each step that makes a whole property of liveness true or false."""
     for prop in liveness_properties(trace):
         values = pairwise(whole_truths(prop, truths))
-        shown.update(n for n, (old, new) in enumerate(values, 1) if old != new and n in middles)
-    return shown
+        yield from (number for number, (old, new) in enumerate(values, 1) if old != new)
 
 
 def whole_truths(prop: Property, truths: Truths) -> Iterator[bool]:

@@ -98,13 +98,13 @@ def test_each_program_has_its_own_version_of_a_global_engine(tmp_path):
 def test_a_global_engine_survives_an_exhaustive_search(tmp_path):
     code, text = check_orm(tmp_path, "--set", "is_global=true")
     assert code == 0, text
-    assert "- the globals of sqlalchemy 2." in text
+    assert "the globals of sqlalchemy 2." in text
 
 
 def test_a_lost_update_is_found(tmp_path):
     code, text = check_orm(tmp_path, "--set", "visitors=2", "--deviations", "1", "--first")
     assert code == 1, text
-    assert "counted violated" in text
+    assert "counted is violated" in text
 
 
 def test_a_trace_leaves_out_what_a_global_engine_stores(tmp_path):

@@ -93,7 +93,7 @@ NODES = f"{CHECKER}.papers.system.ScenarioDeployment.node_configs"
 SERVER = "roamcheck.app.pages.server.serve"
 FORMS = [
     *forms_for_both_inputs(
-        "simulate MODEL --runs 10 --moves 0.02",
+        "simulate MODEL --runs 10 --moves 0.02 --verbose",
         refused="speed periods",
         values="--seconds 0.01",
         needs={"--losses 1": "loss"},

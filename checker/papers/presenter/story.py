@@ -43,9 +43,8 @@ def move_sentences(trace: Trace) -> Iterator[MoveSentence]:
     while steps:
         step = steps.pop(0)
         if steps and (text := client_move(step, steps[0])):
-            yield MoveSentence(
-                f"{role(step)} {text}", step.action, step.number, steps.pop(0).number
-            )
+            arrival = steps.pop(0)
+            yield MoveSentence(f"{role(step)} {text}", step.action, step.number, arrival.number)
             continue
         text = f"{role(step)} {with_place(step)}".lstrip()
         text = re.sub("^the ", "The ", text)  # a name keeps its case

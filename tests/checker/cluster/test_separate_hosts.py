@@ -1,5 +1,6 @@
 """A hunt on a cluster whose hosts share no disk, and whose workers crash."""
 
+import json
 import sys
 import time
 from operator import itemgetter
@@ -61,6 +62,12 @@ def wait_for_more_rows(driver, hunt):
 def rows(out):
     """Return each table's rows by job. Those of shrinking have no seed to be ordered by."""
     tables = stable_rows(out)
+    for row in tables["jobs"]:
+        row["gate_facts"] = json.loads(row["gate_facts"] or "{}")
+        # A row lists what its process has yet to reach, so a new worker begins with more. Only
+        # what every row lists is reported.
+        for key in ("missed_lines", "unused"):
+            row["gate_facts"].pop(key, None)
     return {name: sorted(tables[name], key=itemgetter("job")) for name in tables}
 
 

@@ -197,6 +197,7 @@ def test_workers_make_the_same_runs():
 
 
 def test_the_trace_of_a_sweep_replays(tmp_path):
+    pytest.importorskip("pyarrow")  # the newest Python is tested without the extras
     target = f"{__file__}:greeters"
     command("sweep", target, "--nodes=2", "--seeds=4", "--master=none", "--out", tmp_path / "out")
     trace = min(tmp_path.glob("out/findings/**/*.jsonl"))

@@ -49,7 +49,7 @@ def with_ideal_world(ending: Ending, ideal: Result) -> Ending:
     own = (as_fact(line) for line in other.facts if line not in known)
     return ending._replace(headline=f"{ending.headline}, in the real world").adding(
         Fact("ideal", f"{other.word.lower()}: {ideal.tallies()}; {ideal.extent()}"),
-        *(Fact("ideal", fact, is_detail=fact.is_detail) for fact in own),
+        *(fact.reworded("ideal", fact) for fact in own),
     )
 
 

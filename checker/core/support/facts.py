@@ -34,10 +34,26 @@ class Fact(str):
     def __reduce__(self) -> tuple[Any, ...]:
         return type(self), (self.label, self.text, str(self), self.is_detail)
 
+    def reworded(self, label: str, text: str, line: str | None = None) -> Self:
+        """Return a fact of the same kind with other words."""
+        return type(self)(label, text, line, self.is_detail)
+
+
+class Coverage(Fact):
+    """A fact about the search: how its runs were drawn, or what it has left out.
+
+    It limits a pass. A counterexample stands however it was found, so there it needs `-v`.
+    """
+
 
 def labelled(label: str, line: str) -> Fact:
     """Return the fact for a line that makes sense without its label."""
     return Fact(label, line, line)
+
+
+def coverage_line(label: str, line: str) -> Coverage:
+    """Return the `Coverage` for a line that makes sense without its label."""
+    return Coverage(label, line, line)
 
 
 def detail(label: str, line: str) -> Fact:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from math import ceil
 
-from roamcheck.checker.core.support.facts import Fact, as_fact
+from roamcheck.checker.core.support.facts import Coverage, Fact, as_fact
 from roamcheck.checker.core.support.text import escape_controls, text_width, wrap_words
 from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
@@ -47,11 +47,12 @@ def closing_lines(ending: Ending, is_verbose: bool = False, paint: Paint = unpai
     the longest go above the verdict, and a row points to them. The details of `-v` go there too.
     """
     facts = [*map(as_fact, ending.facts), *exit_facts(ending)]
-    below = by_label(fact for fact in facts if not fact.is_detail)
+    below = by_label(fact for fact in facts if not needs_verbose(fact, ending))
     above: dict[str, list[str]] = {}
 
     def block(paint: Paint) -> list[str]:
-        pointer = {"see above": [", ".join(above)]} if above else {}
+        labels = " and ".join(f'"{label}"' for label in above)
+        pointer = {"see above": [f"for {labels}, which would not fit here"]} if above else {}
         return [
             *verdict_lines(ending, paint),
             *row_lines(below | pointer, paint),
@@ -63,7 +64,7 @@ def closing_lines(ending: Ending, is_verbose: bool = False, paint: Paint = unpai
         above[longest] = below.pop(longest)
     lines: list[str] = []
     if is_verbose:
-        lines += row_lines(by_label(fact for fact in facts if fact.is_detail), paint)
+        lines += row_lines(by_label(fact for fact in facts if needs_verbose(fact, ending)), paint)
         lines += help_lines(ending.commands[1:], paint)
     lines += row_lines(above, paint)
     return [*lines, "", *block(paint)] if lines else block(paint)
@@ -71,14 +72,16 @@ def closing_lines(ending: Ending, is_verbose: bool = False, paint: Paint = unpai
 
 def closing_text(ending: Ending, is_verbose: bool = False) -> str:
     """Return the block for Python or pytest, where nothing exits and options are keywords."""
-    facts = [
-        Fact(fact.label, as_keywords(fact.text), is_detail=fact.is_detail)
-        for fact in map(as_fact, ending.facts)
-    ]
+    facts = [f.reworded(f.label, as_keywords(f.text)) for f in map(as_fact, ending.facts)]
     # The cause of a failure is in the user's own words.
     cause = ending.cause if ending.word is Word.FAILED else as_keywords(ending.cause)
     ending = ending._replace(cause=cause, facts=facts, exit_code=None)
     return "\n".join(closing_lines(ending, is_verbose))
+
+
+def needs_verbose(fact: Fact, ending: Ending) -> bool:
+    """Return whether only `-v` shows the fact, since this verdict means the same without it."""
+    return fact.is_detail or (isinstance(fact, Coverage) and ending.word is Word.FAILED)
 
 
 def outcome_lines(outcomes: Iterable[Fact]) -> list[str]:

@@ -68,7 +68,7 @@ def display_heading(line: str) -> str:
     """Spell out the terse phrases in a line of a heading, which JSON and sweeps store."""
     if isinstance(line, Fact):
         text = display_heading(str(line.text))
-        return Fact(line.label, text, display_heading(str(line)), line.is_detail)
+        return line.reworded(line.label, text, display_heading(str(line)))
     for stored, shown in _HEADING_PHRASES.items():
         line = line.replace(stored, shown)
     return line

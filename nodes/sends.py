@@ -93,6 +93,31 @@ class Cut:
     moment: str = ""  # in words, if the call has chosen it: "after its send at a.py:7"
 
 
+# The events of sends that enter no channel. Their arguments are the receiver and the message.
+UNLINKED = "not linked"  # the sender has no link to the receiver, and the message is lost
+SENT_BACK = "sent back"  # the sender has no link, and its `returned` gets the message
+DISCARDED = "discarded"  # the link or connection has failed, and the sender has yet to notice
+UNRECEIVED = "not received"  # the link is synchronous, and the receiver has crashed
+BOUNCED = "bounced back"  # as UNRECEIVED, but the sender's `returned` gets the message
+UNSENT_EVENTS = (UNLINKED, SENT_BACK, DISCARDED, UNRECEIVED, BOUNCED)
+
+
+class LinkedSends(tuple[Any, ...]):
+    """The sends of a handler, without those to unlinked peers. It equals the plain tuple.
+
+    `unsent` has an event for each omitted send. Only traces read these events, so they must not
+    tell two outcomes apart.
+    """
+
+    unsent: list[tuple[str, str, tuple[Any, ...]]]
+
+
+def linked_sends(sends: Iterable[Any], unsent: list[Any]) -> LinkedSends:
+    linked = LinkedSends(sends)
+    linked.unsent = unsent
+    return linked
+
+
 def as_pair(send: Any) -> Any:
     """Return a `Send` as (receiver, message), and any other send as it is."""
     return (send.to, send.message) if isinstance(send, Send) else send

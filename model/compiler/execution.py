@@ -20,7 +20,17 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import Close, Note, Open
 from roamcheck.nodes.learned import Learned, RebuildWith
 from roamcheck.nodes.recording import LINK_DOWN, RECEIVER_DOWN, blocked_by
-from roamcheck.nodes.sends import IN_RANGE, Raised, ResetTimer, Send
+from roamcheck.nodes.sends import (
+    BOUNCED,
+    IN_RANGE,
+    SENT_BACK,
+    UNLINKED,
+    UNRECEIVED,
+    LinkedSends,
+    Raised,
+    ResetTimer,
+    Send,
+)
 
 from .channels import Broadcast, is_overdue, payload
 from .layout import HALF_OPEN, ORIGIN, Channel, NodeLayout, SlotName
@@ -104,7 +114,7 @@ class StepExecution:
             remaining -= 1
             branch = self.fork() if remaining else self  # the last needs no copy
             branch.values[node] = state
-            if sends:
+            if sends or type(sends) is LinkedSends:
                 branch.send(node, sends)
             if settle and branch.sync_queue:
                 branches += branch.deliver_synchronous()
@@ -157,6 +167,8 @@ class StepExecution:
         its `noted` handler. `Raised` stands for an exception in the handler, and cancels the
         synchronous deliveries that are still pending.
         """
+        if type(sends) is LinkedSends:
+            self.events += sends.unsent
         for send in sends:
             if type(send) is not tuple:  # most handlers send only (receiver, message)
                 self.request_links(node, [send for send in sends if isinstance(send, DIALS)])
@@ -216,6 +228,7 @@ class StepExecution:
                 for peer in layout.receivers_in_range(node, self.values[node].links):
                     self.transmit(node, peer, copy)
             else:
+                self.record_unlinked(node, to, message)
                 self.return_to_sender(node, to, message)
             return
         if not layout.can_receive(to):
@@ -230,8 +243,17 @@ class StepExecution:
                 self.sync_queue = (*self.sync_queue, (node, to, message))
             else:  # a receiver that never replies need not be read by the step
                 self.append(to, ("receive", node, payload(message)))
-        elif channel in layout.slot:  # otherwise the message is lost
+        elif channel in layout.slot:
             self.put_on_channel(channel, message, connection)
+        else:
+            self.record(node, UNLINKED, (to, message), None)
+
+    def record_unlinked(self, node: str, to: str, message: Any) -> None:
+        """Add the event of a send without a link, which says whether `returned` gets it."""
+        comes_back = self.layout.has_handler(node, "returned") and self.layout.is_returnable(
+            message
+        )
+        self.record(node, SENT_BACK if comes_back else UNLINKED, (to, message), None)
 
     def put_on_channel(self, channel: Channel, message: object, connection: int | None) -> None:
         self.appended.setdefault(channel, []).append(message)
@@ -252,6 +274,9 @@ class StepExecution:
             yield from self.call_branching(to, "receive", sender, message)
         else:  # a crashed receiver drops the message
             self.layout.on_disturbed(RECEIVER_DOWN, sender, to)
+            is_reported = self.layout.policy.reports_drops and type(item) is not Broadcast
+            comes_back = is_reported and self.layout.has_handler(sender, "returned")
+            self.record(sender, BOUNCED if comes_back else UNRECEIVED, (to, item), None)
             try:
                 yield from self.drop(sender, to, item)
             except RecursionError:

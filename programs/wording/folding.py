@@ -12,7 +12,7 @@ from typing import Any
 
 from roamcheck.checker.core.presenter.fault_text import message_changes
 from roamcheck.checker.core.presenter.presenter import NodePresenter
-from roamcheck.checker.core.traces.fates import DELIVERIES, discarded_sends
+from roamcheck.checker.core.traces.fates import DELIVERIES, unsent_messages
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.printing import Fold
 from roamcheck.checker.core.traces.queue_changes import queue_changes
@@ -65,7 +65,7 @@ def traffic(step: TraceStep) -> Iterator[object]:
     slots = LinkSlots.of(step.model)
     for _, removed, added in queue_changes(slots, step):
         yield from (*removed, *added)
-    yield from (message for _, _, message in discarded_sends(slots, step))
+    yield from (each.message for each in unsent_messages(step.model, step.events))
 
 
 def is_users_file(name: str) -> bool:

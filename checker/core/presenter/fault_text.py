@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from roamcheck.checker.core.traces.elapsed import Microseconds, format_seconds, is_tick
-from roamcheck.checker.core.traces.fates import CUT_OFF, FATE_TEXTS, HELD, discarded_sends
+from roamcheck.checker.core.traces.fates import CUT_OFF, FATE_TEXTS, HELD, unsent_messages
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange, wording_of
@@ -15,6 +15,7 @@ from roamcheck.model.compiler.execution import CUT, CUT_AT
 from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Model
 from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.sends import DISCARDED
 
 
 def fault_headline(step: TraceStep) -> str | None:
@@ -98,9 +99,9 @@ def message_changes(step: TraceStep) -> Iterator[SlotChange]:
     for (u, v, _), messages in slots.queues(step.after).items() if held else ():
         if (u, v) in held and (u, v) not in slots.held(step.before):
             yield from (SlotChange(f"{u}→{v}", f"{show(m)} {FATE_TEXTS[HELD]}") for m in messages)
-    cause = "cut off: the connection has ended" if slots.live else "dropped: the link is down"
-    for u, v, message in discarded_sends(slots, step):
-        yield SlotChange(f"{u}→{v}", f"{show(message)} is sent but {cause}")
+    for each in unsent_messages(step.model, step.events):
+        if each.cause == DISCARDED:
+            yield SlotChange(f"{each.sender}→{each.receiver}", f"{show(each.message)} {each.text}")
 
 
 def timer_deadlines(model: Model, node: NodeState) -> dict[str, str]:

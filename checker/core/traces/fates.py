@@ -5,15 +5,17 @@ This module reads one step. `tracking.py` follows each message through a trace.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any, Protocol
+from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from roamcheck.model.compiler.channels import payload
-from roamcheck.model.compiler.durations import model_tick
-from roamcheck.model.interface import State, Step
+from roamcheck.model.compiler.execution import Event
+from roamcheck.model.interface import Model, State, Step
 from roamcheck.nodes.interface import NodeState, method_of
 from roamcheck.nodes.runtime import runtime_of
+from roamcheck.nodes.sends import BOUNCED, DISCARDED, SENT_BACK, UNLINKED, UNRECEIVED
 from roamcheck.nodes.snapshot import node_class
+from roamcheck.nodes.values.identity import identity
 
 from .links import DELIVERIES as DELIVERIES
 from .links import LinkSlots, Transition
@@ -40,6 +42,13 @@ FATE_TEXTS = {  # each completes "PUB e1 from b1 to b2 …"
     HELD: "is held by the partition",
     CUT_OFF: "is cut off with its connection",
 }
+UNSENT_FATES = {  # by the event of a send that enters no channel
+    UNLINKED: DROPPED,
+    DISCARDED: DROPPED,
+    UNRECEIVED: LOST,
+    SENT_BACK: RETURNED,
+    BOUNCED: RETURNED,
+}
 
 
 class ExecutedStep(Transition, Protocol):
@@ -58,14 +67,50 @@ class ExecutedStep(Transition, Protocol):
     def names_after(self) -> ConnectionNames: ...
 
 
-def discarded_sends(slots: LinkSlots, executed: ExecutedStep) -> Iterator[tuple[str, str, Any]]:
-    """Yield (sender, receiver, message) for the sends that a dead link keeps out of the state."""
-    # Only tcp (`live`) and timed mode discard sends.
-    if slots.live or model_tick(executed.model):
-        for node, event, arguments in executed.events:
-            if event == "discarded":
-                # The event's arguments are the receiver and the message.
-                yield node, arguments[0], payload(arguments[1])
+class Unsent(NamedTuple):
+    """A send that enters no channel, so that no state shows it."""
+
+    sender: str
+    receiver: str
+    message: Any
+    cause: str  # one of UNSENT_EVENTS
+    fate: str
+
+    @property
+    def text(self) -> str:
+        """The words that follow the message, as in FATE_TEXTS. JSON stores those for DISCARDED."""
+        if self.fate == CUT_OFF:
+            return "is sent but cut off: the connection has ended"
+        outcome = {DROPPED: "dropped", LOST: "lost", RETURNED: "returned to its sender"}[self.fate]
+        down = self.receiver if self.cause in (UNRECEIVED, BOUNCED) else "the link"
+        return f"is sent but {outcome}: {down} is down"
+
+
+def unsent_messages(model: Model, events: Iterable[Event]) -> Iterator[Unsent]:
+    """Yield the sends among the events of a step that enter no channel, in order."""
+    for node, event, arguments in events:
+        if event in UNSENT_FATES:
+            is_cut_off = event == DISCARDED and LinkSlots.of(model).live  # empty without tcp
+            fate = CUT_OFF if is_cut_off else UNSENT_FATES[event]
+            yield Unsent(node, arguments[0], payload(arguments[1]), event, fate)
+
+
+def unsent_at_start(model: Model, initial: State) -> Iterator[Unsent]:
+    """Yield the sends of the nodes' `start` that enter no channel."""
+    events = model.start_events.get(identity(initial), ()) if model.start_events else ()
+    return unsent_messages(model, events)
+
+
+def is_crashed(executed: ExecutedStep, node: str) -> bool:
+    """Return whether a node is down before a step."""
+    labels = [spec.name for spec in executed.model.layout.slots]
+    state = executed.before[labels.index(node)]
+    return isinstance(state, NodeState) and not state.up
+
+
+def is_handed_back(executed: ExecutedStep, slot: int, sender: str) -> bool:
+    """Return whether `returned` gets the message that a step removes from a queue of returns."""
+    return executed.step.footprint.takes == slot and not is_crashed(executed, sender)
 
 
 def input_fate(executed: ExecutedStep) -> str:

@@ -5,7 +5,7 @@ States do not identify individual messages, so the channels are compared before 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from roamcheck.checker.core.wording.published import message_data, message_kind
@@ -14,19 +14,25 @@ from roamcheck.model.compiler.steps import DELIVER_TOGETHER
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import method_of
 from roamcheck.nodes.records import record
+from roamcheck.nodes.sends import DISCARDED, SENT_BACK, UNLINKED
 from roamcheck.nodes.values.identity import is_same
 
 from .connection_names import UNNAMED, ConnectionNames
 from .fates import (
     CUT_OFF,
     DROPPED,
+    FATE_TEXTS,
     HELD,
     IN_FLIGHT,
     RETURNED,
     ExecutedStep,
-    discarded_sends,
+    Unsent,
     input_fate,
+    is_crashed,
+    is_handed_back,
     is_reported,
+    unsent_at_start,
+    unsent_messages,
 )
 from .links import LinkSlots, QueueKey
 from .queue_changes import multiset_difference, queue_changes, renumbered_queues
@@ -72,6 +78,19 @@ def sent_message(
     return TrackedMessage(u, v, payload, sent_at=step, connection=number, connection_name=name)
 
 
+def unsent_message(unsent: Unsent, step: int) -> TrackedMessage:
+    return TrackedMessage(
+        unsent.sender,
+        unsent.receiver,
+        unsent.message,
+        sent_at=step,
+        ended_at=step,
+        fate=unsent.fate,
+        returned_at=step if unsent.fate == RETURNED else None,
+        unsent=unsent,
+    )
+
+
 def track_messages(
     model: Model,
     initial: State,
@@ -91,6 +110,7 @@ def track_messages(
         for payload in payloads
     ]
     in_flight = [*messages]
+    messages += (unsent_message(each, 0) for each in unsent_at_start(model, initial))
     for executed in steps:
         consumed = consume_message(slots, executed, in_flight)
         if executed.error is not None:  # the channels are unchanged
@@ -112,7 +132,8 @@ def track_messages(
                     # Equal messages cannot be told apart, so take the oldest.
                     message = candidates[0]
                     message.fate = DROPPED
-                    if (u, v) not in slots.returns.values() and is_returnable(message):
+                    is_queued = (u, v) in slots.returns.values()
+                    if not is_queued and is_returnable(message) and not is_crashed(executed, u):
                         message.fate = RETURNED
                         message.returned_at = now
                 else:  # a connection loses its newest messages
@@ -125,12 +146,7 @@ def track_messages(
                 may_repeat = u != v and not is_reported(executed)
                 if consumed and may_repeat and consumed.matches(key, payload):
                     sent[-1].sent_at = consumed.sent_at
-        # Sends on a dead link or connection never enter a queue. `live` is empty without tcp.
-        fate = CUT_OFF if slots.live else DROPPED
-        sent += (
-            TrackedMessage(*send, sent_at=now, ended_at=now, fate=fate)
-            for send in discarded_sends(slots, executed)
-        )
+        sent += (unsent_message(each, now) for each in unsent_messages(model, executed.events))
         messages += sent
         in_flight = [message for message in (*in_flight, *sent) if message.ended_at is None]
         track_returns(slots, executed, messages)
@@ -145,17 +161,30 @@ def track_returns(slots: LinkSlots, executed: ExecutedStep, messages: list[Track
     """Update the messages that a step queues for their sender, or hands back to it.
 
     `slots.returns` maps each queue of undelivered messages to its channel. A dropped message that
-    enters one becomes RETURNED; `returned_at` is set when it leaves.
+    enters one becomes RETURNED; `returned_at` is set when it leaves. If the sender has crashed or
+    is reset by then, the message is dropped after all.
     """
     before: Any = executed.before
     after: Any = executed.after
+    now = executed.number
     for slot, channel in slots.returns.items():
         for payload in multiset_difference(after[slot], before[slot]):
-            if message := first_unreturned(messages, channel, payload, DROPPED):
-                message.fate = RETURNED
+            for message in copies_of(payload, channel, messages):
+                # `unsent_message` has assumed that `returned` runs at once.
+                if message.ended_at == now and (message.fate == DROPPED or message.returned_at):
+                    message.fate = RETURNED
+                    message.returned_at = None
+                    break
         for payload in multiset_difference(before[slot], after[slot]):
-            if message := first_unreturned(messages, channel, payload, RETURNED):
-                message.returned_at = executed.number
+            for message in copies_of(payload, channel, messages):
+                if message.fate == RETURNED and message.returned_at is None:
+                    if is_handed_back(executed, slot, channel[0]):
+                        message.returned_at = now
+                    else:
+                        message.fate = DROPPED
+                        message.ended_at = now
+                        message.unsent = None
+                    break
 
 
 def consume_message(
@@ -183,17 +212,16 @@ def consume_message(
     return message
 
 
-def first_unreturned(
-    messages: list[TrackedMessage], channel: Channel, payload: Any, fate: str
-) -> TrackedMessage | None:
-    """Return the first message with this channel, payload and fate that is not back yet."""
+def copies_of(
+    payload: Any, channel: Channel, messages: list[TrackedMessage]
+) -> Iterator[TrackedMessage]:
+    """Yield the messages with this payload and channel, oldest first."""
     for message in messages:
-        same = (message.sender, message.receiver) == channel
         # A returned message may have lost its link-layer frame; `content` is without it.
-        same &= is_same(payload, message.payload) or is_same(payload, message.content)
-        if same and message.fate == fate and message.returned_at is None:
-            return message
-    return None
+        if (message.sender, message.receiver) == channel and (
+            is_same(payload, message.payload) or is_same(payload, message.content)
+        ):
+            yield message
 
 
 def sender_handles_returns(nodes: dict[str, Any]) -> Callable[[TrackedMessage], bool]:
@@ -223,6 +251,17 @@ class TrackedMessage:
     description: str | None = None  # from `Network(describe=...)`
     connection: int | None = None  # the receiver's number for it, over tcp
     connection_name: int | None = None  # the trace's name for that connection
+    unsent: Unsent | None = None  # why it never entered its channel
+
+    @property
+    def is_refused(self) -> bool:
+        """Whether the message never entered its channel, since the link was down."""
+        return self.unsent is not None and self.unsent.cause in (UNLINKED, SENT_BACK, DISCARDED)
+
+    @property
+    def fate_text(self) -> str:
+        """The words for its fate, which follow the message in a sentence."""
+        return FATE_TEXTS[self.fate] if self.unsent is None else self.unsent.text
 
     def matches(self, queue: QueueKey, payload: Any) -> bool:
         """Return whether this is `payload` in the queue (sender, receiver, connection number)."""

@@ -17,6 +17,7 @@ from roamcheck.model.compiler.execution import StepExecution
 from roamcheck.model.compiler.layout import Channel, lane_slot
 from roamcheck.nodes.learned import Learned, RebuildWith, grown
 from roamcheck.nodes.recording import LINK_DOWN
+from roamcheck.nodes.sends import DISCARDED
 
 
 class Connection(NamedTuple):
@@ -98,7 +99,7 @@ class ConnectionExecution(StepExecution):
         lane = self.lane(*channel, connection)
         if lane is None:  # as on a socket, a send on a connection that has ended vanishes
             self.layout.on_disturbed(LINK_DOWN, *channel)
-            self.events.append((channel[0], "discarded", (channel[1], message)))
+            self.events.append((channel[0], DISCARDED, (channel[1], message)))
         else:
             self.append(lane_slot(channel, lane), message)
 

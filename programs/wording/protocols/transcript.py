@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.traces.tracking import Decoded, TrackedMessage, track_messages
+from roamcheck.nodes.sends import DISCARDED
 from roamcheck.programs.runtime.describe import MAX_BYTES, bytes_text
 from roamcheck.programs.segments import DATA, Post, Segment
 
@@ -78,7 +79,7 @@ class Transcript:
         # A write on a connection that has ended enters no queue, which would name the connection.
         names = (name for step in trace.steps for name in discarding_connections(step))
         for message in messages:
-            if message.connection is None and message.sent_at == message.ended_at:
+            if message.sent_at and message.unsent and message.unsent.cause == DISCARDED:
                 message.connection_name = next(names, None)
         return messages
 
@@ -239,9 +240,9 @@ def discarding_connections(step: TraceStep) -> Iterator[int | None]:
 
     The event "directed" follows the other events of such a send, and has the sender's number.
     """
-    events = [each for each in step.events if each[1] in ("discarded", "directed")]
+    events = [each for each in step.events if each[1] in (DISCARDED, "directed")]
     for (node, event, _), following in zip(events, [*events[1:], None], strict=False):
-        if event == "discarded":
+        if event == DISCARDED:
             is_named = following is not None and following[:2] == (node, "directed")
             yield step.names_before.name(node, *following[2]) if following and is_named else None
 

@@ -7,7 +7,7 @@ const $ = (id) => document.getElementById(id);
 const all = (css) => [...document.querySelectorAll(css)];
 const esc = (text) => String(text).replace(/[&<>"]/g, (c) => `&#${c.charCodeAt(0)};`); // apply to all model text
 
-const FIELDS = ["from", "to", "short", "full", "sent", "ended", "fate", "back", "highlighted", "fields"];
+const FIELDS = ["from", "to", "short", "full", "sent", "ended", "fate", "back", "highlighted", "fields", "isUnsent"];
 const messages = data.messages.map((values, id) => ({ id, ...Object.fromEntries(FIELDS.map((name, i) => [name, values[i]])) }));
 data.steps.forEach((step, n) => { // the data holds only what each step changed
   step.net = { ...(n && data.steps[n - 1].net), ...step.net };
@@ -204,9 +204,9 @@ function codeLine(key, i, keys) { // "TR19 Alg. 6:13": line 13 of that algorithm
 
 function describeStep() {
   const step = data.steps[current], items = step.changes.map(esc);
-  for (const m of current ? messages : []) {
+  for (const m of messages.filter((each) => current || each.isUnsent)) {
     if (m.ended === current && m.fate !== "arrived") items.push(`${button(m)} from ${esc(m.from)} to ${esc(m.to)} <span class="bad">${esc(m.fate)}</span>`);
-    if (m.sent === current) items.push(`${esc(m.from)} sends ${button(m)} to ${esc(m.to)}`);
+    if (m.sent === current && !m.isUnsent) items.push(`${esc(m.from)} sends ${button(m)} to ${esc(m.to)}`);
   }
   const lines = step.codeKeys.length ? `<details class="lines"><summary>${esc(step.lines)}</summary><pre>${step.codeKeys.map(codeLine).join("\n")}</pre></details>` : "";
   const held = (m) => (step.net.connections.length && isBlocked(step.net, m.from, m.to) ? ' <span class="bad">is held by the partition</span>' : "");
@@ -221,7 +221,7 @@ function describeSource([place, effects, number, first, lines]) { // the user's 
 }
 
 function describeMessage(m) {
-  const life = `Sent in ${stepButton(m.sent)}, ${esc(m.fate)}${m.ended ? ` in ${stepButton(m.ended)}` : ""}.`;
+  const life = m.isUnsent ? `In ${stepButton(m.sent)}, it ${esc(m.fate)}.` : `Sent in ${stepButton(m.sent)}, ${esc(m.fate)}${m.ended ? ` in ${stepButton(m.ended)}` : ""}.`;
   return `<h2>${esc(m.full)} from ${esc(m.from)} to ${esc(m.to)}</h2><p class="life-of">${life}</p>${table(m.fields.map(([name, value]) => [name, esc(value)]))}`;
 }
 

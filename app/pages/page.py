@@ -12,7 +12,6 @@ from importlib.resources import files
 
 from roamcheck.checker.core.support.html import escape
 from roamcheck.checker.core.support.text import escape_controls
-from roamcheck.checker.core.traces.fates import FATE_TEXTS
 
 from .chart import MARKERS, Chart, fit_chart
 from .folding import folded_view
@@ -296,10 +295,11 @@ def message_data(arrow: Arrow) -> list[object]:
         arrow.full,
         message.sent_at,
         message.ended_at,
-        FATE_TEXTS[message.fate],
+        message.fate_text,
         message.returned_at,
         arrow.is_highlighted,
         [[name, ", ".join(items) or "–"] for name, items in arrow.fields],
+        message.unsent is not None,
     ]
 
 

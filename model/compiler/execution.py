@@ -250,9 +250,8 @@ class StepExecution:
 
     def record_unlinked(self, node: str, to: str, message: Any) -> None:
         """Add the event of a send without a link, which says whether `returned` gets it."""
-        comes_back = self.layout.has_handler(node, "returned") and self.layout.is_returnable(
-            message
-        )
+        layout = self.layout
+        comes_back = layout.has_handler(node, "returned") and layout.is_returnable(message)
         self.record(node, SENT_BACK if comes_back else UNLINKED, (to, message), None)
 
     def put_on_channel(self, channel: Channel, message: object, connection: int | None) -> None:

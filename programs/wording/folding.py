@@ -108,6 +108,7 @@ def routine_changes(step: TraceStep) -> Iterator[SlotChange]:
     assert isinstance(presenter, NodePresenter)
     yield from presenter.connection_changes(step)
     yield from message_changes(step)
+    yield from presenter.losses(step)
     # A life is a program's inputs so far, and is new if it ran. Its scene says where tasks wait.
     before, after = lives_around(step)
     opens = all(verb_of(step, each) == "open" for each in inputs_of(step))

@@ -101,7 +101,7 @@ def test_output_ends_with_the_answer_and_the_assumptions(run):
     process = run("check")
     block = closing(process.stdout).text
     assert block.startswith("FAILED counters: small is violated; all 169 states explored")
-    assert "assumes reliable FIFO links" in block
+    assert "assumes FIFO links, which lose messages only when they are down" in block
     assert "violated after" not in process.stderr
 
 
@@ -129,13 +129,18 @@ def test_undecided_keeps_its_name_in_json():
 @pytest.mark.parametrize(
     ("keywords", "assumed"),
     [
-        ({"order": "any"}, "reliable links that may reorder"),
+        ({"order": "any"}, "links that may reorder, and lose messages only when they are down"),
         ({"losses": 1}, "FIFO links; at most 1 lost message"),
         ({"duplicates": ALL}, "FIFO links; any number of duplicates"),
-        ({"capacity": 2}, "reliable FIFO links; queues stay within capacity=2"),
+        (
+            {"capacity": 2},
+            "FIFO links, which lose messages only when they are down;"
+            " queues stay within capacity=2",
+        ),
         (
             {"disconnects": 1},
-            "reliable FIFO links; at most 1 disconnect; each end detects a disconnect separately",
+            "FIFO links, which lose messages only when they are down;"
+            " at most 1 disconnect; each end detects a disconnect separately",
         ),
     ],
 )

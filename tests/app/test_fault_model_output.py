@@ -32,7 +32,9 @@ def test_result_states_the_fault_model_with_the_final_tick(run, options):
 
 
 def test_failed_assertion_states_the_fault_model():
-    with pytest.raises(AssertionError, match="assumes    reliable FIFO links"):
+    with pytest.raises(
+        AssertionError, match="assumes    FIFO links, which lose messages only when they are down"
+    ):
         check(pair(always=[few])).assert_holds()
 
 

@@ -225,6 +225,12 @@ def test_every_form_of_a_verdict_has_one_merged_list():
     line = SIGNALS.replace("client", "a, b")
     assert result.passes_strict
     assert result.heading()[1] == "programs a, b: overlaps=0"
-    assert result.heading()[3:] == ["assumes:", "  - reliable FIFO links", f"  - {line}"]
-    assert without_lists(result.heading())[3:] == [f"assumes: reliable FIFO links; {line}"]
+    assert result.heading()[3:] == [
+        "assumes:",
+        "  - FIFO links, which lose messages only when they are down",
+        f"  - {line}",
+    ]
+    assert without_lists(result.heading())[3:] == [
+        f"assumes: FIFO links, which lose messages only when they are down; {line}"
+    ]
     assert stated_phrases(result.to_json())[-1] == line

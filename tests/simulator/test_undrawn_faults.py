@@ -21,9 +21,19 @@ class Total(Node):
 @pytest.mark.parametrize(
     ("faults", "loss", "undrawn", "assumed"),
     [
-        ({}, 0, [], "reliable FIFO links"),
-        ({"losses": 1, "duplicates": 1}, 0, ["losses", "duplicates"], "reliable FIFO links"),
-        ({"losses": {("meter", "total"): 1}}, 0, ["losses"], "reliable FIFO links"),
+        ({}, 0, [], "FIFO links, which lose messages only when they are down"),
+        (
+            {"losses": 1, "duplicates": 1},
+            0,
+            ["losses", "duplicates"],
+            "FIFO links, which lose messages only when they are down",
+        ),
+        (
+            {"losses": {("meter", "total"): 1}},
+            0,
+            ["losses"],
+            "FIFO links, which lose messages only when they are down",
+        ),
         ({"losses": 1, "duplicates": 1}, 0.5, ["duplicates"], "FIFO links; at most 1 lost message"),
     ],
 )

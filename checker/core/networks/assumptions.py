@@ -34,8 +34,13 @@ def assumed(net: Network, learned: Learned) -> Iterator[str]:
 
 def link_assumptions(net: Network) -> Iterator[str]:
     may_lose = bool(FaultBudget(net, "losses"))
-    reliable = "" if may_lose or FaultBudget(net, "duplicates") else "reliable "
-    yield f"{reliable}FIFO links" if net.order == "fifo" else f"{reliable}links that may reorder"
+    links = "FIFO links" if net.order == "fifo" else "links that may reorder"
+    if may_lose or FaultBudget(net, "duplicates"):
+        yield links
+    else:
+        joint = ", which" if net.order == "fifo" else ", and"
+        others = f", or through {faults}" if (faults := dropping_faults(net)) else ""
+        yield f"{links}{joint} lose messages only when they are down{others}"
     if synchronous := sorted({"–".join(sorted(link)) for link in net.synchronous}):
         yield f"synchronous delivery on {', '.join(synchronous)}"
     # `assumed_faults` states the budgets that are given by link.

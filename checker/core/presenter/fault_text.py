@@ -1,11 +1,11 @@
-"""The wording in traces of partitions, discarded messages and time."""
+"""The wording in traces of partitions, messages over tcp, and time."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
 from roamcheck.checker.core.traces.elapsed import Microseconds, format_seconds, is_tick
-from roamcheck.checker.core.traces.fates import CUT_OFF, FATE_TEXTS, HELD, unsent_messages
+from roamcheck.checker.core.traces.fates import CUT_OFF, FATE_TEXTS, HELD
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange, wording_of
@@ -15,7 +15,6 @@ from roamcheck.model.compiler.execution import CUT, CUT_AT
 from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Model
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.sends import DISCARDED
 
 
 def fault_headline(step: TraceStep) -> str | None:
@@ -80,7 +79,7 @@ def is_one_way(step: TraceStep) -> bool:
 
 
 def message_changes(step: TraceStep) -> Iterator[SlotChange]:
-    """Yield the messages that a step sends, cuts off or holds over tcp, and its discarded sends."""
+    """Yield the messages that a step sends, cuts off or holds over tcp."""
     slots = LinkSlots.of(step.model)
     show = step.presenter.format_message
     held = slots.held(step.after)
@@ -99,9 +98,6 @@ def message_changes(step: TraceStep) -> Iterator[SlotChange]:
     for (u, v, _), messages in slots.queues(step.after).items() if held else ():
         if (u, v) in held and (u, v) not in slots.held(step.before):
             yield from (SlotChange(f"{u}→{v}", f"{show(m)} {FATE_TEXTS[HELD]}") for m in messages)
-    for each in unsent_messages(step.model, step.events):
-        if each.cause == DISCARDED:
-            yield SlotChange(f"{each.sender}→{each.receiver}", f"{show(each.message)} {each.text}")
 
 
 def timer_deadlines(model: Model, node: NodeState) -> dict[str, str]:

@@ -60,17 +60,20 @@ class FailedAssertion(AssertionError):
     reasons: tuple[Reason, ...] = ()
 
 
-def reasons_against(condition: Callable[[], object]) -> list[Reason]:
+def reasons_against(condition: Callable[[], object], may_be_whole: bool = False) -> list[Reason]:
     """Return the parts that keep a property, with its arguments bound by `partial`, from holding.
 
-    There are none if it holds, or if all of it is to blame. Its exceptions propagate.
+    There are none if it holds. If all of it is to blame, only `may_be_whole` returns any. Its
+    exceptions propagate.
     """
     try:
         value, reasons = call(condition, [], {})
     except FailedAssertion as failure:
         value, reasons = False, failure.reasons
-    is_violated = isinstance(value, str) or not value
-    return [reason for reason in reasons if reason.is_singled_out and is_violated]
+    if value and not isinstance(value, str):
+        return []
+    parts = [reason for reason in reasons if reason.is_singled_out]
+    return [*reasons] if may_be_whole and not parts else parts
 
 
 def call(function: Any, arguments: list[Any], keywords: Mapping[str, Any]) -> Result:

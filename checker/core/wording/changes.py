@@ -119,6 +119,14 @@ def diff_values(old: Value, new: Value, is_stored: bool = False) -> Iterator[str
     cannot change.
     """
     show = display_value if is_stored else readable
+
+    def replacement(was: Any, now: Any) -> str:
+        if is_stored:
+            return f"{show(was)} → {show(now)}"
+        from .shortening import format_change  # only a trace needs it
+
+        return format_change(show(was), show(now))
+
     match old, new:
         case Snapshot(), Snapshot():
             yield from wording_of(new.kind.__runtime__).changes(old, new, is_stored)
@@ -137,11 +145,11 @@ def diff_values(old: Value, new: Value, is_stored: bool = False) -> Iterator[str
                 if is_same(a, b):
                     continue
                 if type(a) is type(b) is tuple and len(a) == len(b):  # a record, not a queue
-                    yield f"{part.name} {show(a)} → {show(b)}"
+                    yield f"{part.name} {replacement(a, b)}"
                 else:
                     yield from (f"{part.name} {text}" for text in diff_values(a, b, is_stored))
         case _:
-            yield f"{show(old)} → {show(new)}"
+            yield replacement(old, new)
 
 
 def is_queue_update(old: tuple[Any, ...], new: tuple[Any, ...]) -> bool:

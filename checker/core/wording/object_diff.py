@@ -18,12 +18,14 @@ from roamcheck.nodes.objects.forms import MAPPING, OBJECT, OPAQUE, SEQUENCE, TUP
 from roamcheck.nodes.objects.text import MAX_DEPTH, is_link, is_record
 from roamcheck.nodes.snapshot import Snapshot
 
-from .paths import PathText, diff_paths, excerpt, format_replacement
+from .paths import PathText, diff_paths
 from .readable import ReadablePrinter, printer_of, running_timers
+from .shortening import abridged, format_change
 
 ABSENT = object()
 RANKS = {MAPPING: 1, OBJECT: 2}  # of a shared object, by the style of its holder
 LAST_RANK = 3
+MAX_ADDED = 400  # characters of a value that a step adds or removes
 Position = tuple[int, ...]  # the index of each part along a path; orders the lines
 UNSEEN = "changes only in the order, sharing or internal state of its values"
 
@@ -85,10 +87,10 @@ class ObjectDiff:
         for _, path, old, new in sorted(self.walk(), key=lambda entry: entry[0]):
             name = path.removeprefix(".")
             if old is ABSENT:
-                text = excerpt(self.after.text(path, new), limit=400)
+                text = abridged(self.after.text(path, new), MAX_ADDED)
                 yield PathText.of(path, f"+ {name} = {text}")
             elif new is ABSENT:
-                text = excerpt(self.before.text(path, old), limit=400)
+                text = abridged(self.before.text(path, old), MAX_ADDED)
                 yield PathText.of(path, f"− {name} = {text}")
             else:
                 # A repr may hide the attribute that changed.
@@ -96,7 +98,7 @@ class ObjectDiff:
                     was = self.before.text(path, old, is_complete)
                     now = self.after.text(path, new, is_complete)
                     if was != now:
-                        yield PathText.of(path, f"{name}: {format_replacement(was, now)}")
+                        yield PathText.of(path, f"{name}: {format_change(was, now)}")
                         break
 
     def walk(self) -> Iterator[tuple[Position, str, Term, Term]]:

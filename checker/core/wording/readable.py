@@ -13,8 +13,9 @@ from contextlib import redirect_stderr, redirect_stdout
 from dataclasses import fields
 from enum import Enum
 from io import StringIO
+from itertools import pairwise
 from time import monotonic
-from typing import Any
+from typing import Any, NamedTuple
 from weakref import WeakSet
 
 from roamcheck.checker.core.support.text import escape_controls
@@ -259,12 +260,20 @@ def running_timers(node: Snapshot) -> dict[str, str]:
     return {path: text for path, text in paths.items() if path.startswith("timer ")}
 
 
-def fold(text: str, width: int = 72) -> Iterator[str]:
-    """Yield the lines of a value. One that is too wide gets an indented line for each item."""
+class Bracketed(NamedTuple):
+    """The text of a container or an object, taken apart."""
+
+    opening: str  # up to the last outermost opening bracket, as in "log=deque("
+    items: list[str]
+    closing: str
+
+
+def bracketed(text: str) -> Bracketed | None:
+    """Split a text that ends in a bracket at that bracket's commas. None if it has no items."""
     depth = 0
     cuts: list[int] = []  # after the last outermost opening bracket, and after each of its commas
     end = 0
-    for token in PUNCTUATION.finditer(text) if len(text) > width else ():
+    for token in PUNCTUATION.finditer(text):
         if token[0] in ("(", "[", "{"):
             depth += 1
             if depth == 1:
@@ -275,11 +284,20 @@ def fold(text: str, width: int = 72) -> Iterator[str]:
         elif token[0] == ", " and depth == 1:
             cuts.append(token.end())
     # A user's repr need not have balanced brackets.
-    if depth or not cuts or end <= cuts[0] or end != len(text) - 1 or width < 40:
+    if depth or not cuts or end <= cuts[0] or end != len(text) - 1:
+        return None
+    items = [text[start:stop].removesuffix(", ") for start, stop in pairwise([*cuts, end])]
+    return Bracketed(text[: cuts[0]], items, text[end:])
+
+
+def fold(text: str, width: int = 72) -> Iterator[str]:
+    """Yield the lines of a value. One that is too wide gets an indented line for each item."""
+    parts = bracketed(text) if len(text) > width >= 40 else None
+    if parts is None:
         yield text
         return
-    yield text[: cuts[0]]
-    for start, stop in zip(cuts, [*cuts[1:], end], strict=True):
-        *lines, last = fold(text[start:stop].removesuffix(", "), width - 3)
-        yield from (f"  {line}" for line in (*lines, last + "," * (stop != end)))
-    yield text[end:]
+    yield parts.opening
+    for number, item in enumerate(parts.items, 1):
+        *lines, last = fold(item, width - 3)
+        yield from (f"  {line}" for line in (*lines, last + "," * (number < len(parts.items))))
+    yield parts.closing

@@ -15,7 +15,7 @@ from roamcheck.nodes.analysis.reasons import Reason, reasons_against
 from roamcheck.nodes.snapshot import Snapshot
 
 # Gets a reason, and the names of the nodes by their addresses.
-Describe = Callable[[Reason, Mapping[int, str]], list[str]]
+Describe = Callable[[Reason, Mapping[int, str]], Any]
 
 
 def explain(
@@ -24,8 +24,11 @@ def explain(
     arguments: Mapping[str, Any],
     bindings: Mapping[str, str],
     describe: Describe,
-) -> list[str]:
-    """Return the lines on each reason. `bindings` has the node's name for each of the `arguments`.
+    may_be_whole: bool,
+) -> list[Any]:
+    """Return what `describe` makes of each reason; see `reasons_against` for `may_be_whole`.
+
+    `bindings` has the node's name for each of the `arguments`.
 
     The search's copies, memos and trials are not used, so this changes no result.
     """
@@ -39,7 +42,7 @@ def explain(
     if net is not None:
         live["net"] = net.from_state(compiler, net.values)
         object.__setattr__(live["net"], "nodes", nodes)
-    lines: list[str] = []
+    described: list[Any] = []
 
     def evaluate(given: dict[str, Any]) -> bool:
         keywords = dict(given)
@@ -49,17 +52,17 @@ def explain(
         # must see the real function, and not the copy.
         tracer = sys.gettrace()
         sys.settrace(None)
-        lines.clear()
+        described.clear()
         try:
             with suppress(Exception):
-                reasons = reasons_against(condition)
-                lines.extend([line for reason in reasons for line in describe(reason, names)])
+                reasons = reasons_against(condition, may_be_whole)
+                described.extend([describe(reason, names) for reason in reasons])
         finally:
             sys.settrace(tracer)
         with suppress(AssertionError):
             if condition() is True:
-                lines.clear()
+                described.clear()
         return False
 
     compiler.objects.with_globals(func, evaluate)(live)
-    return lines
+    return described

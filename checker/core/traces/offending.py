@@ -18,12 +18,12 @@ from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.violation import Violation
 
 from .elapsed import format_seconds
-from .printing import rows
+from .printing import for_nodes, rows
 from .spaces import ReferenceSpace
-from .trace import Trace, for_nodes
 
 if TYPE_CHECKING:
     from .reasons import Because
+    from .trace import Trace
 
 MAX_STATE_ROWS = 12  # of the values below a trace that are shown whole
 MAX_VALUES = 3  # that are shown of a larger state

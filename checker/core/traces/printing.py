@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from roamcheck.checker.core.support.text import wrap_words
@@ -17,6 +17,10 @@ UNFOLDING = "roamcheck replay --to steps shows each step in full"
 
 def rows(lines: Iterable[str]) -> int:
     return sum(len(wrap_words(line, 80, INDENT)) for line in lines)
+
+
+def for_nodes(names: Sequence[str]) -> str:
+    return f" for {' and '.join(names)}" if names else ""
 
 
 class Fold(NamedTuple):

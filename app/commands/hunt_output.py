@@ -41,7 +41,7 @@ class FindingOutput(ABC, Generic[F]):
             return
         verdict, _, _ = finding.outcome.cells()
         where = "" if path is None else f"; {path}"
-        report.remark(f"{finding.name}: {verdict} with {finding.source()}{where}")
+        report.remark(f"{finding.shown_name}: {verdict} with {finding.source()}{where}")
         if len(self.files) == 1:
             report.remark(f"still {self.activity} (Ctrl-C stops; --first stops at a violation)")
 
@@ -116,7 +116,7 @@ class FindingOutput(ABC, Generic[F]):
         traced = [finding for finding in findings if finding.trace is not None]
         chosen = traced if self.reporter.tell == "all" else traced[:1]
         if self.reporter.shows_traces(result):
-            for finding in chosen:
+            for finding in (*chosen[1:], *chosen[:1]):  # the ending follows its own trace
                 self.reporter.print_trace(finding.name, finding.outcome)
         return chosen
 

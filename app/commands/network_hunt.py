@@ -30,8 +30,8 @@ class GraphOutput(FindingOutput[GraphFinding]):
             report.prose(f"  {finding.origin()}")
             links = built_links(finding.result.system, finding.graph)
             report.prose(f"  links at the start: {links}")
-            if others := finding.also_violates:
-                report.prose(f"  also violates {', '.join(others)}")
+            for line in finding.other_violation_lines():
+                report.prose(line)
             if (path := self.saved(finding).trace) is not None:
                 report.say(f"  {path}")
 

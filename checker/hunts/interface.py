@@ -14,10 +14,11 @@ from pathlib import Path
 from typing import Any, Generic, NamedTuple, Self, TypeVar
 
 from roamcheck.checker.core.results.result import Discovery, PropertyResult, Result
-from roamcheck.checker.core.support.facts import Fact
+from roamcheck.checker.core.support.facts import Coverage, Fact
 from roamcheck.checker.core.support.text import wrap_lines
 from roamcheck.checker.core.support.winding_up import confirming
 from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.wording.display import display_name
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.notices import Notice
 from roamcheck.nodes.overriding import override
@@ -102,6 +103,10 @@ class Finding(ABC):
     found_size: int = 0  # in brokers or nodes
 
     @property
+    def shown_name(self) -> str:
+        return display_name(self.name, self.result.system)
+
+    @property
     def outcome(self) -> PropertyResult:
         return self.outcome_for(self.name)
 
@@ -133,18 +138,25 @@ class Finding(ABC):
 
     def facts(self) -> list[str]:
         """Return its rows of the closing block."""
-        return [Fact("cause", self.cause_sentence()), Fact("found", self.origin())]
+        return [Coverage("cause", self.cause_sentence()), Fact("found", self.origin())]
+
+    def assumptions(self) -> Fact | None:
+        """Return what its trace assumes, unless the hunt's heading is true of every run."""
+        return None
 
     def cause_sentence(self) -> str:
-        return cause_sentence(self.cause.text, self.name, is_suspected=not self.outcome.failed)
+        text = self.cause.text.replace(self.name, self.shown_name, 1)  # it has the stored name
+        return cause_sentence(text, self.name, is_suspected=not self.outcome.failed)
 
     @override
     def __repr__(self) -> str:
-        lines = [f"{self.name}: {self.outcome.cells()[0]}", f"  cause: {self.cause_sentence()}"]
-        lines.append(f"  {self.origin()}")
-        if self.also_violates:
-            lines.append(f"  also violates {', '.join(self.also_violates)}")
-        return "\n".join(wrap_lines(lines))
+        title = f"{self.shown_name}: {self.outcome.cells()[0]}"
+        lines = [title, f"  cause: {self.cause_sentence()}", f"  {self.origin()}"]
+        return "\n".join(wrap_lines([*lines, *self.other_violation_lines()]))
+
+    def other_violation_lines(self) -> list[str]:
+        names = ", ".join(display_name(name, self.result.system) for name in self.also_violates)
+        return [f"  also violates {names}"] if names else []
 
     def to_json(self, files: FindingFiles) -> dict[str, Any]:
         return {

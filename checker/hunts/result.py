@@ -8,9 +8,11 @@ from pathlib import Path
 from typing import Any, Generic
 
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.support.facts import Fact, detail, labelled
+from roamcheck.checker.core.support.facts import Coverage, as_coverage, coverage_line, detail
 from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.verdicts.ending import Ending, Word
 from roamcheck.checker.core.verdicts.stats import Stats
+from roamcheck.checker.core.wording.display import display_heading, display_name
 
 from .interface import F, FindingFiles, best_finding
 from .samples import Sample
@@ -83,7 +85,7 @@ class SeedResult(Result, Generic[F]):
     def cells_of(self, name: str) -> tuple[str, str, str]:
         verdict, length, details = super().cells_of(name)
         if name in self.samples:  # the footer says once how many runs were cut short
-            details = f"{self.samples[name].seen.shown} in {self.sampled_runs(name)}"
+            details = f"{self.samples[name].seen} in {self.sampled_runs(name)}"
         return verdict, length, details
 
     def sampled_runs(self, name: str) -> str:
@@ -104,6 +106,22 @@ class SeedResult(Result, Generic[F]):
         finding = self.finding(name) or best_finding(self.findings, name)
         return [*(finding.facts() if finding else ()), *super().failure_facts(name)]
 
+    def ending_about(self, name: str | None, word: Word) -> Ending:
+        """Return the ending, with the assumptions of the model on which the trace has run.
+
+        Those in the hunt's heading are the smallest network's, without any burst.
+        """
+        ending = super().ending_about(name, word)
+        finding = self.finding(name) if name and self[name].failed else None
+        if finding is None or (own := finding.assumptions()) is None:
+            return ending
+        usual = display_heading(self.system.fault_model_lines()[0])
+        facts = [display_heading(own) if fact == usual else fact for fact in ending.facts]
+        return ending._replace(facts=facts)
+
+    def explain(self, name: str, expectation: str) -> str:
+        return super().explain(display_name(name, self.system), expectation)
+
     def omissions(self) -> Iterator[str]:
         """Yield the lines of pytest's summary on what a pass has left untested."""
         return iter(())
@@ -112,17 +130,15 @@ class SeedResult(Result, Generic[F]):
         lines = super().footer()
         if self.failing_runs:
             total = plural(self.cut_short_runs - self.inherited_runs, "run")
-            counts = ", ".join(f"{name} in {count:,}" for name, count in self.failing_runs.items())
+            counts = ", ".join(
+                f"{display_name(name, self.system)} in {count:,}"
+                for name, count in self.failing_runs.items()
+            )
             lines.append(detail("runs", f"{total} failed ({counts}); {self.shrunk_runs:,} shrunk"))
             if self.samples:
-                lines.append(
-                    labelled(
-                        "runs",
-                        "a run ends at its first failure, which can hide others",
-                    )
-                )
-        lines += (labelled("runs", line) for line in self.blame_lines())
-        return [*lines, *self.judged_lines(), *self.notes]
+                masking = "a run ends at its first failure, which can hide others"
+                lines.append(coverage_line("runs", masking))
+        return [*lines, *self.blame_lines(), *self.judged_lines(), *map(as_coverage, self.notes)]
 
     def judged_lines(self) -> Iterator[str]:
         runs = self.stats.examples
@@ -134,7 +150,7 @@ class SeedResult(Result, Generic[F]):
             subject = ", ".join(names)
             verb = "was" if len(names) == 1 else "were"
             share = f"in {count:,} of {runs:,} runs"
-            yield Fact("judged", f"{subject} {share}", f"{subject} {verb} judged {share}")
+            yield Coverage("judged", f"{subject} {share}", f"{subject} {verb} judged {share}")
 
     def blame_lines(self) -> list[str]:
         return []

@@ -21,10 +21,6 @@ class Seen(StrEnum):
         """What stands in the column of verdicts."""
         return "no violation" if self is Seen.NOT_VIOLATED else self.value
 
-    @property
-    def shown(self) -> str:
-        return "no failure that the base survives" if self is Seen.NO_REGRESSION else self.value
-
 
 class Sample(NamedTuple):
     seen: Seen

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from roamcheck.checker.core.support.facts import Fact
+from roamcheck.checker.core.support.facts import Coverage
 from roamcheck.nodes.errors import UsageError
 
 MAX_SPANS = 5  # more would not fit into a heading
@@ -41,7 +41,8 @@ def step_limit(max_steps: int | None) -> str:
 
 
 def drawn_bounds(sizes: Sequence[int], max_steps: int | None) -> str:
-    return Fact("each run", f"a connected graph of {node_counts(sizes)}{step_limit(max_steps)}")
+    graph = f"a connected graph of {node_counts(sizes)}"
+    return Coverage("each run", graph + step_limit(max_steps))
 
 
 def refused_note(graphs: str = "some graphs") -> str:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Generic, Protocol, TypeVar
 
-from roamcheck.checker.core.support.facts import detail, labelled
+from roamcheck.checker.core.support.facts import coverage_line, detail
 from roamcheck.checker.core.support.options import require_integer
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.stats import Stats
@@ -59,11 +59,11 @@ class SearchedScope(ABC, Generic[S]):
 
     def lines(self) -> Iterator[str]:
         state = "closed (fully explored)" if self.is_closed else "not closed"
-        yield labelled("scopes", f"{state}: {self.scope}")
+        yield coverage_line("scopes", f"{state}: {self.scope}")
         yield detail("searched", f"{self.scope.label()}: {self.counts()}; {self.seconds:.1f} s")
-        yield from (labelled("scopes", f"  {text}") for text in self.remarks())
+        yield from (coverage_line("scopes", f"  {text}") for text in self.remarks())
         if not self.is_closed:
-            yield labelled("scopes", f"  {self.why_open}")
+            yield coverage_line("scopes", f"  {self.why_open}")
 
     def to_json(self) -> dict[str, Any]:
         return self.scope.to_json() | {
@@ -94,7 +94,7 @@ class ScopesStats(Stats):
         if self.reductions:
             tested = ", each tested on every handler call" if self.has_tested_reductions else ""
             line = f"reductions that merge equivalent states{tested}: {', '.join(self.reductions)}"
-            lines.append(labelled("reduced", line))
+            lines.append(coverage_line("reduced", line))
         advice = self.diagnosis.facts() if self.diagnosis else ()
         return [*lines, *self.collision_facts(), *self.notes, *advice]
 
@@ -136,7 +136,9 @@ class ListsScopes(SeedResult[Any]):
     def footer(self) -> list[str]:
         lines = [line for scope in self.scopes for line in scope.lines()]
         if self.unfired:
-            lines.append(labelled("untested", f"moves that never fired: {', '.join(self.unfired)}"))
+            lines.append(
+                coverage_line("untested", f"moves that never fired: {', '.join(self.unfired)}")
+            )
         return [*lines, *super().footer()]
 
     def outcome_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:

@@ -8,7 +8,7 @@ import pytest
 
 from roamcheck import check
 from roamcheck.app.results import Reporter
-from roamcheck.checker.core.support.facts import Fact, as_fact
+from roamcheck.checker.core.support.facts import Coverage, Fact, as_fact
 from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.core.wording.closing import SCREEN_ROWS, closing_lines, height
 from roamcheck.checker.core.wording.keywords import VALUE_FLAGS, as_keywords
@@ -70,6 +70,9 @@ def test_the_default_text_has_every_limit_of_its_result(run, line, monkeypatch):
     for result in results:
         footer = result.footer() if result.is_applicable else ()
         for fact in (*result.heading()[1:], *footer):
+            if block.word == "FAILED" and isinstance(fact, Coverage):
+                assert f"  {fact.label} " not in block.text
+                continue
             assert flat(as_fact(fact).text) in flat(done.stdout) or re.fullmatch(DETAILS, fact)
         for notice in result.notices:
             assert notice.code in block.text

@@ -63,3 +63,8 @@ def detail(label: str, line: str) -> Fact:
 
 def as_fact(line: str) -> Fact:
     return line if isinstance(line, Fact) else labelled("note", line)
+
+
+def as_coverage(line: str) -> Coverage:
+    fact = as_fact(line)
+    return Coverage(fact.label, fact.text, str(fact), fact.is_detail)

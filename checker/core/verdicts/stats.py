@@ -6,7 +6,13 @@ from collections.abc import Mapping
 from dataclasses import field
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.checker.core.support.facts import Fact, labelled
+from roamcheck.checker.core.support.facts import (
+    Coverage,
+    Fact,
+    as_coverage,
+    coverage_line,
+    labelled,
+)
 from roamcheck.checker.core.support.options import SamplingOptions
 from roamcheck.checker.core.support.text import plural
 from roamcheck.nodes.records import record
@@ -148,18 +154,18 @@ class Stats:
         counts = f"{self.extent()}; {self.seconds:.2f} s"
         # The length of sampled runs is a bound, and so is the depth at which a search has stopped.
         is_bound = self.sampling is not None or not self.complete
-        lines: list[str] = [Fact("searched", counts, counts, is_detail=not is_bound)]
+        lines: list[str] = [Coverage("searched", counts, counts, is_detail=not is_bound)]
         if self.levels is not None and self.deviations is not None:
-            lines.append(self.bound_fact("executions beyond that were not explored"))
-            return [*lines, *self.notes, *self.levels.ending_lines()]
+            lines.append(self.bound_fact("executions beyond that were not explored", Coverage))
+            return [*lines, *self.notes, *map(as_coverage, self.levels.ending_lines())]
         if self.levels is not None:
             which = "among them" if self.sampling else "also explored"
-            lines.append(labelled("searched", f"{which}: {self.levels}"))
+            lines.append(coverage_line("searched", f"{which}: {self.levels}"))
         if self.sampling is not None:
             return lines
         lines += self.collision_facts()
         if self.bounds == NO_EXCEPTION:
-            lines.append(self.bound_fact("an execution ends where a handler raises"))
+            lines.append(self.bound_fact("an execution ends where a handler raises", Coverage))
         elif self.bounded:
             lines.append(self.bound_fact("states beyond it were not explored"))
         if self.reductions not in ((), (COUNTERS,)):  # that one has a note
@@ -167,16 +173,17 @@ class Stats:
             if self.reductions == (SYMMETRY,):
                 skipped = "renamings of explored states; the symmetry was verified"
             line = f"{', '.join(self.reductions)} reduction skipped {skipped}"
-            lines.append(labelled("reduced", f"{line} (--no-reduction explores every state)"))
+            lines.append(coverage_line("reduced", f"{line} (--no-reduction explores every state)"))
         if self.diagnosis is not None:
             lines += self.diagnosis.facts()
         if self.unfair_cycles:
             line = f"{self.unfair_cycles:,} unfair cycles were ignored: each starves a channel"
-            lines.append(labelled("fairness", line))
+            lines.append(coverage_line("fairness", line))
         return [*lines, *self.notes]
 
-    def bound_fact(self, consequence: str) -> Fact:
-        return labelled("bounds", f"bounded by {self.bounds}: {consequence}")
+    def bound_fact(self, consequence: str, kind: type[Fact] = Fact) -> Fact:
+        line = f"bounded by {self.bounds}: {consequence}"
+        return kind("bounds", line, line)
 
     def collision_facts(self) -> list[str]:
         line = f"fingerprints collide with probability < {self.collision_bound:.0e}"

@@ -5,8 +5,10 @@ cannot change. They are translated here, for display only.
 """
 
 import re
+from typing import Protocol
 
 from roamcheck.checker.core.support.facts import Fact
+from roamcheck.model.network import TERMINATES
 from roamcheck.nodes.violation import Violation
 
 LATENESS = "time past the deadline"  # the stored name of a value of a violation
@@ -54,7 +56,17 @@ _HEADING_PHRASES = {
         "after the last disturbance, for properties in eventually_always"
     ),
 }
+# No paper has printed the repair, although its default readings have the stored name "printed".
+_REPAIR = re.compile(r"(protocol )?mft-pubsub-r[ +]")
+_REPAIR_PHRASES = {
+    "), readings printed but ": "), with the default readings, except for ",
+    "), readings printed": "), with the default readings",
+}
 MAX_CYCLE_LENGTH = 64
+
+
+class HasStoredNames(Protocol):
+    def stored_name(self, name: str) -> str: ...
 
 
 def display_text(stored: str) -> str:
@@ -69,9 +81,15 @@ def display_heading(line: str) -> str:
     if isinstance(line, Fact):
         text = display_heading(str(line.text))
         return line.reworded(line.label, text, display_heading(str(line)))
-    for stored, shown in _HEADING_PHRASES.items():
+    phrases = _HEADING_PHRASES | _REPAIR_PHRASES if _REPAIR.match(line) else _HEADING_PHRASES
+    for stored, shown in phrases.items():
         line = line.replace(stored, shown)
     return line
+
+
+def display_name(name: str, system: HasStoredNames) -> str:
+    """Return what the user calls a property. Files store `terminates=True` under an older name."""
+    return TERMINATES if name == system.stored_name(TERMINATES) else name
 
 
 def display_slot(name: str) -> str:

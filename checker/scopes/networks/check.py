@@ -12,6 +12,7 @@ from roamcheck.checker.core.diagnosis.run import with_note
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.out_of_time import in_time
 from roamcheck.checker.core.results.result import PropertyResult, Result
+from roamcheck.checker.core.support.facts import coverage_line
 from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.support.time_limit import TimeLimit
 from roamcheck.checker.core.verdicts.diagnosis import Diagnosis
@@ -128,7 +129,8 @@ def with_details(stats: ScopesStats, results: Sequence[Result], total: str) -> S
     diagnosis = next((each.diagnosis for each in parts if each.diagnosis), stats.diagnosis)
     notes = [*dict.fromkeys(note for each in parts for note in each.notes)]
     if stats.complete:
-        notes.append(f"bounded by {bounds}: the verdicts cover only runs within that bound")
+        line = f"bounded by {bounds}: the verdicts cover only runs within that bound"
+        notes.append(coverage_line("note", line))
     return replace(
         stats,
         quiescent=sum(each.quiescent for each in parts),

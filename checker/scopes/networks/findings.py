@@ -7,6 +7,7 @@ from typing import Any
 
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.wording.display import display_name
 from roamcheck.checker.hunts.interface import Failure, FindingFiles
 from roamcheck.checker.hunts.networks.coverage.graph_use import built_links
 from roamcheck.checker.hunts.networks.findings import (
@@ -65,7 +66,7 @@ def finding_of(hunt: NetworkHunt, scope: GraphScope, name: str, found: GraphTrac
         found_size=scope.nodes,
         graph=found.graph,
         moves=len(moves),
-        check_options=(*sizes, *setting_options(hunt, params, name)),
+        check_options=(*sizes, *setting_options(hunt, params, display_name(name, system))),
         scope=scope,
         exceeded=found.at_most if found.optional_moves > found.at_most else None,
     )

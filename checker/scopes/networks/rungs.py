@@ -87,7 +87,7 @@ class GraphLadder(Ladder):
         self.warnings.append(
             Notice(
                 Code.BEYOND_BOUND,
-                f"{name} fails after {found.optional_moves} moves, beyond the model's"
+                f"{finding.shown_name} fails after {found.optional_moves} moves, beyond the model's"
                 f" at_most={finding.exceeded}; see"
                 f" `{shell_command(*finding.check_command())}`",
                 subject=name,

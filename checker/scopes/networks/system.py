@@ -7,7 +7,7 @@ from dataclasses import dataclass, fields
 from typing import Any, NoReturn, cast
 
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.support.facts import labelled
+from roamcheck.checker.core.support.facts import coverage_line
 from roamcheck.checker.core.support.options import as_sizes, require_integer
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.graphs.adjacency import node_names
@@ -88,7 +88,7 @@ class GraphScopesSystem(GraphSystem):
             text += f", with {total}"
         if self.lifted not in (ALL, self.scopes[0].moves):
             text += f"; the model's at_most={self.lifted} is {'replaced' if total else 'lifted'}"
-        return labelled("covers", text)
+        return coverage_line("covers", text)
 
     def settings(self) -> dict[str, Any]:
         bounds = {

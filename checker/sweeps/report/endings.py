@@ -163,4 +163,5 @@ def assumption_facts(verdict: SweepVerdict) -> Iterator[Fact]:
         return
     counts = Counter(text for _, own in assumed for text in own)
     yield Fact("assumes", "; ".join(text for text, n in counts.items() if n == len(assumed)))
-    yield Fact("in some", "; ".join(text for text, n in counts.items() if n < len(assumed)))
+    if varying := "; ".join(text for text, n in counts.items() if n < len(assumed)):
+        yield Fact("varies", f"only some configurations assume: {varying}")

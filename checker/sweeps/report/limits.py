@@ -12,6 +12,7 @@ from roamcheck.checker.core.wording.closing import LABEL_WIDTH
 from roamcheck.checker.core.wording.display import display_heading
 from roamcheck.checker.papers.presenter.labels import IN_FLIGHT, NOTICES
 from roamcheck.model.worlds import WORLDS
+from roamcheck.spec.readings import REPAIRED
 
 MAX_NAMED = 3
 BETWEEN_PHRASES = re.compile(r"; (?![^()]*\))")  # but not within brackets
@@ -59,8 +60,11 @@ def stored_facts(lines: Iterable[str], default: str = "bounds") -> Iterator[Fact
 def assumptions(entry: Mapping[str, Any], readings: Mapping[str, str]) -> Iterator[str]:
     """Yield a configuration's settings in the words of `check`. A sweep stores only their names."""
     preset = READINGS.get(entry["readings"], "as printed")
+    code = f"the pseudocode {preset}"
+    if entry["readings"] not in READINGS and entry.get("protocol", "").startswith(REPAIRED):
+        code = "the default readings"  # no paper has printed the repair
     changed = ", ".join(f"{name}={value}" for name, value in readings.items())
-    yield f"the pseudocode {preset}{changed and f', except for {changed}'}"
+    yield f"{code}{changed and f', except for {changed}'}"
     world = entry["world"]  # one with overrides names them itself
     yield f"world {world}" + (f" ({NOTICES[WORLDS[world]['notice']]})" if world in WORLDS else "")
     when = "at once" if entry["bounce"] == "atomic" else "later"

@@ -27,7 +27,8 @@ def test_every_labelled_graph_is_listed():
 
 def test_a_trace_replays_although_at_most_was_lifted(tmp_path):
     result = checked("pokes")
-    assert "at_most=2 is lifted" in str(result)
+    assert "at_most=2 is lifted" in " ".join(result.heading())
+    assert "beyond the model's at_most=2" in " ".join(str(result).split())
     result["low"].trace.save(tmp_path / "low.jsonl")
     trace = replay(tmp_path / "low.jsonl", str(MODELS))
     assert [step.action for step in trace.steps] == ["tell"] * 3

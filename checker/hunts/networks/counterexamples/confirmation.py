@@ -104,8 +104,8 @@ def verdict_of(builder: ModelBuilder, model: Model, run: FastRun, failure: Failu
             mismatch = error
         else:
             steps = execution.steps
-            if run.timing is not None and (shorter := at_first_repeat(trace, failure)):
-                trace = shorter
+            if shorter := at_first_repeat(trace.unfolded, failure):
+                trace = shorter.unfolded
                 steps = steps[: trace.length]
                 loop = trace.loop_start
             assert trace.violation is not None
@@ -116,7 +116,7 @@ def verdict_of(builder: ModelBuilder, model: Model, run: FastRun, failure: Failu
 def at_first_repeat(trace: Trace, failure: Failure) -> Trace | None:
     """Return a shorter lasso that ends when a state of the cycle first recurs, if that fails too.
 
-    A run on the clock compares few of its states, so it may go round many times before it notices.
+    A run compares few of its states, so it may go round many times before it notices.
     """
     if trace.loop_start is None:
         return None
@@ -124,12 +124,17 @@ def at_first_repeat(trace: Trace, failure: Failure) -> Trace | None:
     cycle = {*states[trace.loop_start :]}
     prefix = trace.steps[: trace.loop_start]
     calm_start = max((step.number for step in prefix if is_disturbance(step.step)), default=0)
-    first_seen: dict[State, int] = {}
-    ends = (end for end in range(calm_start, trace.length) if states[end] in cycle)
-    repeats = (end for end in ends if first_seen.setdefault(states[end], end) < end)
-    for end in islice(repeats, TRIED_REPEATS):
+    visits: dict[State, list[int]] = {}
+    for number in range(calm_start, trace.length):
+        if states[number] in cycle:
+            visits.setdefault(states[number], []).append(number)
+    lassos = sorted((end, first) for first, *later in visits.values() for end in later)
+    # Independent exchanges make most short cycles unfair. A cycle with all the steps seldom is.
+    indices = [step.index for step in trace.steps]
+    needed = {*indices[trace.loop_start :]}
+    complete = ((end, loop) for end, loop in lassos if needed.issubset(indices[loop:end]))
+    for end, loop in sorted({*lassos[:TRIED_REPEATS], *islice(complete, TRIED_REPEATS)}):
         shorter = replace(trace, steps=trace.steps[:end])
-        loop = first_seen[states[end]]
         with suppress(ReplayMismatch):  # a part of the cycle may be unfair, or violate nothing
             return with_violation(shorter, failure.property, loop, failure.violation)
     return None

@@ -164,7 +164,7 @@ def test_a_failure_is_shrunk_and_its_commands_work(tmp_path):
     process = roamcheck("search", MODEL, *FAULTY, "--first", "--traces", tmp_path, "--json", out)
     [finding] = json.loads(out.read_text())["findings"]
     assert (process.returncode, finding["nodes"], finding["moves"]) == (1, 4, 1)
-    assert "shrunk to 4 nodes and 1 move" in process.stdout
+    assert f"shrunk to 4 nodes and {finding['length']} steps" in process.stdout
     assert roamcheck("replay", finding["trace"], "--model", MODEL).returncode == 0
     assert "at_most=1" in finding["check"]
     assert roamcheck(*finding["check"][1:], "--traces", tmp_path).returncode == 1

@@ -1,0 +1,72 @@
+"""Say in a closing block why a trace violates its property, and what its author may have meant."""
+
+from __future__ import annotations
+
+from roamcheck.checker.core.support.facts import Fact
+from roamcheck.checker.core.support.text import wrap_words
+from roamcheck.checker.core.wording.closing import MAX_CAUSE_ROWS
+from roamcheck.checker.core.wording.paths import MAX_VALUE
+from roamcheck.checker.core.wording.shortening import abridged, cut_middle
+from roamcheck.model.interface import PropertyKind
+from roamcheck.nodes.violation import Violation
+
+from .offending import MAX_VALUES, item_rank
+from .trace import Trace
+
+CAUSE_WIDTH = 78
+VALUE_LIMITS = (MAX_VALUE, 80, 50, 30)  # tried in turn, until a cause fits
+
+
+def fits(cause: str) -> bool:
+    lines = wrap_words(cause, CAUSE_WIDTH)
+    return len(lines) <= MAX_CAUSE_ROWS and max(map(len, lines)) <= CAUSE_WIDTH
+
+
+def cause_line(trace: Trace) -> str:
+    """Return the violation for a closing block, with the false part of its property if known."""
+    line = trace.violation_line
+    violation = trace.displayed_violation
+    if violation is None or trace.system.presenter.violation_sentence(trace):
+        return line
+    is_small = fits(line) and all(len(text) <= MAX_VALUE for _, text in violation.values)
+    has_details = bool(violation.values) or bool(
+        trace.violation and trace.violation.describes_failure
+    )
+    reasons = trace._reasons(may_be_whole=not (is_small and has_details))
+    if is_small and not reasons:
+        return line
+    first, _, rest = violation.conjunct.strip().partition("\n")
+    if rest:
+        first += " …"
+    link = "; it fails because " if first.startswith("expected: ") else ", because "
+    shown = () if reasons else violation.values[:MAX_VALUES]
+    values = [(name, text, item_rank(trace._earlier_texts(name), ())) for name, text in shown]
+    for limit in VALUE_LIMITS:
+        line = cut_middle(first, 2 * limit if values or reasons else 3 * limit)
+        if reasons:
+            line += link + ", and ".join(each.clause(limit) for each in reasons)
+        line += "".join(f"; {name} = {abridged(text, limit, rank)}" for name, text, rank in values)
+        if fits(line):
+            break
+    state = str(Violation("", violation.values))
+    if reasons and is_small and fits(line + state):
+        return line + state
+    if values and len(values) < len(violation.values):
+        line += "; …"
+    return line if fits(line) else cut_middle(line, (MAX_CAUSE_ROWS - 1) * CAUSE_WIDTH)
+
+
+def start_hints(trace: Trace) -> list[str]:
+    """Return the advice for a user's `always` property that is false in the initial state."""
+    prop = next((p for p in trace.model.properties if p.name == trace.property), None)
+    if trace.steps or prop is None or prop.kind is not PropertyKind.EVERY_STATE:
+        return []
+    # Nobody means a loop in the routes, or a library's property, as a goal.
+    is_built_in = trace.model.is_scenario or trace.has_hidden_property
+    if is_built_in or any(predicate.record_hops for predicate in prop.predicates):
+        return []
+    text = (
+        f"{prop.name} is false before anything has happened, and `always` means every state."
+        " If it has only to become true, list it under eventually_always="
+    )
+    return [Fact("hint", text)]

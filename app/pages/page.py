@@ -83,7 +83,19 @@ def end_markup(view: TraceView) -> str:
 def detail_markup(view: TraceView) -> str:
     # A message of several lines may be a table, whose columns must stay aligned.
     tag = "pre" if "\n" in view.detail else "p"
-    return f"<{tag}>{escape(view.detail)}</{tag}>"
+    return f"<{tag}>{escape(view.detail)}</{tag}>{clue_markup(view)}"
+
+
+def clue_markup(view: TraceView) -> str:
+    items = []
+    for clue in view.clues:
+        items.append(f"<dt>{clue.label}</dt><dd>{escape(clue.text)}")
+        for place, source, remark in clue.lines:
+            items.append(
+                f"<div><code>{escape(place)}: {escape(source)}</code> {escape(remark)}</div>"
+            )
+        items.append("</dd>")
+    return f'<dl class="clues">{"".join(items)}</dl>' if items else ""
 
 
 def stylesheet() -> str:
@@ -174,7 +186,9 @@ def deviation_list(view: TraceView) -> str:
 def legend(view: TraceView) -> str:
     """Return the explanation of the marks that occur in the chart."""
     text = ""
-    if view.point_of_no_return is not None:
+    if view.marks_clue:
+        text += "◆ The step of the first clue. "
+    elif view.marked_row is not None:
         text += "◆ After this step the violation is unavoidable. "
     if view.subject:
         text += f"Thick lines carry {view.subject}. "
@@ -216,7 +230,8 @@ def step_items(view: TraceView, can_unfold: bool = True) -> Iterator[str]:
     folds = {row: fold for fold in view.folds for row in fold.rows}
     deviating = {row for each in view.deviations for row in each.rows}
     for index, (number, row) in enumerate(zip(view.step_numbers, view.rows, strict=True)):
-        mark = " <i>◆ critical step</i>" if index == view.point_of_no_return else ""
+        meaning = "first clue" if view.marks_clue else "critical step"
+        mark = f" <i>◆ {meaning}</i>" if index == view.marked_row else ""
         if index in deviating:
             mark = f' <i class="deviation">{"◆ " if mark else ""}deviation</i>'
         markup = (
@@ -272,7 +287,7 @@ def script_data(view: TraceView) -> dict[str, object]:
         "code": view.code,
         "loop": view.loop,
         # A long trace may end in routine, far from where it went wrong.
-        "opensAt": view.point_of_no_return if view.folds else None,
+        "opensAt": view.marked_row if view.folds or view.marks_clue else None,
         "order": view.order,
         "subscribers": view.subscribers,
         "kind": view.kinds,

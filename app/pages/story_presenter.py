@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from roamcheck.checker.core.clues.values import contains
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.traces.tracking import TrackedMessage
 from roamcheck.checker.core.wording.published import message_kind
@@ -62,7 +63,7 @@ class StoryPagePresenter(NetworkPagePresenter):
         if (wrong := self.wrong) is None:
             return arrows
         return tuple(
-            replace(arrow, is_highlighted=story.mentions(arrow.message.payload, wrong.event))
+            replace(arrow, is_highlighted=contains(arrow.message.payload, wrong.event))
             for arrow in arrows
         )
 

@@ -8,6 +8,7 @@ from itertools import accumulate
 
 from roamcheck.checker.core.traces.links import ConnectionEnd
 from roamcheck.checker.core.traces.tracking import TrackedMessage
+from roamcheck.checker.core.verdicts.ending import Clue
 
 Table = list[tuple[str, list[str]]]  # each field's name, and a line per item in it
 
@@ -106,7 +107,8 @@ class TraceView:
     tables: tuple[Mapping[str, Table], ...]  # by node
     is_failure: bool = False
     loop: int | None = None  # the steps after this one repeat
-    point_of_no_return: int | None = None
+    marked_row: int | None = None  # of the first clue, or else of the critical step
+    clues: tuple[Clue, ...] = ()
     missing_event: tuple[str, str] | None = None  # a subscriber, and the event that it never gets
     subject: str = ""  # the event that the violation concerns
     selected_subscriber: str | None = None  # the subscriber whose next hops are shown
@@ -116,6 +118,10 @@ class TraceView:
     deviations_title: str = ""
     deviations: tuple[Passage, ...] = ()
     folds: tuple[Passage, ...] = ()  # the runs of steps that a reader can skip
+
+    @property
+    def marks_clue(self) -> bool:
+        return any(clue.step for clue in self.clues)
 
     @property
     def last(self) -> int:

@@ -18,8 +18,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from roamcheck.checker.core.presenter.choices import handler_calls, sent_by
 from roamcheck.checker.core.presenter.presenter import EVENTS
+from roamcheck.checker.core.traces.step_calls import handler_calls, sent_by
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.checker.core.wording.paths import PathText

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from roamcheck.checker.core.traces.step_calls import derivations, handler_calls, sent_by
 from roamcheck.checker.core.traces.trace import TraceStep
 from roamcheck.checker.core.wording.changes import SourceLine
 from roamcheck.checker.core.wording.line_watch import LastLineWatch, LineWatch
@@ -12,26 +13,19 @@ from roamcheck.model.classes.choices import runs_between
 from roamcheck.model.classes.merging import MergedSnapshot
 from roamcheck.model.classes.table import prepare_call
 
-from .choices import handler_calls, sent_by
-
 
 def changing_lines(step: TraceStep, name: str) -> list[tuple[str, SourceLine]]:
     """Return each path that the step changes in a node, with the line that does it, in order."""
     start, end = (step.presenter.nodes(step.model, s).get(name) for s in (step.before, step.after))
     if not isinstance(start, MergedSnapshot) or not isinstance(end, MergedSnapshot):
         return []
-    if end.has_failed or any(event[:2] == (name, "restart") for event in step.events):
-        return []
     changes = []
-    state = start.variants[0]
-    # Of several ways to the same end, take the one whose choices the trace shows.
-    for runs, _ in runs_between(state, handler_calls(step, end), end, sent_by(step, name))[:1]:
-        for run in runs:
-            effects = prepare_call(state.definition, run.derivation, False, ScriptedCall)
-            watch = LineWatch(effects.node)
-            with watch.watching():
-                effects.run(run.derivation.call)
-            changes += watch.changes
+    for way in derivations(step, start, end):
+        effects = prepare_call(start.variants[0].definition, way, False, ScriptedCall)
+        watch = LineWatch(effects.node)
+        with watch.watching():
+            effects.run(way.call)
+        changes += watch.changes
     return changes
 
 

@@ -7,6 +7,7 @@ from inspect import unwrap
 from typing import Any
 
 from roamcheck.checker.core.support.text import wrap_lines
+from roamcheck.checker.core.verdicts.ending import Clue
 from roamcheck.checker.core.verdicts.failures import INDENT, tested_frames
 from roamcheck.nodes.analysis.origins import library_root, location, origin_of, short_path
 
@@ -17,13 +18,17 @@ LOOKAHEAD_STEPS = 5_000  # that it tries, enabled or not
 LOOKAHEAD_SECONDS = 0.5
 
 
-def marked_lines(number: int, lines: Sequence[str]) -> list[str]:
-    """Mark the lines of the critical step. A fold may have taken their place."""
+def marked_lines(number: int, lines: Sequence[str], clues: Sequence[Clue]) -> list[str]:
+    """Mark the step of the first clue, or else the critical step. A fold may have replaced it."""
+    unavoidable = "the violation is unavoidable"
     if not lines or not lines[0].startswith(f"{number:>4}  "):
-        return [*lines, f"{CRITICAL}     after step {number}, the violation is unavoidable"]
+        meaning = (
+            f"in step {number}: {clues[0].text}" if clues else f"after step {number}, {unavoidable}"
+        )
+        return [*lines, f"{CRITICAL}     {meaning}"]
     first, *rest = *wrap_lines(lines[:1]), *lines[1:]
-    meaning = f"{INDENT}from here on, the violation is unavoidable"
-    return [CRITICAL + first.removeprefix(" "), *rest, meaning]
+    meaning = f"clue: {clues[0].text}" if clues else f"from here on, {unavoidable}"
+    return [CRITICAL + first.removeprefix(" "), *rest, INDENT + meaning]
 
 
 def property_places(

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from enum import StrEnum
-from typing import NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 from roamcheck.checker.core.support.text import shell_command
 
@@ -53,6 +53,45 @@ class Command(NamedTuple):
         return cls(shell_command("roamcheck", *arguments), purpose)
 
 
+class Citation(NamedTuple):
+    """A statement of the code under test, as it has run in one step."""
+
+    place: str  # "FILE:LINE", or a line of a paper
+    source: str
+    remark: str = ""  # the outcome of a test, and the values of the operands
+
+
+class Clue(NamedTuple):
+    """A fact about one step of a counterexample, which helps to find the mistake.
+
+    Attributes:
+        kind: "route", "fate", "write", "send" or "experiment".
+        step: The step's number in the trace. Step 0 is the start of the nodes.
+        lines: The statements concerned, in the order in which they have run.
+    """
+
+    kind: str
+    step: int
+    text: str
+    lines: tuple[Citation, ...] = ()
+
+    @property
+    def label(self) -> str:
+        return f"step {self.step}" if self.step else "at start"
+
+    def to_json(self) -> dict[str, Any]:
+        return self._asdict() | {"lines": [line._asdict() for line in self.lines]}
+
+
+class Counterexample(Protocol):
+    """The part of a `Trace` that an ending shows."""
+
+    @property
+    def clues(self) -> Sequence[Clue]: ...
+
+    def places(self) -> Sequence[str]: ...
+
+
 class Ending(NamedTuple):
     """The data of a closing block.
 
@@ -65,6 +104,8 @@ class Ending(NamedTuple):
         refused: The codes of the warnings that strict mode has refused.
         exit_code: That of the command. It is pointed out if it differs from the word's.
         exit_reason: Why it differs, unless the code itself says so, as 130 does.
+        clues: How the counterexample came about.
+        has_counterexample: Whether it fails by a trace, which no limit of the search qualifies.
     """
 
     word: Word
@@ -76,6 +117,12 @@ class Ending(NamedTuple):
     refused: Sequence[str] = ()
     exit_code: ExitCode | None = None
     exit_reason: str = ""
+    clues: Sequence[Clue] = ()
+    has_counterexample: bool = False
+
+    def showing(self, trace: Counterexample) -> Ending:
+        """Return the ending with the places and the clues of its counterexample."""
+        return self._replace(places=trace.places(), clues=trace.clues, has_counterexample=True)
 
     def adding(self, *facts: str, commands: Sequence[Command] = ()) -> Ending:
         return self._replace(facts=(*self.facts, *facts), commands=(*self.commands, *commands))

@@ -7,7 +7,7 @@ from math import ceil
 
 from roamcheck.checker.core.support.facts import Coverage, Fact, as_fact
 from roamcheck.checker.core.support.text import escape_controls, text_width, wrap_words
-from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
+from roamcheck.checker.core.verdicts.ending import Clue, Command, Ending, Word
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 
 from .keywords import as_keywords
@@ -55,6 +55,7 @@ def closing_lines(ending: Ending, is_verbose: bool = False, paint: Paint = unpai
         pointer = {"see above": [f"for {labels}, which would not fit here"]} if above else {}
         return [
             *verdict_lines(ending, paint),
+            *clue_lines(ending.clues, text_width(), paint),
             *row_lines(below | pointer, paint),
             *help_lines(ending.commands[:1], paint),
         ]
@@ -81,7 +82,7 @@ def closing_text(ending: Ending, is_verbose: bool = False) -> str:
 
 def needs_verbose(fact: Fact, ending: Ending) -> bool:
     """Return whether only `-v` shows the fact, since this verdict means the same without it."""
-    return fact.is_detail or (isinstance(fact, Coverage) and ending.word is Word.FAILED)
+    return fact.is_detail or (isinstance(fact, Coverage) and ending.has_counterexample)
 
 
 def outcome_lines(outcomes: Iterable[Fact]) -> list[str]:
@@ -121,6 +122,23 @@ def verdict_lines(ending: Ending, paint: Paint) -> Iterator[str]:
         yield from (f"      {line}" for line in rest)
     if others := ending.places[MAX_PLACES:]:
         yield f"      and {len(others)} more"
+
+
+def clue_lines(clues: Iterable[Clue], width: int, paint: Paint = unpainted) -> Iterator[str]:
+    """Yield each clue beside its step, and below it the statements that it cites."""
+    margin = LABEL_WIDTH + 3
+    shown = set()
+    for clue in clues:
+        rows = wrap_words(escape_controls(clue.text), width - margin, "")
+        for line in clue.lines:
+            texts = [f"{line.place}: {line.source}"]
+            if line.remark and (clue.step, line) not in shown:
+                texts.append(f"  {line.remark}")
+            shown.add((clue.step, line))
+            for text in texts:
+                rows += wrap_words(escape_controls(text), width - margin, "    ")
+        yield f"  {paint(clue.label.ljust(LABEL_WIDTH), 'bold')} {rows[0]}"
+        yield from (" " * margin + row for row in rows[1:])
 
 
 def row_lines(rows: Rows, paint: Paint = unpainted) -> Iterator[str]:

@@ -137,35 +137,23 @@ def executed(step: Step, state: State) -> tuple[SourceLine, ...]:
 
 def variant_lines(step: Step, state: State) -> str:
     """Cite the lines of the user's files that a step executes, such as "ring.py:4–6, 9"."""
-    by_file: dict[str, set[int]] = {}
-    for (file, _), numbers in variant_functions(step, state).items():
-        by_file.setdefault(file, set()).update(numbers)
-    return "; ".join(
-        f"{file}:{format_ranges(tuple(sorted(numbers)))}" for file, numbers in by_file.items()
-    )
-
-
-def variant_functions(step: Step, state: State) -> dict[tuple[str, str], set[int]]:
-    """Return the user's lines that a step executes, by the names of their file and function."""
     namespaces: dict[str, dict[str, Any]] = {}  # by file
-    numbers: dict[tuple[str, str], set[int]] = {}
+    numbers: dict[str, set[int]] = {}
 
     def trace(frame: FrameType, event: str, _: object) -> Any:
-        code = frame.f_code
         if event == "line":
-            numbers.setdefault((code.co_filename, code.co_qualname), set()).add(frame.f_lineno)
-        namespaces[code.co_filename] = frame.f_globals
+            numbers.setdefault(frame.f_code.co_filename, set()).add(frame.f_lineno)
+        namespaces[frame.f_code.co_filename] = frame.f_globals
         return trace
 
     _rerun(step, state, trace)
-    functions: dict[tuple[str, str], set[int]] = {}
-    for (file, qualified), lines in numbers.items():
-        # Telling a file's origin may read the disk, which the guards forbid during the step.
-        if origin_of(namespaces[file]) is Origin.USER and is_shown(Path(cell_or_path(file))):
-            # A comprehension or lambda counts as part of the function around it.
-            name = next(filter(str.isidentifier, reversed(qualified.split("."))), "lambda")
-            functions.setdefault((Path(cell_or_path(file)).name, name), set()).update(lines)
-    return functions
+    # Telling a file's origin may read the disk, which the guards forbid during the step.
+    paths = {file: Path(cell_or_path(file)) for file in numbers}
+    return "; ".join(
+        f"{path.name}:{format_ranges(tuple(sorted(numbers[file])))}"
+        for file, path in paths.items()
+        if origin_of(namespaces[file]) is Origin.USER and is_shown(path)
+    )
 
 
 def _rerun(step: Step, state: State, tracer: Any) -> None:

@@ -1,0 +1,134 @@
+"""Choose the clues of a counterexample: at most three, which fit on the last screen."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
+from itertools import islice
+from typing import TypeVar
+
+from roamcheck.checker.core.support.output import HandlerOutput
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.verdicts.ending import Clue
+from roamcheck.checker.core.wording.closing import clue_lines
+from roamcheck.model.interface import PropertyKind
+
+from .experiments import Experiments
+from .fates import event_fates, fate_clue, ignored_message_clue, lost_message_clue, senders
+from .investigation import Investigation
+from .reads import Read, property_reads
+from .reruns import Replica, with_replica
+from .writes import earlier_write, last_writes, origin, send_clue, write_clue, writers
+
+T = TypeVar("T")
+MAX_CLUES = 3
+MAX_ROWS = 14  # of 80 columns, which leaves a screen room for the verdict and its assumptions
+KINDS = ("route", "fate", "write", "send", "experiment")  # in the order in which they are shown
+
+
+def find_clues(trace: Trace, investigate: Callable[[], Investigation]) -> tuple[Clue, ...]:
+    """Return the clues of a counterexample. A clue that cannot be computed is left out."""
+    with suppress(Exception), HandlerOutput().diverted(runs_own_handlers=True):
+        with trace.system.imports():
+            case = investigate()
+            reads = attempt(lambda: property_reads(case))
+            leading = attempt(case.leading_clues)
+            of_event = attempt(lambda: event_clues(case))
+            causes = attempt(lambda: causal_clues(case, reads))
+        known = [*leading, *of_event, *causes]
+        lost, experiments = rerun_clues(case, reads, known)
+        with trace.system.imports():
+            ignored = attempt(lambda: ignored_clues(case, reads))
+        best = [*leading, *of_event[:1], *lost]
+        best += [*(() if best else ignored), *causes[:1]]
+        others = [*best[2:], *of_event[1:], *ignored, *causes[1:]]
+        # Only an experiment can show an omission, so it gets a place, unless its test is cited.
+        cited = {(each.step, line) for each in (*best, *others[:2]) for line in each.lines}
+        news = [each for each in experiments if (each.step, each.lines[0]) not in cited]
+        return chosen([*best[:2], *news, *others, *experiments])
+    return ()
+
+
+def attempt(find: Callable[[], Iterable[T | None]]) -> list[T]:
+    """Return what `find` yields before it raises. No clue may cost the user a counterexample."""
+    found = []
+    with suppress(Exception):
+        for each in find():
+            found += [] if each is None else [each]
+    return found
+
+
+def chosen(candidates: Sequence[Clue]) -> tuple[Clue, ...]:
+    """Return the first candidates that fit, and that each add a step or a line."""
+    clues: list[Clue] = []
+    for clue in candidates:
+        same_step = [line for each in clues if each.step == clue.step for line in each.lines]
+        is_repeat = bool(same_step) and {*clue.lines} <= {*same_step} and clue.kind != "experiment"
+        rows = len([*clue_lines([*clues, clue], width=80)])
+        if len(clues) < MAX_CLUES and rows <= MAX_ROWS and not is_repeat and clue not in clues:
+            clues.append(clue)
+    return tuple(sorted(clues, key=lambda clue: KINDS.index(clue.kind)))
+
+
+def event_clues(case: Investigation) -> Iterator[Clue | None]:
+    if case.subject is not None and case.subject.is_missing:
+        fates = event_fates(case)[:2]
+        yield from (fate_clue(case, fate) for fate in fates)
+        for fate in fates:
+            statements = [] if fate.path or fate.message else case.inaction(fate.step, fate.node)
+            yield earlier_write(case, fate.step, fate.node, statements)
+
+
+def ignored_clues(case: Investigation, reads: Sequence[Read]) -> Iterator[Clue | None]:
+    """Yield a message without effect, if something has failed to happen in its receiver."""
+    if case.trace.is_hang:
+        nodes = {node for node, _ in reads}
+        subscriber = case.subject and case.subject.subscriber
+        yield ignored_message_clue(case, lambda m: m.receiver in nodes or m.sender == subscriber)
+
+
+def causal_clues(case: Investigation, reads: Sequence[Read]) -> Iterator[Clue | None]:
+    """Yield the last write, or else the last step's own input, and then what has led to it."""
+    trace = case.trace
+    number = trace.length
+    kind = case.prop.kind if case.prop else PropertyKind.EVERY_STATE
+    if not number or not case.can_rerun:
+        return
+    if trace.loop_start is not None and kind in (PropertyKind.TERMINATION, PropertyKind.RUN):
+        cycle = [m for m in case.messages if m.sent_at > trace.loop_start]
+        yield from (send_clue(case, m) for m in cycle[:2])
+        return
+    writes = [*islice(last_writes(case, reads, number), 2)]
+    if writes:
+        yield write_clue(case, writes[0])
+        number, node, statements = writes[0].step, writes[0].node, writers(case, writes[0])
+    elif kind is PropertyKind.EVERY_STATE and case.callers(number):
+        node = case.callers(number)[-1]
+        statements = case.record(number, node).statements[-1:]
+    else:
+        return
+    yield earlier_write(case, number, node, statements)
+    if (message := origin(case, number)) is not None:
+        yield send_clue(case, message)
+        yield earlier_write(case, message.sent_at, message.sender, senders(case, message))
+    yield from (write_clue(case, write) for write in writes[1:])
+
+
+def rerun_clues(
+    case: Investigation, reads: Sequence[Read], known: Sequence[Clue]
+) -> tuple[list[Clue], list[Clue]]:
+    """Return the lost message that matters, and the experiments. Both need a second build."""
+    lost: list[Clue] = []
+    passing: list[Clue] = []
+
+    def use(replica: Replica) -> None:
+        experiments = Experiments(replica, reads)
+        lost.extend(attempt(lambda: [lost_message_clue(case, experiments.has_bearing)]))
+        count = 1 if any(clue.lines for clue in (*known, *lost)) else 2
+        steps = [clue.step for clue in known[:2]]
+        passing.extend(attempt(lambda: experiments.best(steps)[:count]))
+
+    if with_replica(case, use):
+        return lost, passing
+    with case.trace.system.imports():
+        return attempt(lambda: [lost_message_clue(case, lambda _: None)]), []

@@ -1,0 +1,105 @@
+"""Force one test of a function, by compiling the function again.
+
+The test `T` becomes `(T, OUTCOME)[switch.is_on]`. That calls nothing, so the guards see code like
+the user's own. The switch is local to a thread, since another thread may be checking the same
+functions, and must not see the forced outcome.
+"""
+
+from __future__ import annotations
+
+import ast
+import threading
+import warnings
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from types import CodeType, FunctionType
+
+from .source import SourceFile
+
+PLACEHOLDER = "<roamcheck switch>"  # a constant that the switch replaces in the compiled code
+
+
+class Switch(threading.local):
+    is_on = False
+
+
+SWITCH = Switch()
+
+
+def forced_codes(file: SourceFile, test: ast.expr, outcome: bool) -> Iterator[CodeType]:
+    """Yield the code of each function around a test, compiled with that outcome."""
+    parent = next(n for n in ast.walk(file.tree) if any(c is test for c in ast.iter_child_nodes(n)))
+    choices = ast.Tuple([test, ast.Constant(outcome)], ast.Load())
+    switch = ast.Attribute(ast.Constant(PLACEHOLDER), "is_on", ast.Load())
+    forced = ast.fix_missing_locations(
+        ast.copy_location(ast.Subscript(choices, switch, ast.Load()), test)
+    )
+    # The other definitions are not needed. Imports are, as `from __future__` shows.
+    body = [
+        each
+        for each in file.tree.body
+        if isinstance(each, ast.Import | ast.ImportFrom)
+        or each.lineno <= test.lineno <= (each.end_lineno or 0)
+    ]
+    replace_test(parent, test, forced)
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            module = compile(ast.Module(body, []), file.path, "exec", dont_inherit=True)
+    finally:
+        replace_test(parent, forced, test)
+    codes: list[CodeType] = []
+    with_switch(module, codes)
+    return iter(codes)
+
+
+def replace_test(parent: ast.AST, old: ast.expr, new: ast.expr) -> None:
+    if isinstance(parent, ast.comprehension):
+        parent.ifs = [new if each is old else each for each in parent.ifs]
+    elif isinstance(parent, ast.If | ast.IfExp):
+        parent.test = new
+
+
+def with_switch(code: CodeType, changed: list[CodeType]) -> CodeType:
+    """Return the code with the real switch, and add each code object that holds it to `changed`."""
+    count = len(changed)
+    constants = [with_switch(c, changed) if type(c) is CodeType else c for c in code.co_consts]
+    if len(changed) == count and PLACEHOLDER not in constants:
+        return code
+    changed.append(
+        code.replace(co_consts=tuple(SWITCH if c == PLACEHOLDER else c for c in constants))
+    )
+    return changed[-1]
+
+
+def is_compiled_alike(old: CodeType, new: CodeType) -> bool:
+    """Return whether two code objects come from one definition, which nothing has rewritten."""
+
+    def key(code: CodeType) -> tuple[object, ...]:
+        names = {*code.co_names, "is_on"}
+        return code.co_filename, code.co_firstlineno, code.co_qualname, code.co_freevars, names
+
+    return key(old) == key(new)
+
+
+@contextmanager
+def forcing(
+    functions: Iterable[FunctionType], file: SourceFile, test: ast.expr, outcome: bool
+) -> Iterator[None]:
+    """Give a test this outcome within the block, in whichever of the functions contain it."""
+    codes = [*forced_codes(file, test, outcome)]
+    swaps = [
+        (function, function.__code__, code)
+        for function in functions
+        for code in codes
+        if function.__code__.co_firstlineno == code.co_firstlineno
+        and is_compiled_alike(function.__code__, code)
+    ]
+    try:
+        for function, _, code in swaps:
+            function.__code__ = code
+        SWITCH.is_on = True
+        yield
+    finally:
+        SWITCH.is_on = False
+        for function, original, _ in swaps:
+            function.__code__ = original

@@ -1,0 +1,214 @@
+"""`Investigation`: one counterexample, with the values and the records that its clues need."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import cache, cached_property
+from types import CodeType, FrameType
+from typing import Any, NamedTuple
+
+from roamcheck.checker.core.traces.links import DELIVERIES
+from roamcheck.checker.core.traces.trace import Trace, TraceStep, live_node
+from roamcheck.checker.core.traces.tracking import TrackedMessage
+from roamcheck.checker.core.verdicts.ending import Citation, Clue
+from roamcheck.model.interface import Property
+from roamcheck.nodes.analysis.origins import Origin, origin_of
+from roamcheck.nodes.snapshot import unpack
+
+from .recording import Operand, Statement, StepRecord, record_node
+from .source import SourceFile, conditions, is_dispatch
+from .values import Path, contains, shortened
+
+MAX_SOURCE = 100  # characters of a statement
+MAX_OPERANDS = 110  # characters, in all
+MAX_MESSAGE = 60
+
+
+class Subject(NamedTuple):
+    """The event that a violation is about."""
+
+    subscriber: str
+    event: str
+    is_missing: bool
+
+
+class Investigation:
+    """Serves any network. A subclass adds what only a protocol's own model knows."""
+
+    subject: Subject | None = None
+
+    def __init__(self, trace: Trace, hides_file: Callable[[str], bool] = lambda _: False) -> None:
+        self.trace = trace
+        self.presenter = trace.system.presenter
+        self.hides_file = hides_file
+        self.names = self.presenter.participants(trace)
+        self.vectors = trace.vectors
+        self.file = cache(SourceFile)
+        self.files: dict[CodeType, SourceFile | None] = {}
+        self.frozen_nodes = cache(lambda k: self.presenter.nodes(trace.model, self.vectors[k]))
+        self.record = cache(self.record_step)
+        self.live: dict[int, Any] = {}  # by the address of a frozen node, which the trace keeps
+
+    # ---- what a subclass may know better ---------------------------------------------------------
+
+    def is_watched(self, frame: FrameType) -> bool:
+        """Return whether a clue may cite the code of this frame."""
+        path = frame.f_code.co_filename
+        return origin_of(frame.f_globals) is Origin.USER and not self.hides_file(path)
+
+    def place(self, statement: Statement) -> str:
+        return str(statement.line)
+
+    def is_informative(self, test: ast.expr) -> bool:
+        """Return whether a test decides more than which handler or which design applies."""
+        return not is_dispatch(test)
+
+    def record_step(self, number: int, node: str) -> StepRecord:
+        # A program's state is in the frames of its tasks, which a `Recorder` cannot follow.
+        if not number or not self.can_rerun:
+            return StepRecord()
+        return record_node(self.step(number), node, self.source_of)
+
+    @property
+    def can_rerun(self) -> bool:
+        runtime = getattr(self.trace.system, "runtime", None)
+        return runtime is not None and bool(runtime.has_cheap_states)
+
+    def keepers(self) -> Sequence[str]:
+        """Return the nodes that may store or drop the subject."""
+        return self.names
+
+    def carries(self, message: Any) -> bool:
+        """Return whether a message is a copy of the subject."""
+        return self.subject is not None and contains(message, self.subject.event)
+
+    def instant_messages(self, step: TraceStep) -> Iterator[tuple[str | None, str, Any]]:
+        """Yield (sender, receiver, message) for what enters no channel, such as an input."""
+        receipts = [(who, args) for who, handler, args in step.events if handler == "receive"]
+        # The first receipt of a delivery is that of the channel's message.
+        for receiver, (sender, message) in receipts[step.action in DELIVERIES :]:
+            yield sender, receiver, message
+
+    def is_bookkeeping(self, path: Path) -> bool:
+        """Return whether a library keeps undelivered messages there, until it hands them back."""
+        return False
+
+    def distance(self, node: str) -> float:
+        """Return the hops from a node to the subject's subscriber, at the end of the trace."""
+        return 0
+
+    def leading_clues(self) -> Iterator[Clue]:
+        """Yield the clues that come before all others."""
+        return iter(())
+
+    def known_reads(self) -> Sequence[tuple[str, Path]] | None:
+        """Return the nodes and paths that a built-in property reads; None for a user's property."""
+        return () if self.subject or self.trace.has_hidden_property else None
+
+    # ---- values ----------------------------------------------------------------------------------
+
+    @cached_property
+    def prop(self) -> Property | None:
+        """The violated property. An exception has none."""
+        return next((p for p in self.trace.model.properties if p.name == self.trace.property), None)
+
+    @cached_property
+    def messages(self) -> list[TrackedMessage]:
+        return self.presenter.messages(self.trace)
+
+    def step(self, number: int) -> TraceStep:
+        return self.trace.steps[number - 1]
+
+    def node(self, name: str, position: int) -> Any:
+        """Return a node's object after so many steps. The caller must not change it."""
+        frozen = self.frozen_nodes(position)[name]
+        if id(frozen) not in self.live:
+            self.live[id(frozen)] = live_node(frozen)
+        return self.live[id(frozen)]
+
+    def changes(self, name: str, number: int) -> bool:
+        """Return whether a step may have changed a node."""
+        return self.frozen_nodes(number)[name] is not self.frozen_nodes(number - 1)[name]
+
+    def callers(self, number: int) -> list[str]:
+        """Return the nodes whose handlers run in a step."""
+        step = self.step(number)
+        names = [who for who, _, _ in step.events]
+        names += [getattr(getattr(step.error, "source", None), "name", "")]
+        return [name for name in dict.fromkeys(names) if name in self.names]
+
+    def source_of(self, frame: FrameType) -> SourceFile | None:
+        code = frame.f_code
+        if code not in self.files:
+            self.files[code] = self.file(code.co_filename) if self.is_watched(frame) else None
+        return self.files[code]
+
+    # ---- words -----------------------------------------------------------------------------------
+
+    def message_text(self, message: TrackedMessage) -> str:
+        text = message.description or self.presenter.format_message(unpack(message.content))
+        return shortened(" ".join(text.split()), MAX_MESSAGE)
+
+    def guard(self, statement: Statement) -> Statement | None:
+        """Return the nearest test that has let a statement run, apart from those that dispatch."""
+        return self.last_test(statement.tests)
+
+    def last_test(self, statements: Sequence[Statement]) -> Statement | None:
+        for each in reversed(statements):
+            if isinstance(each.tree, ast.If | ast.While) and self.is_informative(each.tree.test):
+                return each
+        return None
+
+    def cite(self, statement: Statement, shows_operands: bool = False) -> Citation:
+        """Return a statement with its source. A test has its operands, and others their limits."""
+        is_test = isinstance(statement.tree, ast.If | ast.While)
+        operands = [
+            each for each in statement.operands if is_test or shows_operands or each.is_limit
+        ]
+        remarks = [] if statement.outcome is None else [f"is {str(statement.outcome).lower()}"]
+        # In `if ready:`, the value of a Boolean says no more than the outcome.
+        whole = ast.unparse(statement.tree.test).removeprefix("not ") if is_test else ""  # type: ignore[attr-defined]
+        operands = [o for o in operands if o.text != whole or o.value not in ("True", "False")]
+        remarks += [f"with {text}" for text in [equations(operands)] if text]
+        source = shortened(statement.file.text(statement.tree), MAX_SOURCE)
+        return Citation(self.place(statement), source, ", ".join(remarks))
+
+    def cite_test(self, test: Statement) -> list[Citation]:
+        """Return a test, and the `return` that has decided it if it calls a function."""
+        result = test.result if isinstance(test.tree, ast.If | ast.While) else None
+        return [self.cite(each, shows_operands=True) for each in (test, result) if each]
+
+    def cite_with_guard(self, statements: Sequence[Statement]) -> tuple[Citation, ...]:
+        """Return statements of one call, after the test that has let the last of them run.
+
+        If the last statement uses a variable that was taken from the node, that comes first.
+        """
+        if not statements:
+            return ()
+        last = statements[-1]
+        inputs = [s for s in last.inputs if any(operand.path for operand in s.operands)]
+        guard = self.guard(last)
+        before = [*map(self.cite, inputs[-1:]), *(self.cite_test(guard) if guard else ())]
+        return (*dict.fromkeys([*before, *map(self.cite, statements)]),)
+
+    def inaction(self, number: int, node: str) -> list[Statement]:
+        """Return the statements that best tell why a node has not acted in a step."""
+        statements = self.record(number, node).statements
+        limits = [each for each in statements if each.has_limit]
+        tests = [s for s in statements if any(map(self.is_informative, conditions(s.tree)))]
+        # A loop over the neighbours ends with a test too, but one of the state has decided more.
+        of_state = [each for each in tests if any(operand.path for operand in each.operands)]
+        chosen = {*limits[-1:], *(of_state or tests or statements)[-1:]}
+        return [each for each in statements if each in chosen]
+
+    def cite_inaction(self, number: int, node: str) -> tuple[Citation, ...]:
+        return tuple(line for each in self.inaction(number, node) for line in self.cite_test(each))
+
+
+def equations(operands: Iterable[Operand]) -> str:
+    """Return "a = 1, b = 2". If that is too long, the longest are left out."""
+    texts = [*dict.fromkeys(f"{each.text} = {each.value}" for each in operands)]
+    while len(", ".join(texts)) > MAX_OPERANDS:
+        texts.remove(max(texts, key=len))
+    return ", ".join(texts)

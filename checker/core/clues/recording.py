@@ -1,0 +1,339 @@
+"""Run a step of a trace again, and record its statements: their tests, writes and sends.
+
+The handlers run as they are, under `sys.settrace`. An `if` was true if the next line is in its
+body. Operands are read off the frame, or seen as a call returns, so nothing is evaluated twice.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from inspect import CO_GENERATOR
+from itertools import islice
+from types import FrameType, GeneratorType
+from typing import Any, NamedTuple
+
+from roamcheck.checker.core.traces.step_calls import derivations
+from roamcheck.checker.core.traces.trace import TraceStep
+from roamcheck.checker.core.wording.changes import SourceLine
+from roamcheck.checker.core.wording.line_watch import LineWatch, is_within
+from roamcheck.model.classes.calls import ScriptedCall
+from roamcheck.model.classes.merging import MergedSnapshot
+from roamcheck.model.classes.table import prepare_call
+from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.inspection import is_a
+from roamcheck.nodes.interface import Note
+from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.sends import as_pair
+from roamcheck.nodes.snapshot import unpack
+from roamcheck.nodes.values.sets import ORDERS
+
+from .source import Scope, SourceFile, bound_names, controls, header, span_of
+from .values import MAX_TEXT, Path, brief, differ, is_container, is_data, paths_by_address, value_at
+
+MAX_STATEMENTS = 3_000  # of one call; a longer call has no record
+MAX_PICTURED_PARTS = 100_000  # see `LineWatch`
+MAX_ALTERNATIVES = 20  # that a frozen node's handler yields
+
+
+class Operand(NamedTuple):
+    text: str  # its source
+    value: str
+    path: Path | None  # if it is a part of the node
+    is_variable: bool  # whether it comes from a local variable other than `self`
+    is_limit: bool = False  # whether it is a constant number, or a number that bounds a slice
+
+
+@dataclass(eq=False)
+class Statement:
+    """One execution of a statement.
+
+    `tests` are the executions of the `if` and `while` statements that have led to it, the nearest
+    last. `outcome` is the result of its own test, if it has one and the result was seen.
+    `result` is the `return` of the last function that it has called, and `inputs` are the
+    statements that have assigned its local variables.
+    """
+
+    file: SourceFile
+    tree: ast.stmt
+    operands: list[Operand]
+    tests: tuple[Statement, ...]
+    outcome: bool | None = None
+    result: Statement | None = None
+    inputs: tuple[Statement, ...] = ()
+
+    @property
+    def line(self) -> SourceLine:
+        return SourceLine(self.file.path, self.tree.lineno)
+
+    @property
+    def has_limit(self) -> bool:
+        return any(operand.is_limit for operand in self.operands)
+
+
+@dataclass
+class StepRecord:
+    """What one node's handlers do in a step, in order."""
+
+    statements: list[Statement] = field(default_factory=list)
+    writes: list[tuple[str, Statement]] = field(default_factory=list)  # by path, as in `LineWatch`
+    sends: list[tuple[str, Any, Statement]] = field(default_factory=list)  # to, message
+    # A frozen node is never written to. So this has the values that each statement has made.
+    values: list[tuple[Any, Statement]] = field(default_factory=list)
+    is_complete: bool = True
+
+    def confirmed(self) -> StepRecord:
+        """Return the record, or an empty one if a part of the step was not seen."""
+        return self if self.is_complete else StepRecord()
+
+    def writers(self, path: Path, node: Any) -> list[Statement]:
+        """Return the statements that gave a path the value that it has in the final `node`."""
+        text = "".join(path)
+        in_place = [s for at, s in self.writes if is_within(at, text) or is_within(text, at)]
+        final = value_at(node, path)
+        copies = (
+            statement
+            for value, statement in self.values
+            if type(value) is type(node) and not differ(value_at(value, path), final)
+        )
+        return in_place or [*islice(copies, 1)]
+
+    def sender(self, is_meant: Callable[[str, Any], bool]) -> Statement | None:
+        """Return the first statement that sends a message for which `is_meant(to, message)`."""
+        made = (
+            (value[0], value[1], statement)
+            for value, statement in self.values
+            if is_a(value, tuple) and len(value) == 2 and is_a(value[0], str)
+        )
+        return next((s for to, m, s in (*self.sends, *made) if is_meant(to, unpack(m))), None)
+
+
+@dataclass
+class Activation:
+    """One call of a function. `statement` is running, and `tests` have run before it."""
+
+    outer: tuple[Statement, ...]  # the tests that have led to the call
+    statement: Statement | None = None
+    tests: dict[ast.stmt, Statement] = field(default_factory=dict)
+    assigned: dict[str, Statement] = field(default_factory=dict)  # by local variable
+    line: int = 0
+
+
+class Recorder(LineWatch):
+    """Adds one call to a `StepRecord`. `effects` is None unless the node is a class node."""
+
+    def __init__(
+        self,
+        record: StepRecord,
+        node: object,
+        effects: ScriptedCall | None,
+        source_of: Callable[[FrameType], SourceFile | None],
+    ) -> None:
+        super().__init__(node)
+        self.budget = MAX_PICTURED_PARTS
+        self.record = record
+        self.effects = effects
+        self.source_of = source_of
+        self.paths = paths_by_address(node)
+        self.frames: dict[FrameType, Activation] = {}
+        self.current: Statement | None = None  # the innermost one
+        self.sent = 0  # how many of the call's sends are in the record
+        self.known: dict[int, object] = {}  # the values that are in the record, by address
+
+    def run(self, function: Callable[[], object]) -> None:
+        with suppress(Exception), self.watching():  # the trace has the exception of a last step
+            function()
+
+    def enter(self, frame: FrameType, event: str, argument: Any) -> Any:
+        if not self.record.is_complete:
+            return None
+        # A comprehension or a lambda counts as part of the statement that runs it.
+        if frame.f_code.co_name.startswith("<") or self.source_of(frame) is None:
+            frame.f_trace_lines = False
+            return self.follow if frame.f_back in self.frames else None
+        caller = self.current
+        self.frames[frame] = Activation(caller.tests if caller else ())
+        return self.follow
+
+    def follow(self, frame: FrameType, event: str, argument: Any) -> Any:
+        # To look at a set must not use up one of the handler's choices of order.
+        orders, ORDERS.value = ORDERS.value, None
+        try:
+            self.take(frame, event, argument)
+        except Exception:  # which the user's code must not get
+            self.record.is_complete = False
+        finally:
+            ORDERS.value = orders
+        self.record.is_complete &= len(self.record.statements) <= MAX_STATEMENTS
+        return self.follow if self.record.is_complete else None
+
+    def take(self, frame: FrameType, event: str, argument: Any) -> None:
+        activation = self.frames.get(frame)
+        if activation is not None:
+            self.note_effects(frame, argument if event == "return" else None)
+            if event == "line":
+                self.begin_line(frame, activation)
+            elif event == "exception":
+                activation.statement = None  # so its test has no outcome
+            elif event == "return":
+                conclude(activation, None)
+                del self.frames[frame]
+                self.current = next((a.statement for a in reversed(self.frames.values())), None)
+                last = activation.statement
+                if self.current and last and isinstance(last.tree, ast.Return):
+                    self.current.result = last
+        if event == "return" and frame.f_back in self.frames:
+            self.note_result(frame, frame.f_back, argument)
+
+    def note_effects(self, frame: FrameType, result: Any) -> None:
+        """Blame the statement that was running for all that has happened since the last event."""
+        statement = self.current
+        if self.effects is None:
+            for value in unnested((*frame.f_locals.values(), result)):
+                if id(value) not in self.known and statement is not None:
+                    self.record.values.append((value, statement))
+                self.known[id(value)] = value
+            return
+        if self.budget > 0:
+            self.running = statement.line if statement else None
+            self.compare()
+        if statement is not None:
+            if self.budget <= 0:  # a write that was missed could be the last
+                self.record.writes.clear()
+            else:
+                self.record.writes += ((path, statement) for path, _ in self.changes)
+            for send in map(as_pair, self.effects.sends[self.sent :]):
+                pair = (send.to, send.word) if isinstance(send, Note) else send
+                if type(pair) is tuple:
+                    self.record.sends.append((pair[0], pair[1], statement))
+        self.changes.clear()
+        self.sent = len(self.effects.sends)
+
+    def begin_line(self, frame: FrameType, activation: Activation) -> None:
+        file = self.source_of(frame)
+        line, previous = frame.f_lineno, activation.line
+        activation.line = line
+        tree = file.statements.get(line) if file else None
+        running = activation.statement
+        # The lines of one statement may come in any order.
+        if file is None or tree is None or (running and running.tree is tree and line != previous):
+            return
+        conclude(activation, line)
+        tests = (each for test, each in activation.tests.items() if leads_to(test, tree))
+        statement = Statement(file, tree, self.operands(frame, tree), (*activation.outer, *tests))
+        self.record.statements.append(statement)
+        names = [n for each in header(tree) for n in ast.walk(each) if isinstance(n, ast.Name)]
+        assigned = activation.assigned
+        statement.inputs = tuple(assigned[n.id] for n in names if n.id in assigned and is_loaded(n))
+        assigned |= {name.id: statement for name in names if not is_loaded(name)}
+        self.current = activation.statement = statement
+        if isinstance(tree, ast.If | ast.While):
+            activation.tests.pop(tree, None)
+            activation.tests[tree] = statement
+
+    def operands(self, frame: FrameType, tree: ast.stmt) -> list[Operand]:
+        scope = Scope(frame, self.paths)
+        operands = []
+        for expression in header(tree):
+            slices = (each for each in ast.walk(expression) if isinstance(each, ast.Slice))
+            bounds = {node for each in slices for node in ast.walk(each)}
+            for node, (value, path) in scope.operands(expression, bound_names(expression)):
+                names = {each.id for each in ast.walk(node) if isinstance(each, ast.Name)}
+                is_variable = path is None and any(n != "self" and n in scope.locals for n in names)
+                is_constant = path is None and not is_variable
+                is_limit = type(value) in (int, float) and (is_constant or node in bounds)
+                if text := shown(value, path):
+                    operands.append(Operand(ast.unparse(node), text, path, is_variable, is_limit))
+                if type(value) is deque and value.maxlen is not None:
+                    size = f"{ast.unparse(node)}.maxlen"
+                    operands.append(Operand(size, str(value.maxlen), None, False, is_limit=True))
+        return operands
+
+    def note_result(self, callee: FrameType, caller: FrameType, result: Any) -> None:
+        """Add what a function or a property returns to the operands of the test that calls it."""
+        test = self.frames[caller].statement
+        if test is None or not isinstance(test.tree, ast.If | ast.While | ast.Return):
+            return
+        if type(result) is bool or callee.f_code.co_flags & CO_GENERATOR:
+            return
+        span = test.file.spans(caller.f_code)[caller.f_lasti // 2]
+        for node in (inner for each in header(test.tree) for inner in ast.walk(each)):
+            if isinstance(node, ast.Call | ast.Attribute) and span_of(node) == span:
+                called = ast.unparse(node.func if isinstance(node, ast.Call) else node)
+                if called.rpartition(".")[2] == callee.f_code.co_name and (text := shown(result)):
+                    test.operands.append(Operand(ast.unparse(node), text, None, is_variable=True))
+
+
+def shown(value: Any, path: Path | None = None) -> str:
+    """Return an operand's text; "" for code, the whole node, or a record that is too large."""
+    if path == () or not is_data(value):
+        return ""
+    text = brief(value)
+    is_record = not is_container(value) and not is_a(value, str | bytes)
+    return "" if is_record and len(text) >= MAX_TEXT else text
+
+
+def conclude(activation: Activation, next_line: int | None) -> None:
+    """Set the outcome of the test that has just run, from the line that follows it."""
+    test = activation.statement
+    if test is None or not isinstance(test.tree, ast.If | ast.While):
+        return
+    first, last = test.tree.body[0].lineno, test.tree.body[-1].end_lineno or 0
+    if first > (test.tree.test.end_lineno or 0):  # in `if x: return`, no line tells
+        test.outcome = next_line is not None and first <= next_line <= last
+
+
+def is_loaded(name: ast.Name) -> bool:
+    return isinstance(name.ctx, ast.Load)
+
+
+def leads_to(test: ast.stmt, statement: ast.stmt) -> bool:
+    # A test further down has run in an earlier round of a loop.
+    is_above = test.lineno < statement.lineno
+    return is_above and isinstance(test, ast.If | ast.While) and controls(test, statement.lineno)
+
+
+def unnested(values: Sequence[Any], depth: int = 3) -> Iterator[Any]:
+    """Yield the values, and the items of those that may be a handler's result or its sends."""
+    for value in values:
+        yield value
+        if depth and is_a(value, tuple | list):
+            yield from unnested(value, depth - 1)
+
+
+def record_node(
+    step: TraceStep, name: str, source_of: Callable[[FrameType], SourceFile | None]
+) -> StepRecord:
+    """Return the record of one node of a network. It is empty if the calls cannot be told."""
+    start, end = (step.presenter.nodes(step.model, s)[name] for s in (step.before, step.after))
+    record = StepRecord()
+    if isinstance(start, MergedSnapshot):
+        for way in derivations(step, start, end):
+            effects = prepare_call(start.variants[0].definition, way, False, ScriptedCall)
+            recorder = Recorder(record, effects.node, effects, source_of)
+            recorder.run(lambda: effects.run(way.call))  # noqa: B023
+    elif (call := first_call(step, name, start)) is not None:
+        Recorder(record, start, None, source_of).run(lambda: call_frozen(start, call))
+    return record.confirmed()
+
+
+def first_call(step: TraceStep, name: str, node: Any) -> HandlerCall | None:
+    """Return a frozen node's first call in a step. The states between its calls are not known."""
+    if isinstance(step.error, HandlerError) and isinstance(step.error.source, HandlerCall):
+        return step.error.source if step.error.source.name == name else None
+    calls = (
+        HandlerCall(name, event, arguments)
+        for who, event, arguments in step.events
+        if who == name and callable(getattr(node, event, None))
+    )
+    return next(calls, None)
+
+
+def call_frozen(node: Any, call: HandlerCall) -> None:
+    result = call.bind(getattr(node, call.event))(*map(unpack, call.arguments))
+    if isinstance(result, GeneratorType):
+        for _ in islice(result, MAX_ALTERNATIVES):
+            pass

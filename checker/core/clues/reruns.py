@@ -1,0 +1,264 @@
+"""Run a counterexample again with one change, and judge the run that results.
+
+The change leads to states that the model cannot reach. So the runs have a build of their own, whose
+tables no search will see, and all guards are on. Their budget is counted in steps and in lines, so
+that every machine gets the same clues.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from types import FrameType, FunctionType
+from typing import Any, NamedTuple
+
+from roamcheck.checker.core.system.system import ModelBuilder, System
+from roamcheck.checker.core.traces.lassos import has_unmet_premise
+from roamcheck.checker.core.traces.spaces import ReferenceSpace
+from roamcheck.checker.core.traces.tracking import TrackedMessage
+from roamcheck.model.compiler.layout import NodeLayout
+from roamcheck.model.interface import Disabled, Model, Property, PropertyKind, State, fire
+from roamcheck.nodes.errors import Interruption
+from roamcheck.nodes.values.identity import ExactTuple
+
+from .investigation import Investigation
+from .values import size_of
+
+# The budget of all runs. A step that is disabled costs 1.
+BUDGET = 100_000
+STEP_COST = 25
+PARTS_PER_COST = 4  # a step also costs more with the size of the largest node
+MAX_SETTLING = 200  # steps after the trace's own, in which a run must end or repeat
+MAX_LINES = 20_000  # of the code under test, in one step
+
+
+class Inconclusive(Exception):
+    """A run cannot go on, so it shows nothing."""
+
+
+class EndlessStep(Interruption):
+    """Ends a step that runs too many lines. A loop with `except Exception` lets it pass."""
+
+
+class Run(NamedTuple):
+    states: list[State]
+    loop: int | None  # it stays in `states[loop:]` forever; None if it was cut off
+
+    @property
+    def has_ended(self) -> bool:
+        return self.loop == len(self.states) - 1
+
+
+class Replica:
+    """A second build of a trace's model, on which the trace's schedule runs with changes."""
+
+    def __init__(
+        self, case: Investigation, builder: ModelBuilder, model: Model, layout: NodeLayout
+    ) -> None:
+        self.case = case
+        self.builder = builder
+        self.model = model
+        self.layout = layout
+        self.space = ReferenceSpace(model)
+        self.budget = BUDGET
+        self.lines = 0
+        self.namespaces: dict[int, dict[str, Any]] = {}  # the globals of the code that has run
+        trace = case.trace
+        size = max(size_of(case.node(name, trace.length)) for name in case.names)
+        self.step_cost = STEP_COST + size // PARTS_PER_COST
+        indices = {(step.action, step.arguments): k for k, step in enumerate(model.steps)}
+        steps = trace.unfolded.steps
+        self.schedule = [indices[each.step.action, each.step.arguments] for each in steps]
+        # In a widened trace, a step stands for the ticks before it too.
+        self.positions = [0]
+        for step in trace.steps:
+            self.positions.append(self.positions[-1] + len(step.ticks) + 1)
+        kinds = [step.kind for step in model.steps]
+        self.node_steps = [k for k, kind in enumerate(kinds) if kind.is_node_step]
+        fair_steps = [k for k, kind in enumerate(kinds) if kind.is_fair]
+        self.settling_steps = self.node_steps if self.space.has_move_budget else fair_steps
+        self.states: list[State] = [model.initial_states[trace.initial_index]]
+        with self.limited():
+            for index in self.schedule[: -1 if trace.steps[-1].error else None]:
+                if not self.take(index, self.states):
+                    raise Inconclusive
+
+    # ---- steps -----------------------------------------------------------------------------------
+
+    @contextmanager
+    def limited(self) -> Iterator[None]:
+        """Raise Inconclusive, in place of any failure of the code under test or of its guards."""
+        previous = sys.gettrace()
+        try:
+            with self.builder.system.imports():  # so that a refusal ends only this run
+                sys.settrace(self.count_lines)
+                yield
+        except (Exception, EndlessStep) as error:
+            raise Inconclusive from error
+        finally:
+            sys.settrace(previous)
+
+    def count_lines(self, frame: FrameType, event: str, argument: Any) -> Any:
+        if event == "call":
+            if self.case.source_of(frame) is None:
+                return None
+            self.namespaces[id(frame.f_globals)] = frame.f_globals
+        self.lines += 1
+        if self.lines > MAX_LINES:
+            raise EndlessStep
+        return self.count_lines
+
+    def take(self, index: int, states: list[State], must_change: bool = False) -> bool:
+        """Append the successor of the last state, and return whether the step was enabled."""
+        if self.budget <= 0:
+            raise Inconclusive
+        self.lines = 0
+        try:
+            after = fire(self.model, self.model.steps[index], states[-1])
+        finally:
+            self.budget -= 1 + self.lines // 10
+        if isinstance(after, Disabled) or (must_change and after == states[-1]):
+            return False
+        self.budget -= self.step_cost
+        states.append(after)
+        return True
+
+    def finish(self, states: list[State], position: int) -> Run:
+        """Follow the schedule from a position, as far as it applies, and let the network settle.
+
+        Every move and fault must happen, or else the run would only have avoided them.
+        """
+        limit = len(self.schedule) + MAX_SETTLING
+        for index in self.schedule[position:]:
+            while not self.take(index, states) and not self.model.steps[index].kind.is_node_step:
+                # The move may be waiting for messages that the trace did not have.
+                if len(states) > limit or not self.take_each(self.node_steps, states):
+                    raise Inconclusive
+        starts: dict[State, int] = {}  # of the rounds, each of which tries every fair step
+        while (state := states[-1]) not in starts:
+            if len(states) > limit:
+                return Run(states, None)
+            starts[state] = len(states) - 1
+            self.take_each(self.settling_steps, states)
+        # A step that a bound holds back counts as enabled, so the run would not be fair.
+        held_back = (k for each in states[starts[state] :] for k in self.space.pruned(each))
+        if not {*self.settling_steps}.isdisjoint(held_back):
+            raise Inconclusive
+        return Run(states, starts[state])
+
+    def take_each(self, indices: Sequence[int], states: list[State]) -> int:
+        return sum(self.take(index, states, must_change=True) for index in indices)
+
+    def unchanged(self) -> Run | None:
+        """Return the run without any change; None if the trace ends in an exception."""
+        if self.case.trace.steps[-1].error:
+            return None
+        with self.limited():
+            return self.finish([*self.states], len(self.schedule))
+
+    def with_step_changed(self, number: int, change: Callable[[], Any]) -> Run:
+        """Return the run whose step `number` happens within the context `change()`."""
+        position = self.positions[number]
+        states = self.states[:position]
+        with self.limited():
+            self.budget -= 4 * self.step_cost  # for compiling, and for the calls that are repeated
+            with self.builder.without_memos(), change():
+                is_enabled = self.take(self.schedule[position - 1], states)
+            if not is_enabled or states[-1:] == self.states[position : position + 1]:
+                raise Inconclusive
+            return self.finish(states, position)
+
+    def with_delivery(self, message: TrackedMessage) -> Run:
+        """Return the run in which a lost message arrives, in the step that has lost it."""
+        position = self.positions[message.ended_at or 0]
+        states = self.states[: position + 1]
+        layout, names = self.layout, self.layout.names
+        with self.limited():
+            values = {
+                name: layout.wrap_node(name, v) for name, v in zip(names, states[-1], strict=True)
+            }
+            execution = layout.begin_step(values)
+            sender, to = message.sender, message.receiver
+            branch, *_ = execution.call_branching(
+                to, "receive", sender, message.payload, connection=execution.connection(to, sender)
+            )
+            outcome = branch.outcome()
+            after = [layout.unwrap_node(outcome.values[name]) for name in names]
+            for name, items in outcome.appended.items():
+                slot = layout.slot[name]
+                after[slot] = self.model.layout.slots[slot].append(after[slot], (*items,))
+            return self.finish([*states, ExactTuple(after)], position)
+
+    def functions(self) -> list[FunctionType]:
+        """Return the functions that the nodes can reach. A variant runs copies of the user's."""
+        reachable = [guards.shared.scan.visited for guards in self.builder.all_guards()]
+        tables: list[dict[Any, Any]] = [*reachable, *self.namespaces.values()]
+        values = (value for table in tables for value in table.values())
+        return [*dict.fromkeys(value for value in values if type(value) is FunctionType)]
+
+    # ---- judging ---------------------------------------------------------------------------------
+
+    def satisfies(self, run: Run, prop: Property) -> bool:
+        """Return whether a run is known to satisfy a property. Raises Inconclusive."""
+        with self.limited():
+            return self.judge(run, prop)
+
+    def judge(self, run: Run, prop: Property) -> bool:
+        def fails(state: State) -> bool:
+            self.lines = 0
+            self.budget -= len(prop.predicates)
+            return any(p.fails(tuple(state[slot] for slot in p.reads)) for p in prop.predicates)
+
+        states = run.states
+        if prop.kind is PropertyKind.EVERY_STATE:
+            return not any(map(fails, reversed(states)))
+        if run.loop is None or prop.deadline is not None:
+            return False
+        holds_finally = prop.kind is not PropertyKind.LEADS_TO and not any(
+            map(fails, states[run.loop :])
+        )
+        match prop.kind:
+            case PropertyKind.QUIESCENT:
+                # A run that never rests would pass only for that reason.
+                is_judged = run.has_ended or prop.name != self.case.trace.property
+                return is_judged and not any(
+                    fails(state) and self.space.is_quiescent(state) for state in reversed(states)
+                )
+            case PropertyKind.EVENTUALLY_ALWAYS:
+                return holds_finally and (run.has_ended or prop.traps is None)
+            case PropertyKind.LEADS_TO:
+                return not has_unmet_premise(self.space, prop, states, run.loop)
+            case PropertyKind.RUN:
+                return holds_finally and run.has_ended
+            case PropertyKind.TERMINATION:
+                is_over = run.has_ended and self.space.is_terminal(states[-1])
+                return is_over or (bool(prop.predicates) and holds_finally)
+        return False  # the other kinds are about optional steps, which these runs do not take
+
+
+def with_replica(case: Investigation, use: Callable[[Replica], object]) -> bool:
+    """Call `use` if the trace replays on a second build. Return whether its findings are valid.
+
+    They are not if the changed code has written to a global. The global then gets its value back.
+    """
+    system = case.trace.system
+    if not isinstance(system, System) or not case.can_rerun or not case.trace.steps:
+        return False
+    builder = system.with_all_properties().builder()
+    is_valid = False
+
+    def run(model: Model, layout: NodeLayout) -> None:
+        nonlocal is_valid
+        try:
+            use(Replica(case, builder, model, layout))
+            is_valid = True
+        finally:
+            for guards in builder.all_guards():
+                is_valid &= not guards.undo_changes()
+        # The build's last checks would repeat some calls, and find the forced ones different.
+        raise Inconclusive
+
+    with suppress(Exception):
+        builder.with_layout(run)
+    return is_valid

@@ -1,0 +1,245 @@
+"""What clues know of the papers' protocols: the event at fault, the right routes and line tags."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+from math import inf
+from pathlib import PurePath
+from types import FrameType
+from typing import Any
+
+from roamcheck.checker.core.clues.investigation import Investigation, Subject
+from roamcheck.checker.core.clues.recording import Recorder, Statement, StepRecord
+from roamcheck.checker.core.clues.values import Path, contains
+from roamcheck.checker.core.traces.fates import DELIVERED
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.verdicts.ending import Clue
+from roamcheck.checker.papers.config import ScenarioConfig
+from roamcheck.checker.papers.coverage.instrumentation import SHORT_NAMES
+from roamcheck.checker.papers.coverage.line_tags import cited_lines, describe
+from roamcheck.model.interface import step_input
+from roamcheck.model.papers.overlay import Overlay
+from roamcheck.spec.messages import KINDS, BrokerId, SubscriberId, unwrapped
+from roamcheck.spec.properties import PROPERTIES
+from roamcheck.spec.state import Broker
+
+LOSS_PROPERTIES = ("delivered", "eventual-delivery")
+ROUTE_PROPERTIES = ("routing-converged", "no-routing-loop", "no-stranded-event", *LOSS_PROPERTIES)
+# The field of the broker that a violation names.
+FIELDS = {
+    **dict.fromkeys(("routing-converged", "one-next-hop", "same-matching"), ".routing"),
+    **dict.fromkeys(("hop-count-exact", "timestamp-bound"), ".timestamps"),
+    "no-stranded-event": ".queues",
+}
+
+
+def violation_subject(trace: Trace) -> str:
+    """Return the event that the violation concerns, or the subscriber if it concerns routes."""
+    values = dict(trace.violation.values) if trace.violation else {}
+    if trace.loop_start is not None:
+        # The trace ends in a cycle: use the event, if any, of the first message consumed in it.
+        cycle = (step.message for step in trace.steps[trace.loop_start :])
+        return next((str(getattr(m, "event", "")) for m in cycle if m is not None), "")
+    # A violation of publisher order concerns the event that was received last.
+    if "published" in values:
+        return values["received"].split(", ")[-1]
+    return values.get("event") or values.get("subscriber", "")
+
+
+class ScenarioInvestigation(Investigation):
+    def __init__(self, trace: Trace, config: ScenarioConfig) -> None:
+        super().__init__(trace)
+        self.config = config
+        self.values = dict(trace.violation.values) if trace.violation else {}
+        self.modules: dict[str, str] = {}  # the short name of each algorithm, by its file
+        subscriber, event = self.values.get("subscriber"), violation_subject(trace)
+        if subscriber and event not in ("", subscriber):
+            self.subject = Subject(subscriber, event, trace.property in LOSS_PROPERTIES)
+
+    # ---- code ------------------------------------------------------------------------------------
+
+    def is_watched(self, frame: FrameType) -> bool:
+        module = SHORT_NAMES.get(str(frame.f_globals.get("__name__")))
+        if module is None:
+            return self.config.variant is not None and super().is_watched(frame)
+        self.modules[frame.f_code.co_filename] = module
+        return True
+
+    @property
+    def can_rerun(self) -> bool:
+        """A mutant runs other statements than its source has."""
+        return getattr(self.trace.system, "mutant", None) is None
+
+    def record_step(self, number: int, node: str) -> StepRecord:
+        """Record the whole step, since nothing memoizes the handlers of a scenario."""
+        record = StepRecord()
+        if number and self.can_rerun:
+            step = self.step(number)
+            recorder = Recorder(record, None, None, self.source_of)
+            recorder.run(lambda: step.step.act(step_input(step.step, step.before)))
+        # The states of the other nodes in this step are no writes to this one.
+        record.values = [pair for pair in record.values if getattr(pair[0], "me", node) == node]
+        return record.confirmed()
+
+    def callers(self, number: int) -> list[str]:
+        arguments = self.step(number).arguments.values()
+        return super().callers(number) or [name for name in arguments if name in self.names][-1:]
+
+    def is_informative(self, test: ast.expr) -> bool:
+        return super().is_informative(test) and "readings." not in ast.unparse(test)
+
+    def place(self, statement: Statement) -> str:
+        module = self.modules.get(statement.file.path)
+        if module is None:
+            return super().place(statement)
+        tree = statement.tree
+        last = getattr(tree, "test", tree).end_lineno or tree.lineno
+        lines = ((module, number) for number in range(tree.lineno, last + 1))
+        printed = describe(cited_lines(lines, self.config.definition.margin))
+        return printed or f"{PurePath(statement.file.path).name}:{tree.lineno}"
+
+    def inaction(self, number: int, node: str) -> list[Statement]:
+        """A variant's own statements say more than those of the algorithms."""
+        own = [s for s in self.record(number, node).statements if s.file.path not in self.modules]
+        return [self.last_test(own) or own[-1]] if own else super().inaction(number, node)
+
+    # ---- events ----------------------------------------------------------------------------------
+
+    def keepers(self) -> Sequence[str]:
+        """A subscriber's state has each event that it is owed, so only brokers count."""
+        return [name for name, node in self.frozen_nodes(0).items() if isinstance(node, Broker)]
+
+    def carries(self, message: Any) -> bool:
+        content = unwrapped(message)
+        protocol = self.config.definition
+        is_receipt = type(content) in protocol.name_events or (
+            type(content) in KINDS and not protocol.carries_event(content)
+        )
+        return not is_receipt and super().carries(content)
+
+    def instant_messages(self, step: TraceStep) -> Iterator[tuple[str | None, str, Any]]:
+        """A client that never replies gets its message as an item that is appended to its slot."""
+        yield from super().instant_messages(step)
+        if step.error is None:
+            context = step_input(step.step, step.before)
+            step.step.act(context)
+            for slot, items in context.sent.items():
+                for item in items:
+                    if type(item) is tuple and item[0] == "receive":
+                        yield item[1], step.model.layout.slots[slot].name, item[2]
+
+    def overlay(self, position: int) -> Overlay:
+        overlay = self.vectors[position][0]
+        assert isinstance(overlay, Overlay)
+        return overlay
+
+    def distance(self, node: str) -> float:
+        end = self.trace.length
+        subscriber = self.frozen_nodes(end)[self.values["subscriber"]]
+        if node == subscriber.me:
+            return -1
+        is_connected = subscriber.attached and node in self.overlay(end).component(
+            subscriber.broker
+        )
+        return (
+            self.overlay(end).distance(BrokerId(node), subscriber.broker) if is_connected else inf
+        )
+
+    # ---- routes ----------------------------------------------------------------------------------
+
+    def known_reads(self) -> Sequence[tuple[str, Path]] | None:
+        name = self.trace.property or ""
+        if name in FIELDS and "broker" in self.values and self.wrong_route is None:
+            return [(self.values["broker"], (FIELDS[name],))]
+        return () if name in PROPERTIES else None
+
+    def hops(self, broker: str, position: int) -> tuple[str, ...]:
+        node = self.frozen_nodes(position)[broker]
+        return Broker.next_hops(node, SubscriberId(self.values["subscriber"]))
+
+    def right_hop(self, broker: str, position: int) -> str | None:
+        """Return a broker's next hop to the subscriber by the tree; None if there is no way."""
+        subscriber = self.frozen_nodes(position)[self.values["subscriber"]]
+        overlay = self.overlay(position)
+        if not subscriber.attached or broker not in overlay.component(subscriber.broker):
+            return None
+        if not subscriber.wants:
+            return None
+        if broker == subscriber.broker:
+            return str(subscriber.me)
+        return overlay.towards(BrokerId(broker), subscriber.broker)
+
+    def is_wrong(self, broker: str, position: int) -> bool:
+        right = self.right_hop(broker, position)
+        return right is not None and self.hops(broker, position) != (right,)
+
+    @cached_property
+    def wrong_route(self) -> tuple[str, int, int] | None:
+        """The broker whose route is to blame, with the first and last state in which it is wrong.
+
+        For a lost event, it is the last broker with a wrong route that the event has come to.
+        """
+        end = self.trace.length
+        if self.trace.property not in ROUTE_PROPERTIES or "subscriber" not in self.values:
+            return None
+        brokers = self.keepers()
+        # Simple routing's entries name no subscriber.
+        if not any(self.hops(broker, k) for broker in brokers for k in (0, end)):
+            return None
+        if self.subject is not None:
+            suspects = [*self.arrivals()][::-1]
+        else:
+            named = [self.values["broker"]] if "broker" in self.values else []
+            path = self.values.get("path", "").split(" → ")
+            suspects = [(name, end) for name in (*named, *path) if name in brokers]
+        for broker, last in suspects:
+            if self.is_wrong(broker, last):
+                first = last
+                while first and self.is_wrong(broker, first - 1):
+                    first -= 1
+                return broker, first, last
+        return None
+
+    def arrivals(self) -> Iterator[tuple[str, int]]:
+        """Yield each broker that the event comes to, with the number of steps before that."""
+        arrivals = [
+            (m.ended_at or 0, m.receiver)
+            for m in self.messages
+            if m.fate == DELIVERED and self.carries(m.payload)
+        ]
+        for step in self.trace.steps:
+            receipts = self.instant_messages(step) if step.action == "publish" else ()
+            arrivals += ((step.number, to) for _, to, m in receipts if self.carries(m))
+        brokers = self.keepers()
+        yield from ((name, number - 1) for number, name in sorted(arrivals) if name in brokers)
+
+    def leading_clues(self) -> Iterator[Clue]:
+        """Yield since which step a route has been wrong, and the news that has not corrected it."""
+        if self.wrong_route is None:
+            return
+        broker, first, last = self.wrong_route
+        subscriber = self.values["subscriber"]
+        hops = self.hops(broker, first)
+        found = f"leads to {' and '.join(hops)}" if hops else "is missing"
+        right = self.right_hop(broker, first)
+        should = (
+            f"{subscriber} is at {broker}" if right == subscriber else f"it should lead to {right}"
+        )
+        text = f"from here on, {broker}'s route to {subscriber} is wrong: it {found}, but {should}"
+        if first and hops != self.hops(broker, first - 1):
+            writers = self.record(first, broker).writers((".routing",), self.node(broker, first))
+            yield Clue("route", first, text, self.cite_with_guard(writers))
+            return
+        yield Clue("route", first, text)
+        for m in reversed(self.messages):
+            number = m.ended_at or 0
+            is_news = contains(m.payload, subscriber) and not self.carries(m.payload)
+            is_received = (
+                m.fate == DELIVERED and first < number <= last and m.receiver != subscriber
+            )
+            if is_news and is_received and not self.changes(m.receiver, number):
+                text = f"{m.receiver} receives {self.message_text(m)}, and its state stays the same"
+                yield Clue("fate", number, text, self.cite_inaction(number, m.receiver))
+                return

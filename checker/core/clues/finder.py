@@ -39,9 +39,8 @@ def find_clues(trace: Trace, investigate: Callable[[], Investigation]) -> tuple[
         lost, experiments = rerun_clues(case, reads, known)
         with trace.system.imports():
             ignored = attempt(lambda: ignored_clues(case, reads))
-        best = [*leading, *of_event[:1], *lost]
-        best += [*(() if best else ignored), *causes[:1]]
-        others = [*best[2:], *of_event[1:], *ignored, *causes[1:]]
+        best = [*leading, *of_event[:1], *lost, *causes[:1]]
+        others = [*best[2:], *of_event[1:], *causes[1:], *ignored]
         # Only an experiment can show an omission, so it gets a place, unless its test is cited.
         cited = {(each.step, line) for each in (*best, *others[:2]) for line in each.lines}
         news = [each for each in experiments if (each.step, each.lines[0]) not in cited]

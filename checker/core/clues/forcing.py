@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from types import CodeType, FunctionType
 
-from .source import SourceFile
+from .source import SourceFile, is_dispatch
 
 PLACEHOLDER = "<roamcheck switch>"  # a constant that the switch replaces in the compiled code
 
@@ -29,7 +29,12 @@ SWITCH = Switch()
 def forced_codes(file: SourceFile, test: ast.expr, outcome: bool) -> Iterator[CodeType]:
     """Yield the code of each function around a test, compiled with that outcome."""
     parent = next(n for n in ast.walk(file.tree) if any(c is test for c in ast.iter_child_nodes(n)))
-    choices = ast.Tuple([test, ast.Constant(outcome)], ast.Load())
+    # `kind == "ack" and self.is_waiting` must not become true for another kind of message.
+    is_conjunction = isinstance(test, ast.BoolOp) and isinstance(test.op, ast.And)
+    parts = ast.iter_child_nodes(test) if is_conjunction and outcome else ()
+    kept = [part for part in parts if isinstance(part, ast.expr) and is_dispatch(part)]
+    result = ast.BoolOp(ast.And(), [*kept, ast.Constant(True)]) if kept else ast.Constant(outcome)
+    choices = ast.Tuple([test, result], ast.Load())
     switch = ast.Attribute(ast.Constant(PLACEHOLDER), "is_on", ast.Load())
     forced = ast.fix_missing_locations(
         ast.copy_location(ast.Subscript(choices, switch, ast.Load()), test)

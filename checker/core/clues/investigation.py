@@ -182,12 +182,13 @@ class Investigation:
     def cite_with_guard(self, statements: Sequence[Statement]) -> tuple[Citation, ...]:
         """Return statements of one call, after the test that has let the last of them run.
 
-        If the last statement uses a variable that was taken from the node, that comes first.
+        If the last statement uses a variable that comes from the node or from a function, the
+        statement that has computed its value comes first.
         """
         if not statements:
             return ()
         last = statements[-1]
-        inputs = [s for s in last.inputs if any(operand.path for operand in s.operands)]
+        inputs = [*filter(None, map(source_of_value, last.inputs))]
         guard = self.guard(last)
         before = [*map(self.cite, inputs[-1:]), *(self.cite_test(guard) if guard else ())]
         return (*dict.fromkeys([*before, *map(self.cite, statements)]),)
@@ -198,12 +199,19 @@ class Investigation:
         limits = [each for each in statements if each.has_limit]
         tests = [s for s in statements if any(map(self.is_informative, conditions(s.tree)))]
         # A loop over the neighbours ends with a test too, but one of the state has decided more.
-        of_state = [each for each in tests if any(operand.path for operand in each.operands)]
+        of_state = [each for each in tests if each.reads_node]
         chosen = {*limits[-1:], *(of_state or tests or statements)[-1:]}
         return [each for each in statements if each in chosen]
 
     def cite_inaction(self, number: int, node: str) -> tuple[Citation, ...]:
         return tuple(line for each in self.inaction(number, node) for line in self.cite_test(each))
+
+
+def source_of_value(assignment: Statement) -> Statement | None:
+    """Return the statement that takes an assigned value from the node, or that computes it."""
+    if (result := assignment.result) is None:
+        return assignment if assignment.reads_node else None
+    return next((each for each in (result, *result.inputs) if each.reads_node), result)
 
 
 def equations(operands: Iterable[Operand]) -> str:

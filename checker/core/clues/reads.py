@@ -109,7 +109,7 @@ def property_reads(case: Investigation) -> list[Read]:
             sys.settrace(watch)
             try:  # this calls the function on copies, which no memo or guard stands in front of
                 predicate.explain(
-                    tuple(state[slot] for slot in predicate.reads), lambda *_: 0, False
+                    tuple(state[slot] for slot in predicate.reads), lambda *_: 0, True
                 )
             finally:
                 sys.settrace(previous)

@@ -70,6 +70,10 @@ class Statement:
         return SourceLine(self.file.path, self.tree.lineno)
 
     @property
+    def reads_node(self) -> bool:
+        return any(operand.path for operand in self.operands)
+
+    @property
     def has_limit(self) -> bool:
         return any(operand.is_limit for operand in self.operands)
 

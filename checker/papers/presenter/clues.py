@@ -10,6 +10,7 @@ from pathlib import PurePath
 from types import FrameType
 from typing import Any
 
+from roamcheck.checker.core.clues.fates import End, event_fates
 from roamcheck.checker.core.clues.investigation import Investigation, Subject
 from roamcheck.checker.core.clues.recording import Recorder, Statement, StepRecord
 from roamcheck.checker.core.clues.values import Path, contains
@@ -21,7 +22,7 @@ from roamcheck.checker.papers.coverage.instrumentation import SHORT_NAMES
 from roamcheck.checker.papers.coverage.line_tags import cited_lines, describe
 from roamcheck.model.interface import step_input
 from roamcheck.model.papers.overlay import Overlay
-from roamcheck.spec.messages import KINDS, BrokerId, SubscriberId, unwrapped
+from roamcheck.spec.messages import KINDS, LOST, BrokerId, SubscriberId, unwrapped
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.state import Broker
 
@@ -189,6 +190,9 @@ class ScenarioInvestigation(Investigation):
         if not any(self.hops(broker, k) for broker in brokers for k in (0, end)):
             return None
         if self.subject is not None:
+            # After a move, routes are wrong for a while. No route makes a broker drop its queue.
+            if any(fate.end in (End.EVICTED, End.REFUSED) for fate in event_fates(self)):
+                return None
             suspects = [*self.arrivals()][::-1]
         else:
             named = [self.values["broker"]] if "broker" in self.values else []
@@ -222,7 +226,7 @@ class ScenarioInvestigation(Investigation):
         broker, first, last = self.wrong_route
         subscriber = self.values["subscriber"]
         hops = self.hops(broker, first)
-        found = f"leads to {' and '.join(hops)}" if hops else "is missing"
+        found = f"leads to {' and '.join(hops)}" if hops and hops != (LOST,) else "leads nowhere"
         right = self.right_hop(broker, first)
         should = (
             f"{subscriber} is at {broker}" if right == subscriber else f"it should lead to {right}"

@@ -1,0 +1,227 @@
+"""Each kind of clue names the right step and line."""
+
+import json
+import re
+from collections import deque
+from dataclasses import dataclass, replace
+
+import pytest
+
+import roamcheck
+from roamcheck import Inject, LinkDown, Network, Node, pubsub
+from roamcheck.app.pages.export import view_of
+from roamcheck.app.pages.page import detail_markup
+from roamcheck.checker.core.clues import finder
+
+pytestmark = pytest.mark.in_ci
+
+
+def clues_of(model, **options):
+    [trace, *_] = (t for t in roamcheck.check(model, **options).traces.values() if not t.is_witness)
+    return trace.clues
+
+
+def of_kind(clues, kind):
+    return [clue for clue in clues if clue.kind == kind]
+
+
+def sources(clue):
+    return [line.source for line in clue.lines]
+
+
+class Gateway(Node):
+    def receive(self, sender, order):
+        self.send("lift", order)
+
+
+class Forklift(Node):
+    def __init__(self):
+        self.orders = []
+        self.pings = 0
+
+    def receive(self, sender, order):
+        if order == "ping":
+            self.pings += 1
+        else:
+            self.orders.append(order)
+
+
+def arrives(lift):
+    return lift.orders == ["pick"]
+
+
+def fleet(*moves, **options):
+    nodes = {"gateway": Gateway(), "lift": Forklift()}
+    return Network(nodes, [("gateway", "lift")], [[*moves]], eventually_always=[arrives], **options)
+
+
+@pytest.mark.parametrize(
+    ("network", "words"),
+    [
+        (fleet(LinkDown("gateway", "lift"), Inject("gateway", "pick")), "that link is down"),
+        (fleet(Inject("gateway", "pick"), LinkDown("lift", "gateway")), "dropped with the link"),
+        (fleet(Inject("gateway", "pick"), losses=1), "is lost"),
+    ],
+)
+def test_a_lost_message_has_its_fate_and_the_line_that_sent_it(network, words):
+    [fate] = of_kind(clues_of(network), "fate")
+    assert "pick" in fate.text
+    assert words in fate.text
+    assert sources(fate) == ['self.send("lift", order)']
+
+
+def test_a_lost_message_without_bearing_is_no_clue():
+    network = fleet(LinkDown("gateway", "lift"), Inject("gateway", "ping"))
+    [trace] = roamcheck.check(network).traces.values()
+    assert "ping is sent but dropped" in str(trace)
+    assert of_kind(trace.clues, "fate") == []
+
+
+class Leases(Node):
+    limit = 3
+
+    def __init__(self):
+        self.ages = {"a": 0, "b": 0, "c": 0}
+
+    def receive(self, sender, host):
+        if self.ages[host] < self.limit:
+            self.ages[host] -= 7
+
+
+def is_sane(server):
+    return all(age >= 0 for age in server.ages.values())
+
+
+def leases():
+    return Network({"server": Leases()}, moves=[Inject("server", "b")], always=[is_sane])
+
+
+def test_the_last_write_has_its_key_both_values_and_its_test():
+    [write] = of_kind(clues_of(leases()), "write")
+    assert (write.step, write.text) == (1, "server.ages['b'] changes from 0 to -7")
+    assert sources(write) == ["if self.ages[host] < self.limit:", "self.ages[host] -= 7"]
+    assert write.lines[0].remark == "is true, with self.ages[host] = 0, self.limit = 3"
+
+
+@dataclass(frozen=True)
+class Account:
+    balance: int = 1
+
+    def receive(self, sender, amount):
+        if amount > 0:
+            return replace(self, balance=self.balance - amount), []
+        return self, []
+
+
+def test_a_frozen_node_has_the_line_that_made_its_new_value():
+    def is_covered(bank):
+        return bank.balance >= 0
+
+    network = Network({"bank": Account()}, moves=[Inject("bank", 2)], always=[is_covered])
+    [write] = of_kind(clues_of(network), "write")
+    assert write.text == "bank.balance changes from 1 to -1"
+    assert sources(write)[-1].startswith("return replace(self, balance=")
+
+
+class Watched(Node):
+    """Counts how often its property is evaluated, which a second evaluation would change."""
+
+    def __init__(self):
+        self.reads = 0
+        self.is_open = False
+
+    @property
+    def level(self):
+        self.reads += 1
+        return self.reads
+
+    def receive(self, sender, message):
+        if self.level == 1:
+            self.is_open = True
+
+
+def test_an_operand_is_observed_and_not_evaluated_again():
+    def is_shut(door):
+        return not door.is_open
+
+    network = Network({"door": Watched()}, moves=[Inject("door", 0)], always=[is_shut])
+    write, *_ = clues_of(network)
+    assert write.lines[0].remark == "is true, with self.level = 1"
+
+
+class Sessions(Node):
+    def __init__(self):
+        self.sessions = {"a": 1}
+
+    def receive(self, sender, message):
+        if message == "end":
+            del self.sessions["a"]
+        else:
+            self.sessions["a"] += 1
+
+
+def test_an_exception_has_the_write_that_prepared_it():
+    moves = [[Inject("hub", "end"), Inject("hub", "use")]]
+    [write] = of_kind(clues_of(Network({"hub": Sessions()}, moves=moves)), "write")
+    assert (write.step, sources(write)) == (1, ['del self.sessions["a"]'])
+
+
+class Reader(pubsub.Subscriber):
+    def on_message(self, event):
+        self.deliver(event)
+
+
+class Spool(pubsub.Broker):
+    """Its text is far longer than a trace shows, and has the events only at its end."""
+
+    def start(self):
+        self.banner = "x" * 1_000
+        self.spool = deque(maxlen=1)
+
+    def on_publish(self, event):
+        self.spool.append(event)
+        self.on_link_up(None)
+
+    def returned(self, other, event):
+        self.on_publish(event)
+
+    def on_link_up(self, other):
+        while self.spool and "s1" in self.clients:
+            self.send("s1", self.spool.popleft())
+
+
+def test_an_evicted_event_is_found_by_value_with_the_limit():
+    model = pubsub.model(Spool, Reader, brokers=1, topics="a", promises=["no_loss"])
+    trace = roamcheck.check(model)["no_loss"].trace
+    fate, *_ = trace.clues
+    assert re.fullmatch(r"\w+ drops the event from `spool`, without sending it", fate.text)
+    assert any("self.spool.maxlen = 1" in line.remark for line in fate.lines)
+    assert f"In step {fate.step}, {fate.text}." in " ".join(str(trace).split())
+
+
+def test_a_lost_event_of_the_papers_says_since_when_the_route_is_wrong():
+    result = roamcheck.check("client-then-broker", properties=["delivered"])
+    trace = result["delivered"].trace
+    route, fate, *_ = trace.clues
+    assert (route.kind, route.step) == ("route", 10)
+    assert route.lines[-1].place == "TR19 Alg. 7 l.52"
+    assert (fate.kind, fate.step) == ("fate", 15)
+    assert re.search(r"(?m)^◆ 10 ", trace.text())
+    assert view_of(trace).marked_row == 10
+
+
+def test_the_block_the_page_and_json_have_the_same_clues():
+    result = roamcheck.check(leases())
+    [trace] = result.traces.values()
+    with pytest.raises(AssertionError) as failure:
+        result.assert_holds()
+    [write, *_] = json.loads(json.dumps(result.to_json()))["clues"]
+    assert write["text"] == trace.clues[0].text
+    assert write["text"] in str(failure.value).partition("FAILED")[2]
+    assert "if self.ages[host] &lt; self.limit:" in detail_markup(view_of(trace))
+
+
+def test_a_clue_that_cannot_be_computed_costs_no_counterexample(monkeypatch):
+    monkeypatch.setattr(finder, "property_reads", lambda case: 1 / 0)
+    monkeypatch.setattr(finder, "with_replica", lambda *_: 1 / 0)
+    assert "FAILED" in repr(roamcheck.check(leases()))

@@ -20,11 +20,11 @@ from roamcheck.app.options import (
 )
 from roamcheck.app.restart import restart_for_trace
 from roamcheck.checker import recordings
-from roamcheck.checker.core.loading.breakpoints import SkippedBreakpoints, skipping_breakpoints
 from roamcheck.checker.core.networks.recordings import system_for_network_trace
 from roamcheck.checker.core.presenter import export
 from roamcheck.checker.core.results.schedule import CAVEAT, ScheduleResult, Status, replay_schedule
 from roamcheck.checker.core.storage.files import FileError, read_text
+from roamcheck.checker.core.support.breakpoints import SkippedBreakpoints, skipping_breakpoints
 from roamcheck.checker.core.support.output import HandlerOutput
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.stored import network_reader
@@ -299,7 +299,7 @@ def print_trace(trace: Trace, step: int | None, form: str, path: Path) -> None:
     elif form in EXPORTERS:
         text = EXPORTERS[form](trace)
     else:
-        subject = f"property {trace.property}" if trace.property else "an execution"
+        subject = f"property {trace.shown_name}" if trace.property else "an execution"
         summary = f"{subject}, {trace.length} steps, recorded by {trace.engine}"
         heading = map(display_heading, trace.system.heading())
         report.paragraphs([*heading, f"{summary}; every step has been replayed"])

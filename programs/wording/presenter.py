@@ -25,8 +25,8 @@ from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.traces.connection_events import End
 from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.printing import UNFOLDING, Fold
-from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep, note_lines
+from roamcheck.checker.core.traces.printing import UNFOLDING, Fold, note_lines
+from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep
 from roamcheck.checker.core.verdicts.deviation import DeviationText
 from roamcheck.checker.core.verdicts.failures import INDENT, Cause
 from roamcheck.checker.core.wording.changes import NodeWording, SlotChange, SourceLine

@@ -80,8 +80,8 @@ def test_a_reordering_within_a_move_names_both_events():
 @pytest.mark.parametrize("latency", [None, (0.1, 0.2)])
 def test_a_loss_says_who_still_has_the_event(latency):
     trace = trace_of(pubsub.model(Local, Hoarder, latency=latency), "no_loss", brokers=1, moves=0)
-    assert "s1 never gets event e1:a@b1. Its last copy, from b1 to s1, arrived" in words(trace)
-    assert "still in the state of s1" in words(trace)
+    assert "s1 never gets event e1:a@b1." in words(trace)
+    assert "s1 puts the event in `kept`, where it still is at the end" in words(trace)
     assert view_of(trace).missing_event == ("s1", "e1:a@b1")
 
 

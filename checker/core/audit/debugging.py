@@ -20,9 +20,9 @@ from types import FrameType
 from typing import IO, Any, NamedTuple
 
 from roamcheck.checker.core.live.executor import Unrepeatable
-from roamcheck.checker.core.loading.breakpoints import SkippedBreakpoints, debugger_name
 from roamcheck.checker.core.loading.watchdog import untimed_calls
 from roamcheck.checker.core.results.rebuilt import path_in
+from roamcheck.checker.core.support.breakpoints import SkippedBreakpoints, debugger_name
 from roamcheck.checker.core.support.output import HandlerOutput, output_shown
 from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.system.system import ModelBuilder, System

@@ -33,7 +33,7 @@ from roamcheck.checker.core.traces.widened import ImpossibleTiming
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.checker.core.verdicts.verdict import LIVENESS_KINDS
-from roamcheck.checker.core.wording.display import LATENESS
+from roamcheck.checker.core.wording.display import LATENESS, display_name
 from roamcheck.model.interface import Disabled, Model, PropertyKind, State, Step, fire
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.values.identity import identity
@@ -502,7 +502,7 @@ class ScheduleSearch:
             where = f"after {count_steps(trace.length)}"
         if trace.is_witness:
             return self.result(Status.REPLAYS, f"{trace.property} is still reached {where}", trace)
-        return self.result(Status.REMAINS, f"{trace.property} is still violated {where}", trace)
+        return self.result(Status.REMAINS, f"{trace.shown_name} is still violated {where}", trace)
 
     def gone(self, trace: Trace) -> ScheduleResult:
         name = self.header.property
@@ -516,7 +516,7 @@ class ScheduleSearch:
             details.append(f"There is still a cycle, but {self.unfairness}.")
         elif self.loop is not None:
             details.append("The cycle cannot repeat forever, or no longer violates the property.")
-        text = f"{name} is not violated by any outcome of these {steps}"
+        text = f"{display_name(name, trace.system)} is not violated by any outcome of these {steps}"
         return self.result(Status.GONE, text, trace, *details)
 
     def impossible(self, last: Point, trace: Trace) -> ScheduleResult:

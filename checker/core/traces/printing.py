@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from textwrap import wrap
 from typing import NamedTuple
 
 from roamcheck.checker.core.support.text import wrap_words
@@ -17,6 +18,17 @@ UNFOLDING = "roamcheck replay --to steps shows each step in full"
 
 def rows(lines: Iterable[str]) -> int:
     return sum(len(wrap_words(line, 80, INDENT)) for line in lines)
+
+
+def note_lines(note: str) -> list[str]:
+    return wrap(
+        f"note: {note}",
+        width=80,
+        initial_indent="   ",
+        subsequent_indent=INDENT,
+        break_long_words=False,
+        break_on_hyphens=False,
+    )
 
 
 def for_nodes(names: Sequence[str]) -> str:

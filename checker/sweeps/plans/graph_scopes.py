@@ -22,6 +22,7 @@ from roamcheck.checker.scopes.networks.system import (
     load_graph_scopes,
 )
 from roamcheck.checker.sweeps.jobs import Job, JobList, signature
+from roamcheck.checker.sweeps.names import name_inputs
 from roamcheck.checker.sweeps.schema import JobRow
 from roamcheck.checker.sweeps.stores.store import SCOPES
 
@@ -72,6 +73,7 @@ def plan_graph_scopes(
     libraries = {name: digest for system in systems for name, digest in system.libraries.items()}
     inputs = {
         **source_inputs(systems[0], shipped, libraries),
+        **name_inputs(systems),
         "nodes": [scopes[0].nodes, scopes[-1].nodes],
         "scopes": [scope.label() for scope in scopes],
         "max_states": max_states,

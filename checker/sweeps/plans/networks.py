@@ -25,6 +25,7 @@ from roamcheck.checker.distributed_search.shipping import ShippedTarget, ship
 from roamcheck.checker.explorer.sampling.live_runs import sampling_of
 from roamcheck.checker.loader import Target
 from roamcheck.checker.sweeps.jobs import Job, JobList, signature
+from roamcheck.checker.sweeps.names import name_inputs
 from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.model.rubric import Rubric
 from roamcheck.nodes.errors import ModelError, RoamcheckError
@@ -158,6 +159,7 @@ def plan_network(
     limits.validate()
     titles = titles_of(targets)
     models = []
+    systems = []
     inputs = []
     notes = []
     libraries: dict[str, str] = {}
@@ -168,6 +170,7 @@ def plan_network(
             system = load_sample(shipped, points, worlds[0] if worlds else None).select(properties)
             own_inputs, own_libraries = model_inputs(system, shipped, worlds)
         models.append(SweptModel(shipped, system.name, system.file or system.name, title))
+        systems.append(system)
         inputs.append(own_inputs)
         if isinstance(system, NetworkSystem):
             notes += unchecked_lines(system.file, system.unchecked_networks)
@@ -175,6 +178,7 @@ def plan_network(
         late_start_note = late_start_note or sampling_of(system.runtime).late_start_note
     asked = {
         **joint_inputs(titles, inputs),
+        **name_inputs(systems),
         "--max-states": limits.max_states,
         "--strategy": limits.strategy,
         "--examples": limits.examples,

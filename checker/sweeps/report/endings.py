@@ -10,6 +10,7 @@ from roamcheck.checker.core.support.facts import Fact
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.verdicts.ending import Ending, Word
 from roamcheck.checker.core.wording.display import display_heading
+from roamcheck.checker.sweeps.names import shown_name
 from roamcheck.checker.sweeps.plans.assumptions import in_words
 from roamcheck.checker.sweeps.plans.sweep import NETWORK, PROBABILITY, SCENARIOS
 from roamcheck.checker.sweeps.stores.store import DEVIATIONS, SCOPES
@@ -84,7 +85,7 @@ def checks_ending(verdict: SweepVerdict) -> Ending:
 def required_failures(verdict: SweepVerdict) -> list[Failure]:
     """Return what has failed the sweep: the shortest trace first, and goals last."""
     failures = (
-        each
+        each._replace(name=shown_name(each.name, verdict.asked))
         for each in verdict.failures
         if verdict.kind != SCENARIOS or is_required(verdict.asked, each.name)
     )

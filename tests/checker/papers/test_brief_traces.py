@@ -44,7 +44,7 @@ def test_the_text_has_every_step_its_algorithm_and_the_pages_critical_step(path)
         assert f"{trace.outcome}: {trace.violation_line}" in parts[-1]
         assert str(trace).endswith("\n".join(trace.conclusion()))
     for number in re.findall(r"(?m)^◆ *(\d+)", text):
-        assert int(number) == view_of(trace).point_of_no_return
+        assert int(number) == view_of(trace).marked_row
 
 
 def test_a_lost_event_shows_routes_and_leaves_timestamps_to_verbose(monkeypatch):
@@ -53,7 +53,7 @@ def test_a_lost_event_shows_routes_and_leaves_timestamps_to_verbose(monkeypatch)
     text = trace.text()
     assert rows(text.splitlines()) <= 28
     assert "b2's route to s1: b1 → b3" in text
-    assert "\n◆ 13  " in text
+    assert "\n◆ 10  " in text
     assert "T(s1)" not in text
     assert "T(s1) (1, 3) → (2, 3)" in trace.text(is_verbose=True)
     assert trace.places() == []
@@ -69,7 +69,7 @@ def test_places_name_a_variants_functions_and_its_own_property(tmp_path, capsys)
     trace = check(load("broker-migration", protocol=str(path)))["routing-converged"].trace
     capsys.readouterr()
     (place,) = trace.places()
-    assert re.fullmatch(r"mine\.py:5–6 \(is_closer\), steps? \d.*", place)
+    assert re.fullmatch(r"mine\.py:5–6, step \d+", place)
     assert "mine.py:5–6, Alg. 6" in trace.text()
     assert capsys.readouterr() == ("", "")
     trace = check(load("client-then-broker", protocol=str(path)))["stays_near"].trace

@@ -41,7 +41,7 @@ def test_the_story_comes_before_the_steps(lost_event):
     assert " ".join(before_steps.split()) == (
         "Subscriber s1 moves from b3 to b1 (steps 1–3). Broker b3 migrates from b1 to b2 (step 7)."
         " Publisher p3 publishes e1 at b3 (step 13). Event e1 never reaches subscriber s1."
-        " Last seen in PUB(e1) from b3 to b2: b2 received it in step 15 and did not forward it."
+        " In step 15, b2 gets the event from b3, and neither queues it nor sends it on."
     )
 
 
@@ -56,7 +56,7 @@ def test_an_overflow_is_blamed_on_the_step_that_drops_the_event():
     result = hunt(protocol=bounded, brokers=1, subscribers=1, kinds="client-move", first=True)
     trace = result["delivered"].trace
     (number,) = re.findall(
-        r"In step (\d+), it left b1's queue for s1", " ".join(str(trace).split())
+        r"In step (\d+), b1 drops the event from `queues`", " ".join(str(trace).split())
     )
     event = dict(trace.violation.values)["event"]
     around = trace.vectors[int(number) - 1 : int(number) + 1]
@@ -106,7 +106,7 @@ def test_a_copy_for_another_subscriber_is_not_where_the_event_was_lost():
     subscriber = dict(trace.violation.values)["subscriber"]
     (other,) = {"s1", "s2"} - {subscriber}
     assert other not in story(trace)[-1]
-    assert "the radio lost it" in story(trace)[-1]
+    assert story(trace)[-1].endswith(" is lost.")
 
 
 def test_every_stored_counterexample_has_a_story_without_gaps():

@@ -2,16 +2,24 @@
 
 import pytest
 
-from roamcheck import Inject, Network, Node, check
+from roamcheck import Inject, Network, Node, Trace, check
+from roamcheck.checker.core.support.breakpoints import NOTED
 from roamcheck.examples.classes import phone
 
 pytestmark = pytest.mark.integration
+
+
+@pytest.fixture
+def without_clues(monkeypatch):
+    """The mark is on the critical step only if there is no clue."""
+    monkeypatch.setattr(Trace, "clues", ())
 
 
 def marks(text):
     return [line for line in text.splitlines() if line.startswith("◆")]
 
 
+@pytest.mark.usefixtures("without_clues")
 def test_a_small_models_trace_only_gains_the_mark():
     trace = check(phone.call())["rings_once"].trace
     assert marks(trace.text()) == ["◆  2  phone leaves north and joins south"]
@@ -20,6 +28,7 @@ def test_a_small_models_trace_only_gains_the_mark():
     assert trace.places() == [f"phone.py:{phone.rings_once.__code__.co_firstlineno} (rings_once)"]
 
 
+@pytest.mark.usefixtures("without_clues")
 def test_nothing_is_marked_beyond_the_budget(monkeypatch):
     trace = check(phone.call())["rings_once"].trace
     monkeypatch.setattr("roamcheck.checker.core.traces.trace.LOOKAHEAD_STEPS", 0)
@@ -42,6 +51,7 @@ def solvent(a):
     return not a.is_broke
 
 
+@pytest.mark.usefixtures("without_clues")
 def test_a_choice_that_can_be_put_off_forever_is_not_unavoidable():
     network = Network({"a": Gambler()}, [], [Inject("a", "go")], always=[solvent])
     assert marks(check(network)["solvent"].trace.text()) == ["◆  2  a: timer bet fires"]
@@ -78,13 +88,19 @@ class Detour(Node):
 
 
 @pytest.mark.parametrize("act", ["print", "break", "write", "exit", "raise"])
-def test_what_handlers_do_off_the_trace_has_no_effect(act, tmp_path, capsys, caplog):
+@pytest.mark.parametrize("has_clues", [False, True])
+def test_what_handlers_do_off_the_trace_has_no_effect(
+    act, has_clues, tmp_path, capsys, caplog, request
+):
+    if not has_clues:
+        request.getfixturevalue("without_clues")
+    NOTED.clear()  # each breakpoint is noted once
     path = tmp_path / "written"
     network = Network({"a": Detour(act, str(path))}, [], [Inject("a", "go")], always=[solvent])
     trace = check(network, first=True)["solvent"].trace
     with trace.system.imports():  # as a caller may
         text = trace.text()
-    assert bool(marks(text)) == (act in ("print", "break"))
+    assert bool(marks(text)) == (has_clues or act in ("print", "break"))
     assert (*capsys.readouterr(), caplog.text) == ("", "", "")
     assert not path.exists()
 

@@ -50,8 +50,9 @@ def debugger_name() -> str:
 def skipping_breakpoints() -> Iterator[None]:
     """Skip them, and say so unless they are `expected`."""
     original = sys.breakpointhook
+    is_skipping = isinstance(original, SkippedBreakpoints) and COLLECTOR.value in (None, original)
     # Nodes that are deployed run each handler once.
-    if isinstance(original, SkippedBreakpoints) or THIS_THREAD.is_live or debugger_name() == "0":
+    if is_skipping or THIS_THREAD.is_live or debugger_name() == "0":
         yield
         return
     sys.breakpointhook = skipped = COLLECTOR.value or SkippedBreakpoints()

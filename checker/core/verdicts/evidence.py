@@ -1,0 +1,21 @@
+"""The failed assertion that carries its counterexamples."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from .ending import Counterexample
+
+
+class Evidence(tuple[Any, ...]):
+    """The traces of an error. They cannot be pickled, but the error must stay picklable."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return tuple, ()
+
+
+def assertion_error(message: str, *traces: Counterexample) -> AssertionError:
+    """Return an error with `traces`, which the pytest plugin saves if it fails a test."""
+    error = AssertionError(message)
+    error.roamcheck_traces = Evidence(traces)  # type: ignore[attr-defined]
+    return error

@@ -1,0 +1,51 @@
+"""Show `terminates` in a sweep's text and pages, although its rows store an older name.
+
+A report does not load the model, and a user's own property may have that older name. So the
+manifest records which stored name stands for `terminates`. JSON and files keep the stored names.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from typing import Any, TypeVar, cast
+
+from roamcheck.checker.core.wording.display import HasStoredNames
+from roamcheck.model.network import TERMINATES
+from roamcheck.nodes.errors import ModelError
+
+T = TypeVar("T")
+STORED_NAME = "stored name of terminates"  # a key of the manifest's "asked"
+# The keys whose values are names of properties, or have such names as their own keys.
+NAME_KEYS = ("property", "properties", "conjunct", "judged_runs", "verdicts")
+
+
+def name_inputs(systems: Iterable[HasStoredNames]) -> dict[str, str]:
+    """Return the entry of the manifest, if the models agree on a stored name."""
+    with suppress(ModelError):  # the model's job reports it
+        names = {system.stored_name(TERMINATES) for system in systems}
+        if len(names) == 1 and TERMINATES not in names:
+            return {STORED_NAME: names.pop()}
+    return {}
+
+
+def shown_name(name: str, asked: Mapping[str, Any]) -> str:
+    return TERMINATES if name == asked.get(STORED_NAME) else name
+
+
+def with_shown_names(record: T, asked: Mapping[str, Any]) -> T:
+    """Return a summary or a result with its properties renamed. The original stays as it is."""
+
+    def renamed(value: Any, has_names: bool) -> Any:
+        if isinstance(value, list):
+            return [renamed(each, has_names) for each in value]
+        if not isinstance(value, dict):
+            return shown_name(value, asked) if has_names and isinstance(value, str) else value
+        row = {renamed(k, has_names): renamed(each, k in NAME_KEYS) for k, each in value.items()}
+        if (stored := value.get("property")) == asked[STORED_NAME]:
+            row["stored_property"] = stored  # which the name of its trace file has
+            if row.get("text"):  # a hunt's cause
+                row["text"] = row["text"].replace(stored, TERMINATES, 1)
+        return type(value)(row)
+
+    return cast(T, renamed(record, False)) if STORED_NAME in asked else record

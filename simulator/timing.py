@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass, replace
 from random import Random
 
+from roamcheck.model.percentages import as_rate
 from roamcheck.nodes.errors import UsageError
 
 Span = tuple[float, float]  # (low, high) in seconds
@@ -25,7 +26,7 @@ class Timing:
             network's `latency`, or else (0.005, 0.05).
         notice: The time until a node detects that a link is down, as `--finds-out` sets it.
         moves: A move happens within this time after it becomes possible.
-        loss: The probability of losing a message, where the model allows losses.
+        loss: The probability of losing a message, as 0.2 or "20%", where the model allows losses.
         retry: In a scenario, the time until an acknowledged link retransmits.
         period: In a scenario, the time between heartbeats.
         most: A run is cut off this long after its start or its latest listed move, as `--seconds`
@@ -42,6 +43,7 @@ class Timing:
 
     def __post_init__(self) -> None:
         """Validate each field as a range with 0 <= low <= high. Raises UsageError."""
+        object.__setattr__(self, "loss", as_rate(self.loss, "Timing: loss"))
         for name, value in asdict(self).items():
             if name == "latency" and value is None:
                 continue

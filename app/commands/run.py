@@ -36,7 +36,7 @@ from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.verdict import ExitCode, Holds, Verdict, Violated
 from roamcheck.checker.logs.marker import add_marker, reject_newer_log
 from roamcheck.checker.logs.validation import Conformance, ValidationResult, validate_logs
-from roamcheck.checker.probability.rates import parse_rate
+from roamcheck.model.percentages import parse_rate
 from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.nodes.analysis.origins import is_source_name
 from roamcheck.nodes.errors import HandlerError, ModelError, RoamcheckError

@@ -28,6 +28,7 @@ from roamcheck.checker.core.verdicts.gate import NOT_STRICT, Gate, warnings_json
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.wording.closing import closing_text
 from roamcheck.checker.core.wording.keywords import as_keywords
+from roamcheck.model.percentages import as_rate
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.notices import Notice
 
@@ -72,8 +73,9 @@ class PropertyProbability:
         """Whether `min` and `max` are known to six significant digits."""
         return is_tight(self.min_bounds) and is_tight(self.max_bounds)
 
-    def compare(self, at_most: float) -> ExitCode:
+    def compare(self, at_most: float | str) -> ExitCode:
         """Return whether the greatest probability is within `at_most`, above it, or unknown."""
+        at_most = as_rate(at_most, "at_most")
         if self.max <= at_most:
             return ExitCode.HOLDS
         return ExitCode.VIOLATED if self.max_bounds.lower > at_most else ExitCode.UNDECIDED
@@ -131,7 +133,7 @@ class ProbabilityResult:
     def __iter__(self) -> Iterator[str]:
         return iter(self.properties)
 
-    def exit_code(self, at_most: float = 0) -> ExitCode:
+    def exit_code(self, at_most: float | str = 0) -> ExitCode:
         """Return the command's exit code, if `at_most` is the highest acceptable probability."""
         if self.stats.interrupted:
             return ExitCode.INTERRUPTED
@@ -141,7 +143,7 @@ class ProbabilityResult:
         # Without a required property, the only question is whether a handler raises.
         return [*filter(self.system.is_required, self)] or [NO_EXCEPTION]
 
-    def passes_strict(self, at_most: float = 0) -> bool:
+    def passes_strict(self, at_most: float | str = 0) -> bool:
         """Return whether the exit code is 0, and no warning is one that fails strict mode."""
         return self.exit_code(at_most) is ExitCode.HOLDS and not self.doubts
 
@@ -155,8 +157,9 @@ class ProbabilityResult:
         lines = (line for line in without_lists(self.system.heading()) if line.startswith(ASSUMES))
         return [phrase for line in lines for phrase in line.removeprefix(ASSUMES).split("; ")]
 
-    def to_json(self, at_most: float | None = None) -> dict[str, Any]:
+    def to_json(self, at_most: float | str | None = None) -> dict[str, Any]:
         """Return the object that `--json` prints, with the verdicts for a threshold."""
+        at_most = None if at_most is None else as_rate(at_most, "at_most")
         stats = self.stats
         properties = {
             name: {

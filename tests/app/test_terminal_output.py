@@ -84,7 +84,8 @@ def test_progress_line_is_erased_before_a_note_and_leaves_piped_output_alone(mon
             logging.getLogger("roamcheck").warning("note: two")
             report.say("result")
 
-    monkeypatch.setenv("FORCE_COLOR", "1")
+    monkeypatch.setattr(report, "has_status_line", lambda: True)
+    monkeypatch.setenv("FORCE_COLOR", "1")  # makes rich treat the stream as a terminal
     monkeypatch.setenv("TERM", "xterm")
     monkeypatch.setattr(report, "monotonic", count(0, 5).__next__)
     monkeypatch.setattr(check_command.check, "callback", work)

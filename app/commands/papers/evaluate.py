@@ -30,8 +30,9 @@ from roamcheck.app.sweep_options import (
 from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.verdicts.verdict import ExitCode
-from roamcheck.checker.probability.rates import format_rate, parse_rate
+from roamcheck.checker.probability.rates import format_rate
 from roamcheck.checker.sweeps.plans import grid
+from roamcheck.model.percentages import parse_rate
 from roamcheck.nodes.errors import RoamcheckError, UsageError
 from roamcheck.simulator.radio.parameters import CONFIGURATIONS
 

@@ -85,21 +85,25 @@ def require_writable_file(path: Path) -> None:
 
 
 def write_text(path: Path, text: str) -> None:
+    """Write UTF-8 with `write_bytes`. Line endings stay as they are on Windows, so hashes agree."""
+    write_bytes(path, text.encode(errors="backslashreplace"))
+
+
+def write_bytes(path: Path, content: bytes) -> None:
     """Replace the file atomically; a pipe or device is written directly. Raises FileError."""
     import tempfile
 
     try:
         if path.exists() and not path.is_file() and not path.is_dir():
-            with path.open("w", encoding="utf-8", errors="backslashreplace") as pipe:
-                pipe.write(text)
+            path.write_bytes(content)
             return
         path = path.resolve()
         path.parent.mkdir(parents=True, exist_ok=True)
         mode = stat.S_IMODE(path.stat().st_mode) if path.exists() else 0o666 & ~_umask()
         handle, temporary = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name[:40]}.")
         try:
-            with os.fdopen(handle, "wb") as file:  # the same bytes on Windows, so hashes agree
-                file.write(text.encode(errors="backslashreplace"))
+            with os.fdopen(handle, "wb") as file:
+                file.write(content)
             Path(temporary).chmod(mode)
             Path(temporary).replace(path)
         except BaseException:

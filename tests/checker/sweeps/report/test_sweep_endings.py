@@ -148,7 +148,7 @@ def test_a_spinner_runs_only_while_spark_starts(monkeypatch):
         yield events.append
         events.append(f"end of {name}")
 
-    monkeypatch.setenv("FORCE_COLOR", "1")
+    monkeypatch.setattr(report, "has_status_line", lambda: True)
     monkeypatch.setattr(report, "spinner_line", lambda: logged("spinner"))
     with starting_spark(logged("session"), on_spark=True):
         assert events == ["spinner", "starting Spark", "session", "end of spinner"]

@@ -34,12 +34,16 @@ def replay_command(path: Path, system: TraceSource, purpose: str = "") -> Comman
 def again(*options: str, purpose: str) -> Command:
     """Return the running command with further options. One with a value replaces its former use."""
     words = sys.argv[1:]
-    flag = options[0]
-    if len(options) == 2 and flag != "--accept":  # that one adds up
+    for flag in options[:-1:2]:
+        if flag == "--accept":  # its values add up
+            continue
         words = [word for word in words if not word.startswith(f"{flag}=")]
         if flag in words:
             start = words.index(flag)
             del words[start : start + 2]
+    # The running command has filled the checkpoint's folder, which a new search would refuse.
+    if any(word.partition("=")[0] == "--checkpoint" for word in words) and "--resume" not in words:
+        options += ("--resume",)
     end = words.index("--") if "--" in words else len(words)
     return Command.of(*words[:end], *options, *words[end:], purpose=purpose)
 

@@ -33,7 +33,9 @@ def further_checks(question: Check | Deviations, result: Result) -> Iterator[Com
     variant = result.system.trace_files.required_protocol
     if result.ok and variant:
         words = ["hunt", "--protocol", variant, "--regressions"]
-        words += given_words("readings", "reading", "world", "radio", "losses")
+        words += given_words("readings", "reading", "radio", "losses")
+        if question.world:  # a hunt takes one world, and of both the real one decides
+            words += ["--world", result.system.world]
         yield Command.of(*words, purpose="to try other networks")
     elif result.ok and stats.deviations is not None:
         yield again("--deviations", str(stats.deviations + 1), purpose="to go one level deeper")

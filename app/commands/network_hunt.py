@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from roamcheck.app import report
 from roamcheck.app.results import trace_stem
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.support.output import output_hidden
 from roamcheck.checker.core.support.text import shell_command
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.ending import Command
@@ -14,8 +16,11 @@ from roamcheck.checker.hunts.networks.coverage.graph_use import built_links
 from roamcheck.checker.hunts.networks.findings import GraphFinding
 from roamcheck.checker.hunts.networks.system import GraphSystem
 from roamcheck.checker.questions.samples import GraphHunt
+from roamcheck.nodes.errors import ModelError, UsageError
 
 from .hunt_output import FindingOutput
+
+SMALL_SCOPE = 3  # nodes: the fewest with a relay or a cycle
 
 
 class GraphOutput(FindingOutput[GraphFinding]):
@@ -51,10 +56,39 @@ def wider_hunts(question: GraphHunt, system: GraphSystem) -> list[Command]:
         command += ["--nodes", f"{hunt.nodes[0]}-{hunt.nodes[-1]}"]
     else:
         command += ["--graph", str(question.graph)]
-    for name, value in {**system.params, **system.wider_settings}.items():
-        command += ["--set", f"{name}={value}"]
-    for name, value in hunt.overrides.items():
-        command += [f"--{name}", str(value)]
-    for name in hunt.selected:
-        command += ["--property", system.label(name)]
+    command += hunt_flags(system, system.wider_settings)
     return [Command.of(*command, purpose="to hunt with those bounds")]
+
+
+def small_scope(question: GraphHunt, system: GraphSystem, result: Result) -> list[Command]:
+    """Return the check of every small graph, which finds the rare orders that a sample misses."""
+    from roamcheck.checker.scopes.networks.check import ResultOfGraphScopes
+    from roamcheck.checker.scopes.networks.system import load_graph_scopes
+
+    if question.graph is not None or SMALL_SCOPE not in system.hunt.nodes:
+        return []
+    if isinstance(result, ResultOfGraphScopes):  # the hunt has searched small scopes itself
+        return []
+    try:  # a check refuses some models that a hunt takes, such as programs
+        with output_hidden():
+            keywords = question.load_keywords()
+            load_graph_scopes(
+                question.target, nodes=SMALL_SCOPE, properties=question.selected, **keywords
+            )
+    except (ModelError, UsageError):
+        return []
+    words = ["check", str(question.target), "--nodes", str(SMALL_SCOPE), *hunt_flags(system, {})]
+    words += ["--first", "--seconds", "60"]  # the scope may be infinite
+    return [Command.of(*words, purpose=f"to try every order of steps on {SMALL_SCOPE} nodes")]
+
+
+def hunt_flags(system: GraphSystem, settings: Mapping[str, object]) -> list[str]:
+    """Return the options that ask for the hunt's model and properties, with further parameters."""
+    words = []
+    for name, value in {**system.params, **settings}.items():
+        words += ["--set", f"{name}={value}"]
+    for name, value in system.hunt.overrides.items():
+        words += [f"--{name}", str(value)]
+    for name in system.hunt.selected:
+        words += ["--property", system.label(name)]
+    return words

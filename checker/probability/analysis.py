@@ -138,8 +138,9 @@ class Analysis:
                 skipped=skipped,
                 warnings=warnings,
                 audit=run.audit,
+                needed_losses=needed,
             )
-            for loss, row in zip(self.losses, run.table, strict=True)
+            for loss, row, needed in zip(self.losses, run.table, run.needed_losses, strict=True)
         ]
 
     def skipped(self, model: Model) -> dict[str, str]:
@@ -185,6 +186,7 @@ class AnalysisRun:
         )
         # For each loss, by property. Every entry is sound at all times, for a second Ctrl-C.
         self.table = [dict.fromkeys(self.properties, NOTHING_KNOWN) for _ in analysis.losses]
+        self.needed_losses: list[dict[str, int]] = [{} for _ in analysis.losses]  # by property
         self.estimates: Estimates | None = None
         self.deferrals: list[tuple[Channel, list[int]]] = []  # of the latest `estimates`
         self.task = ""  # what the solver is working on
@@ -295,7 +297,16 @@ class AnalysisRun:
     def solve(self) -> None:
         for index in range(len(self.table)):
             for prop in self.properties.values():
-                self.enter(index, prop)
+                if self.enter(index, prop).max_bounds.lower and not self.analysis.interrupted:
+                    self.count_losses(index, prop)
+
+    def count_losses(self, index: int, prop: Property) -> None:
+        """Record the budget of losses with which `check` finds a violation, if one suffices."""
+        # At a rate of 1, the process would not tell a loss from a delivery.
+        rates = [min(rate, 0.5) for rate in self.search.coins.rates[index]]
+        needed = self.current_estimates().objective(prop, rates).needed_losses
+        if needed is not None:
+            self.needed_losses[index][prop.name] = needed
 
     def is_settled(self) -> bool:
         """Solve what has been explored, as long as its results look final."""

@@ -66,6 +66,30 @@ def sccs(mdp: Mdp) -> tuple[I64, I64]:
     return label, rank[:-1]
 
 
+def fewest_losses(mdp: Mdp, initial: int, goal: Mask) -> int | None:
+    """Return the least number of lost messages on a path to `goal`, or None if there is no path."""
+    degree = mdp.degree
+    is_seen = np.zeros(mdp.states, bool)
+    frontier = np.array([initial])
+    after_loss: list[Integers] = []  # the states that one more loss leads to
+    losses = 0
+    while not goal[frontier].any():
+        is_seen[frontier] = True
+        counts = degree[frontier]
+        starts = mdp.first_choice[frontier] - (np.cumsum(counts) - counts)
+        choices = np.repeat(starts, counts) + np.arange(counts.sum())
+        after_loss.append(mdp.lost[choices])
+        targets = mdp.delivered[choices]
+        if is_seen[targets].all():
+            targets = np.concatenate(after_loss)
+            after_loss = []
+            losses += 1
+        frontier = np.unique(targets[~is_seen[targets]])
+        if not len(frontier):
+            return None
+    return losses
+
+
 def attractor(mdp: Mdp, goal: Mask, *, by_every_choice: bool) -> Mask:
     """Return the states from which some scheduler, or every one, has a chance to reach `goal`."""
     # By state: how many more of its choices must be seen to lead into the attractor.

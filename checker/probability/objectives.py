@@ -20,6 +20,7 @@ from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.nodes.violation import Violation
 
 from .graph import EXCEPTION, OUT_OF_BOUNDS, UNEXPLORED, Components, Process
+from .mdp import fewest_losses
 
 
 @dataclass(frozen=True)
@@ -36,6 +37,11 @@ class Objective:
     def good(self) -> Mask:
         """The states in which a fair scheduler can stay without a violation."""
         return self.find_good()
+
+    @cached_property
+    def needed_losses(self) -> int | None:
+        """The fewest lost messages with which a violation is possible, if it is."""
+        return fewest_losses(self.process.mdp, self.process.initial, self.bad)
 
 
 class Objectives:

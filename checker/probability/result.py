@@ -118,6 +118,7 @@ class ProbabilityResult:
     skipped: Mapping[str, str] = field(default_factory=dict)
     warnings: tuple[Notice, ...] = ()
     audit: Audit | None = None
+    needed_losses: Mapping[str, int] = field(default_factory=dict)  # the fewest for a violation
 
     def __getitem__(self, key: PropertyName) -> PropertyProbability:
         """Return a property's probabilities, given its name or function. Raises UsageError."""

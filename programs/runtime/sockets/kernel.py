@@ -316,6 +316,8 @@ class Kernel(selectors._BaseSelectorImpl):
 
     def _post_to_node(self, node: str, datagram: Segment) -> None:
         effects: Any = CURRENT.value  # a finalizer may send outside any step
+        if effects and datagram.kind != "undeliverable":  # which is the kernel's own reply
+            self.assume("each datagram from {} that arrives is whole and undamaged")
         # A node that has not been heard from might really not have started. Unless some execution
         # shows that case, the verdict says that it was left out.
         if effects and node not in COPIES.hold(effects.node).known_peers:

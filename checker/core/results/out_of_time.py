@@ -9,6 +9,7 @@ from typing import Any, TypeVar
 
 from roamcheck.checker.core.support.time_limit import TimeLimit, TimeLimitReached
 from roamcheck.checker.core.system.system import DESCRIPTION_KEYS, System
+from roamcheck.checker.core.verdicts.findings import NO_FINDINGS, Findings
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.verdict import Holds, Unknown, Unreachable
 
@@ -39,17 +40,38 @@ class NothingDecided(Result):
 
 
 def result_in_time(
-    limit: TimeLimit, system: System, engine: str, search: Callable[[], Result]
+    limit: TimeLimit,
+    system: System,
+    engine: str,
+    search: Callable[[], Result],
+    findings: Findings = NO_FINDINGS,
 ) -> Result:
-    """As `in_time`, with a result even if the search has none. Then nothing is decided."""
+    """As `in_time`, with a result even if the search has none. Then nothing is decided.
+
+    The limit may fall in a rebuild of the model, or soon after the search has begun again. The
+    result then has the counts of the largest search, which the `findings` have kept.
+    """
     began = monotonic()
     try:
-        return in_time(limit, search)
+        result = in_time(limit, search)
     except TimeLimitReached:
         why = f"{limit} was reached before the search had a result"
-        properties = {name: PropertyResult(Unknown(why)) for name in system.selected}
+        names = system.selected or findings.properties
+        properties = {name: PropertyResult(Unknown(why)) for name in names}
         stats = Stats(complete=False, seconds=monotonic() - began)
-        return partial_verdict(NothingDecided(system, engine, properties, stats, doubt=why), limit)
+        result = NothingDecided(system, engine, properties, stats, doubt=why)
+        result = partial_verdict(result, limit)
+    counts = findings.counts
+    if not limit.has_stopped or result.stats.complete or counts.states <= result.stats.states:
+        return result
+    stats = replace(
+        result.stats,
+        states=counts.states,
+        transitions=counts.transitions,
+        depth=counts.depth,
+        quiescent=counts.quiescent,
+    )
+    return replace(result, stats=stats)
 
 
 def in_time(limit: TimeLimit, search: Callable[[], R]) -> R:

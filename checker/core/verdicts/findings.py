@@ -66,6 +66,7 @@ class Findings:
 
     found: list[Finding] = field(default_factory=list)
     counts: Counts = NO_COUNTS  # of the largest search so far
+    properties: tuple[str, ...] = ()  # the names of those that the latest search was to decide
     # When the check began, in CPU seconds.
     began: float = field(default_factory=process_time, compare=False, repr=False)
     # Takes the `is_urgent` of `publish`.

@@ -12,6 +12,8 @@ from functools import cache
 from importlib import metadata
 from typing import Any
 
+from roamcheck.checker.sweeps.seeds import MAX_SEEDS
+
 LOG = logging.getLogger("roamcheck")
 SEEDS = "seeds"  # for each configuration
 HYPOTHESIS = "hypothesis"  # the key, the strategy and the package
@@ -43,3 +45,20 @@ def planned_seeds(manifest: Mapping[str, Any]) -> int | None:
     """Return None for a sweep without the record."""
     seeds = manifest.get(SEEDS)
     return seeds if isinstance(seeds, int) else None
+
+
+def stopped_note(manifest: Mapping[str, Any], runs: int, configurations: int) -> str:
+    """Say how many of the requested runs were made, if `--seconds` has ended a hunt or measurement.
+
+    The time limit lowers the manifest's `seeds`, but `seed_stop` still has the end of the request.
+    """
+    seeds = (manifest.get("planned") or {}).get("seed_stop", 0) - manifest["asked"].get("seed", 0)
+    requested = seeds * configurations
+    if seeds <= (planned_seeds(manifest) or seeds) or runs >= requested:
+        return ""
+    if seeds == MAX_SEEDS:  # the default under `--seconds`, which nobody need have requested
+        return f"the time was up after {runs:,} of at most {requested:,} runs"
+    return (
+        f"the time was up after {runs:,} of the {requested:,} requested runs;"
+        f" resume the sweep for the other {requested - runs:,}"
+    )

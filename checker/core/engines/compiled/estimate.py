@@ -9,13 +9,14 @@ from math import exp, log
 FITTED_LEVELS = 8
 MAX_PROJECTED_LEVELS = 10_000
 MAX_LOG_GROWTH = 50.0  # per level; keeps `exp` from overflowing
-MAX_ESTIMATE = 1e15
+# A nearly flat line projects billions of times the states so far, which says nothing of the model.
+MAX_PROJECTED_FACTOR = 100
 
 
 def estimate_total_states(sizes: Sequence[int]) -> int | None:
     """Extrapolate the total by a least-squares line through the levels' log growth rates.
 
-    Returns None if there are too few levels or the growth is not slowing down.
+    Returns None if there are too few levels, or the growth is slowing down too little.
 
     `sizes` has the number of states in each completed BFS level.
     """
@@ -31,6 +32,7 @@ def estimate_total_states(sizes: Sequence[int]) -> int | None:
     if slope >= 0:
         return None
     total = float(sum(sizes))
+    most = MAX_PROJECTED_FACTOR * total
     size = float(recent[-1])
     rate = mean + slope * (FITTED_LEVELS - middle)  # the line's value at the next level
     for _ in range(MAX_PROJECTED_LEVELS):
@@ -39,6 +41,6 @@ def estimate_total_states(sizes: Sequence[int]) -> int | None:
         if size < 1:
             break
         total += size
-        if total > MAX_ESTIMATE:
+        if total > most:
             return None
     return int(total)

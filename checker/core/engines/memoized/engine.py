@@ -22,6 +22,7 @@ from roamcheck.checker.core.search.reference import PER_STATE_KINDS, StopSearch
 from roamcheck.checker.core.support.collector import gc_disabled
 from roamcheck.checker.core.verdicts.verdict import Exploration, Growth, Progress, StepFailed
 from roamcheck.model.interface import Model, Predicate, Step, fire
+from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.violation import Violation
 
 from .memo_tables import BY_CHANNEL, NEVER_ENABLED, MemoTables, Row, projection
@@ -104,8 +105,12 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         self.current_state = 0  # the last one that the inner loop has begun to expand
 
     def explore(self, observe: Callable[[Progress], None] | None) -> Exploration:
-        with gc_disabled():
-            return super().explore(observe)
+        try:
+            with gc_disabled():
+                return super().explore(observe)
+        except RebuildModel:  # the time may be up before the next search has come as far
+            self.context.findings.record(self.model, {}, self.counts())
+            raise
 
     def run(self, observe: Callable[[Progress], None] | None) -> None:
         """Search to the end. A resumed search first completes the level in which a step raised."""

@@ -95,6 +95,32 @@ def test_a_check_without_time_is_undecided(target, options):
     assert_partial(roamcheck.check(roamcheck.load(target), seconds=AT_ONCE, **options), 3)
 
 
+class Wavering(Counter):
+    def timeout(self, name):
+        super().timeout(name)
+        if self.count == 50:  # the model is rebuilt with a step for each outcome
+            self.count += self.choose(range(40))
+
+
+@pytest.mark.in_ci
+@pytest.mark.parametrize("is_forced", [False, True])
+def test_a_limit_in_a_rebuild_keeps_the_counts_and_the_properties(monkeypatch, is_forced):
+    learn = NetworkBuilder.learn
+
+    def learn_late(builder, reason):
+        learn(builder, reason)
+        run_out_of_time()
+        if is_forced:
+            interrupts.check_time_limit()
+
+    monkeypatch.setattr(NetworkBuilder, "learn", learn_late)
+    network = Network({"a": Wavering()}, always=[not_negative])
+    result = roamcheck.check(network, seconds=600)
+    assert_partial(result, 3)
+    assert result.stats.states >= 50
+    assert "not_negative" in [*result]
+
+
 def test_scopes_stop():
     assert_partial(roamcheck.check(brokers=2, protocol="mft-pubsub-r", seconds=AT_ONCE), 3)
 

@@ -134,6 +134,33 @@ def test_a_timed_hunt_that_is_killed_does_not_pass(tmp_path, time_for, monkeypat
     assert roamcheck("report", tmp_path, "--strict").returncode == 3
 
 
+@pytest.mark.in_ci
+@pytest.mark.parametrize(
+    ("words", "runs", "code", "says"),
+    [
+        ((*HUNT, "--set=most=1,2", "--strict"), 1, 3, "1,999 seeds missing"),
+        ((*HUNT, "--set=most=1,2", "--strict"), 3, 0, "3 of the 2,000 requested runs"),
+        (("--brokers=1", "--loss=0,0.1"), 1, 3, "1,999 runs missing"),
+        (("--brokers=1", "--loss=0,0.1"), 3, 0, "3 of the 2,000 requested runs"),
+    ],
+)
+def test_a_stopped_sweep_counts_the_requested_seeds(tmp_path, time_for, words, runs, code, says):
+    time_for(runs)
+    options = "--seed=7", "--seeds=1000", "--seconds=3000", "--master=none", "--out", tmp_path
+    done = roamcheck("sweep", *words, *options)
+    assert done.returncode == code
+    assert says in done.stdout
+    assert says in roamcheck("report", tmp_path).stdout
+
+
+@pytest.mark.in_ci
+def test_the_time_limit_ends_an_enumeration(tmp_path):
+    words = "--enumerate", "--brokers=3", "--moves=2", "--seconds=0.2", "--master=none"
+    done = roamcheck("sweep", *words, "--out", tmp_path / "d")
+    assert (done.returncode, "nothing was checked" in done.stdout) == (3, True)
+    assert not (tmp_path / "d").exists()
+
+
 def test_failures_are_shrunk_after_the_deadline(tmp_path, time_for):
     time_for(1)
     assert timed(tmp_path, *HUNT, "--set=most=0") == (1, [1])

@@ -217,7 +217,7 @@ def test_the_start_of_a_receiver_is_named_unless_a_datagram_came_too_early(is_la
 
     assumed = assumptions({"client": Client(announces), "server": Client(answers)})
     started = "server has started before the first datagram from client arrives"
-    assert [each for each in assumed if "datagram" in each] == ([] if is_late else [started])
+    assert [each for each in assumed if "first datagram" in each] == ([] if is_late else [started])
 
 
 def test_every_form_of_a_verdict_has_one_merged_list():

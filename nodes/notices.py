@@ -9,6 +9,8 @@ from __future__ import annotations
 from enum import Enum, StrEnum, auto
 from typing import Any, Self
 
+from roamcheck.nodes.quoting import printable
+
 
 class Effect(Enum):
     """What a warning does in strict mode."""
@@ -176,7 +178,9 @@ class Notice(str):
     @property
     def shown(self) -> str:
         """The text with its code, as it is printed. Further lines are details."""
-        first, newline, rest = self.partition("\n")
+        # A line break in the subject, which is the user's name for something, starts no detail.
+        text = self.replace(self.subject, printable(self.subject)) if self.subject else self
+        first, newline, rest = text.partition("\n")
         return f"{first} [{self.code}]{newline}{rest}"
 
     def reworded(self, text: str) -> Self:

@@ -31,6 +31,7 @@ from roamcheck.checker.core.wording.keywords import as_keywords
 from roamcheck.model.percentages import as_rate
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.quoting import printable
 
 from .interval import Interval, format_interval, is_tight
 from .rates import Loss, format_rate, format_rates, rates_by_label
@@ -128,7 +129,8 @@ class ProbabilityResult:
         if name in self.skipped:
             raise UsageError(f"{name} has no probability: {self.skipped[name]}")
         if name not in self.properties:
-            raise UsageError(f"unknown property {name!r}; choose from {', '.join(self.properties)}")
+            choices = printable(", ".join(self.properties))
+            raise UsageError(f"unknown property {name!r}; choose from {choices}")
         return self.properties[name]
 
     def __iter__(self) -> Iterator[str]:

@@ -71,9 +71,9 @@ def test_one_rate_gives_one_result_and_a_list_gives_a_table():
     assert "<svg" in results._repr_html_()
 
 
-@pytest.mark.parametrize("loss", ["0.1", None, [], 2, [0.1, "x"], {1: 0.1}])
+@pytest.mark.parametrize("loss", ["101%", None, [], 2, [0.1, "x"], {1: 0.1}])
 def test_function_refuses_what_is_no_rate(loss):
-    with pytest.raises(UsageError, match="loss: "):
+    with pytest.raises(UsageError, match=r"loss.*: "):
         probability(MODEL, loss=loss)
 
 

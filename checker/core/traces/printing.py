@@ -10,6 +10,7 @@ from roamcheck.checker.core.support.text import wrap_words
 from roamcheck.checker.core.verdicts.failures import (
     INDENT,
 )
+from roamcheck.nodes.quoting import printable
 
 # In rows of 80 columns, whatever the terminal, so that everybody sees the same steps.
 MAX_ROWS = 100  # of a trace that is shown whole
@@ -32,7 +33,7 @@ def note_lines(note: str) -> list[str]:
 
 
 def for_nodes(names: Sequence[str]) -> str:
-    return f" for {' and '.join(names)}" if names else ""
+    return f" for {printable(' and '.join(names))}" if names else ""
 
 
 class Fold(NamedTuple):

@@ -66,7 +66,7 @@ def start_hints(trace: Trace) -> list[str]:
     if is_built_in or any(predicate.record_hops for predicate in prop.predicates):
         return []
     text = (
-        f"{prop.name} is false before anything has happened, and `always` means every state."
+        f"{trace.shown_name} is false before anything has happened, and `always` means every state."
         " If it has only to become true, list it under eventually_always="
     )
     return [Fact("hint", text)]

@@ -9,6 +9,7 @@ from typing import Protocol
 
 from roamcheck.checker.core.support.facts import Fact
 from roamcheck.model.network import TERMINATES
+from roamcheck.nodes.quoting import printable
 from roamcheck.nodes.violation import Violation
 
 LATENESS = "time past the deadline"  # the stored name of a value of a violation
@@ -89,7 +90,7 @@ def display_heading(line: str) -> str:
 
 def display_name(name: str, system: HasStoredNames) -> str:
     """Return what the user calls a property. Files store `terminates=True` under an older name."""
-    return TERMINATES if name == system.stored_name(TERMINATES) else name
+    return TERMINATES if name == system.stored_name(TERMINATES) else printable(name)
 
 
 def display_slot(name: str) -> str:

@@ -10,6 +10,7 @@ from __future__ import annotations
 import csv
 import re
 import unicodedata
+from collections.abc import Sequence
 from typing import NamedTuple
 
 import networkx as nx
@@ -18,11 +19,13 @@ from roamcheck.nodes.quoting import show
 
 from .doubts import NUMBER, doubt_without_header, is_symmetric, list_among_names
 from .headers import begins_with_ends, named_ends
+from .times import with_times
 
 ARROW = r"\s*(?:<?-+>|--|–)\s*|\s+-\s+"
 SEPARATORS = ("\t", ";", ",", "|", ARROW, " ")  # a name or a weight may contain a later one
 # Comments, Excel's hint, and the attributes that networkx writes.
 IGNORED = re.compile(r"""^\s*"?(#|%|//|sep=).*|\s(#|//)(?!\d)[^"]*$|\{('.*)?\}\s*$""")
+ATTRIBUTE = re.compile(r"[{,] ?'([^'\n]+)': ")  # its name, as networkx writes it
 # What may be the rest of a name, as in `Rack #A` or `Rack # 2`. Words after a space are a comment.
 NAME_SUFFIX = r" +(#|//)([^\s\d#/][^\s,;|]*| (\w|\d+)(?= *($|[,;|\t])))"
 WEIGHT = re.compile(r"[-+]?[.,]?\d[\d.,]*(e[-+]?\d+)? ?[a-zµ%/]*|inf|nan|n/?a|null|-|", re.I)
@@ -45,6 +48,7 @@ class Table(NamedTuple):
     links: list[Line]  # each begins with its two ends
     doubt: str | None = None
     advice: str = ADD_HEADER
+    other_titles: Sequence[str] = ()  # of the columns that are skipped
 
 
 def parse_edge_list(text: str) -> tuple[nx.Graph[str], str | None]:
@@ -55,7 +59,7 @@ def parse_edge_list(text: str) -> tuple[nx.Graph[str], str | None]:
     lines = split_lines(text)
     if is_matrix([line.cells for line in lines]):
         raise ValueError("looks like an adjacency matrix; write one link in each line")
-    links, doubt, advice = below_header(lines) or without_header(lines)
+    links, doubt, advice, titles = below_header(lines) or without_header(lines)
     spellings: dict[str, str] = {}
     for line in links:
         for name in ends(line):
@@ -70,10 +74,11 @@ def parse_edge_list(text: str) -> tuple[nx.Graph[str], str | None]:
     if whole_name := name_cut_by_comment(text, links):
         doubt = f"{show(whole_name)} may be one name, but its end was read as a comment"
         advice = "put such names in double quotes, and comments on lines of their own"
-    if doubt is None or not pairs:
-        return nx.Graph(pairs), None
+    if not pairs:
+        return nx.Graph(), None
     first = "–".join(map(show, pairs[0]))
-    return nx.Graph(pairs), f"{doubt}; took {first} as the first link; {advice}"
+    guess = doubt and f"{doubt}; took {first} as the first link; {advice}"
+    return nx.Graph(pairs), with_times(guess, [*titles, *ATTRIBUTE.findall(text)])
 
 
 def name_cut_by_comment(text: str, links: list[Line]) -> str | None:
@@ -178,13 +183,15 @@ def below_header(lines: list[Line]) -> Table | None:
         return Table(without_header(lines).links, "the first line may be a header", advice)
     if is_link:
         return None
+    filled = {k for line in body for k, cell in enumerate(line.cells) if cell} - {*columns}
+    others = [title for k, title in enumerate(header.cells) if k in filled]
     for number, cells in body:
         if any(cell in names or not WEIGHT.fullmatch(cell) for cell in cells[len(header.cells) :]):
             advice = "write one link in each line, and title every column: source,target,weight"
-            return Table(links, f"line {number} has more columns than the header", advice)
+            return Table(links, f"line {number} has more columns than the header", advice, others)
     has_weight = any(map(NUMBER.fullmatch, header.cells))  # so `node1 node2 5` may be a link
     is_clear = named.is_clear and (not has_weight or "source" in map(str.lower, titles))
-    return Table(links) if is_clear else Table(links, UNCLEAR_HEADER, RENAME)
+    return Table(links, None if is_clear else UNCLEAR_HEADER, RENAME, others)
 
 
 def without_header(lines: list[Line]) -> Table:
@@ -213,9 +220,8 @@ def without_header(lines: list[Line]) -> Table:
     if header is None:
         return Table(lines, doubt_without_header([line.cells for line in lines]))
     is_titled = all(len(line.cells) <= len(header.cells) for line in lines)
-    if is_titled and begins_with_ends(header.cells):
-        return Table(lines)
-    return Table(lines, UNCLEAR_HEADER, RENAME)
+    is_clear = is_titled and begins_with_ends(header.cells)
+    return Table(lines, None if is_clear else UNCLEAR_HEADER, RENAME, header.cells[2:])
 
 
 def has_titles_above_numbers(lines: list[Line]) -> bool:

@@ -13,6 +13,8 @@ import networkx as nx
 
 from roamcheck.nodes.quoting import show
 
+from .times import keys_in, with_times
+
 NAME_KEYS = ("id", "node_id", "key", "name")
 EXAMPLE = '{"links": [{"source": "a", "target": "b"}]}'
 
@@ -22,6 +24,9 @@ def parse_node_link(text: str) -> tuple[nx.Graph[str], str | None]:
     try:
         return graph_of(json.loads(text))
     except json.JSONDecodeError as error:
+        if text.startswith(("#", "%", "//", "/*"), error.pos):
+            problem = f"line {error.lineno} has a comment, which JSON does not allow; remove it"
+            raise ValueError(problem) from None
         raise ValueError(f"is not valid JSON: {error}") from None
     except RecursionError:
         raise ValueError(f"is nested too deeply; write JSON such as {EXAMPLE}") from None
@@ -38,7 +43,8 @@ def graph_of(document: Any) -> tuple[nx.Graph[str], str | None]:
     for number, link in enumerate(links, 1):
         if not isinstance(link, dict) or not link.keys() >= {"source", "target"}:
             raise ValueError(f"link {number} lacks a source or a target; write {EXAMPLE}")
-        ends += id_of(link["source"]), id_of(link["target"])
+        # What then remains of the link is its own data, without that of its ends.
+        ends += id_of(link.pop("source")), id_of(link.pop("target"))
 
     listed = {*names}
     linked = [*map(name_of, ends)]
@@ -56,11 +62,12 @@ def graph_of(document: Any) -> tuple[nx.Graph[str], str | None]:
     graph.add_nodes_from(names)
     graph.add_edges_from(zip(linked[::2], linked[1::2], strict=True))
     if not is_guess:
-        return graph, None
-    return graph, (
+        return graph, with_times(None, keys_in(links))
+    doubt = (
         f"a link ends at {show(unlisted[0])}, which is not among the nodes; took"
         f" {show(linked[0])}–{show(linked[1])} as the first link; list each end as an id in `nodes`"
     )
+    return graph, with_times(doubt, keys_in(links))
 
 
 def find_links(document: Any) -> tuple[dict[str, Any], list[Any]]:

@@ -24,9 +24,11 @@ from roamcheck.nodes.quoting import printable, show
 
 from .edge_lists import parse_edge_list
 from .node_link import parse_node_link
+from .times import keys_in, with_times
 
 GML_START = re.compile(r"^\s*graph\s*\[", re.MULTILINE)
-JSON_START = re.compile(r"\s*[\[{]")
+# After comments it takes more than a bracket, since an edge list may have names such as [::1].
+JSON_START = re.compile(r"""\s*[\[{]|(?:\s|(?:[#%]|//).*|/\*(?s:.*?)\*/)++[\[{]\s*["\[{]""")
 # Emoji and Persian need the joiners, and a flag such as Scotland's the tags. After an ASCII
 # character they would only make two names look alike.
 JOINERS = re.compile(r"(?<=[^\0-\x7f])[\u200c\u200d\U000e0020-\U000e007f]")
@@ -44,13 +46,16 @@ OTHER_FORMATS = {
 def read_topology(source: object) -> Topology:
     """Raises UsageError."""
     where = "graph"
+    guess = None
     try:
         if isinstance(source, str | os.PathLike):
             where = printable(os.fspath(source))
             graph, guess = parse(decode(read_bytes(Path(source))))
-            warning = Notice(Code.AMBIGUOUS_GRAPH, f"{where}: {guess}") if guess else None
-            return replace(topology_of(graph), guess=warning)
-        return topology_of(as_networkx(source))
+        else:
+            graph = as_networkx(source)
+        guess = with_times(guess, keys_in([data for *_, data in graph.edges(data=True)]))
+        warning = Notice(Code.AMBIGUOUS_GRAPH, f"{where}: {guess}") if guess else None
+        return replace(topology_of(graph), guess=warning)
     except OSError as error:
         raise UsageError(f"{where}: cannot be read: {error.strerror}") from None
     except (ValueError, csv.Error) as error:
@@ -62,7 +67,11 @@ def as_networkx(source: object) -> nx.Graph[Any]:
         return source
     lists = (list, tuple, set, frozenset, Mapping)
     if isinstance(source, Mapping) and all(isinstance(near, lists) for near in source.values()):
-        return nx.from_dict_of_lists(dict(source))
+        graph = nx.from_dict_of_lists(dict(source))
+        for u, near in source.items():
+            if isinstance(near, Mapping):
+                graph.add_edges_from((u, v, {"data": data}) for v, data in near.items())
+        return graph
     raise ValueError(
         f"expected a file, a networkx.Graph or {{name: [neighbours]}}, got {show(source)}"
     )

@@ -92,7 +92,10 @@ def assert_not_misread(text, graph):
 def test_shuffled_columns_are_read_rightly_or_doubted():
     for graph, rng in graphs():
         for header in CLEAR:
-            assert_read(table(header, graph, rng), graph)
+            found, guess = parse(table(header, graph, rng))
+            assert literal(found) == graph
+            has_times = "start" in header or "time" in header
+            assert guess.startswith("the times of its links") if has_times else guess is None
         for header in UNCLEAR:
             assert_not_misread(table(header, graph, rng), graph)
 

@@ -1,0 +1,52 @@
+"""Notice that links have times, as in a contact plan. A hunt takes every link as permanent.
+
+Only a title tells a time from a weight. So all of its words must be known: `start_utc` is a time,
+but `start_port` and `travel_time` are not.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping
+
+from roamcheck.nodes.quoting import show
+
+TIME = (
+    "start|begin|end|stop|finish|from|to|until|till|since|time|date|day|epoch|t|when|aos|los"
+    "|onset|terminus|expir(?:es|y)|(?:up|down|open|close)s?at|departure|arrival"
+    "|interval|window|spell|schedule|contacts|slot"
+)
+FILLER = (
+    "contact|link|edge|pass|valid|active|available|up|down|open|close|first|last|rise|set|of|at"
+    "|stamp|step|offset|unix|utcg?|gmt|iso|s|ms|sec|second|min|minute|h|hour"
+)
+TIME_TITLE = re.compile(rf"(?:{FILLER})*(?:{TIME})(?:{TIME}|{FILLER})*|.*(?:start|end|stop)time.*")
+WEIGHT_TITLE = re.compile(r"uptime|time *[_(\[]? *ms\W?|tos", re.IGNORECASE)
+MAX_TITLE = 40  # characters; this bounds the backtracking in `TIME_TITLE`
+
+
+def with_times(doubt: str | None, titles: Iterable[str]) -> str | None:
+    """Return the doubt about a graph, extended if any title of its links' data names a time."""
+    times = [*filter(is_time, dict.fromkeys(titles))]
+    if not times:
+        return doubt
+    warning = (
+        f"the times of its links ({', '.join(map(show, times[:3]))}) are ignored, so links that are"
+        " never up together may form a path; keep only links that are, and remove the times"
+    )
+    return f"{doubt}; {warning}" if doubt else warning
+
+
+def is_time(title: str) -> bool:
+    letters = re.sub(r"[\W\d_]", "", title[:MAX_TITLE].lower())
+    return bool(TIME_TITLE.fullmatch(letters)) and not WEIGHT_TITLE.fullmatch(title)
+
+
+def keys_in(value: object, depth: int = 5) -> Iterator[str]:
+    """Yield the keys that have values, also nested ones, as in NetJSON's `properties`."""
+    if depth and isinstance(value, Mapping):
+        yield from (str(key) for key, item in value.items() if item is not None)
+        yield from keys_in([*value.values()], depth)
+    elif depth and isinstance(value, list | tuple):
+        for item in value:
+            yield from keys_in(item, depth - 1)

@@ -127,8 +127,9 @@ def test_no_output_shows_the_loop(stuck, tmp_path):
         export.itf(trace),
         pages.render(trace, "html", tmp_path / "trace.jsonl"),
     )
+    assert "a.done is false" in texts[0]  # a closing block has only the part that offends
+    assert all("accounts" in text for text in texts[1:])
     for text in texts:
-        assert "accounts" in text
         assert not re.search(r"_loop\b|_waiters|_scheduled|Kernel|timer clock", text)
 
 

@@ -90,6 +90,10 @@ class Investigation:
         for receiver, (sender, message) in receipts[step.action in DELIVERIES :]:
             yield sender, receiver, message
 
+    def is_ghost(self, node: str, path: Path) -> bool:
+        """Return whether only properties read this part of a node, so that it keeps no event."""
+        return False
+
     def is_bookkeeping(self, path: Path) -> bool:
         """Return whether a library keeps undelivered messages there, until it hands them back."""
         return False

@@ -9,7 +9,6 @@ from __future__ import annotations
 import ast
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field
 from inspect import CO_GENERATOR
 from itertools import islice
@@ -23,7 +22,7 @@ from roamcheck.checker.core.wording.line_watch import LineWatch, is_within
 from roamcheck.model.classes.calls import ScriptedCall
 from roamcheck.model.classes.merging import MergedSnapshot
 from roamcheck.model.classes.table import prepare_call
-from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.errors import HandlerError, pass_interruption
 from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.interface import Note
 from roamcheck.nodes.outcomes import HandlerCall
@@ -32,7 +31,7 @@ from roamcheck.nodes.snapshot import unpack
 from roamcheck.nodes.values.sets import ORDERS
 
 from .source import Scope, SourceFile, bound_names, controls, header, span_of
-from .values import MAX_TEXT, Path, brief, differ, is_container, is_data, paths_by_address, value_at
+from .values import MAX_TEXT, Path, brief, is_container, is_data, paths_by_address, value_at
 
 MAX_STATEMENTS = 3_000  # of one call; a longer call has no record
 MAX_PICTURED_PARTS = 100_000  # see `LineWatch`
@@ -93,15 +92,17 @@ class StepRecord:
         """Return the record, or an empty one if a part of the step was not seen."""
         return self if self.is_complete else StepRecord()
 
-    def writers(self, path: Path, node: Any) -> list[Statement]:
-        """Return the statements that gave a path the value that it has in the final `node`."""
+    def writers(self, path: Path, node: Any, is_changed: Callable[[Any], bool]) -> list[Statement]:
+        """Return the statements that write to a path of a class node.
+
+        For a frozen node, return the first that makes a copy whose value there `is_changed`.
+        """
         text = "".join(path)
         in_place = [s for at, s in self.writes if is_within(at, text) or is_within(text, at)]
-        final = value_at(node, path)
         copies = (
             statement
             for value, statement in self.values
-            if type(value) is type(node) and not differ(value_at(value, path), final)
+            if type(value) is type(node) and is_changed(value_at(value, path))
         )
         return in_place or [*islice(copies, 1)]
 
@@ -148,8 +149,11 @@ class Recorder(LineWatch):
         self.known: dict[int, object] = {}  # the values that are in the record, by address
 
     def run(self, function: Callable[[], object]) -> None:
-        with suppress(Exception), self.watching():  # the trace has the exception of a last step
-            function()
+        try:
+            with self.watching():
+                function()
+        except BaseException as error:  # that of a last step, which the trace has
+            pass_interruption(error)
 
     def enter(self, frame: FrameType, event: str, argument: Any) -> Any:
         if not self.record.is_complete:

@@ -24,7 +24,7 @@ from roamcheck.model.interface import step_input
 from roamcheck.model.papers.overlay import Overlay
 from roamcheck.spec.messages import KINDS, LOST, BrokerId, SubscriberId, unwrapped
 from roamcheck.spec.properties import PROPERTIES
-from roamcheck.spec.state import Broker
+from roamcheck.spec.state import Broker, Subscriber
 
 LOSS_PROPERTIES = ("delivered", "eventual-delivery")
 ROUTE_PROPERTIES = ("routing-converged", "no-routing-loop", "no-stranded-event", *LOSS_PROPERTIES)
@@ -108,9 +108,16 @@ class ScenarioInvestigation(Investigation):
 
     # ---- events ----------------------------------------------------------------------------------
 
-    def keepers(self) -> Sequence[str]:
-        """A subscriber's state has each event that it is owed, so only brokers count."""
+    @cached_property
+    def brokers(self) -> list[str]:
         return [name for name, node in self.frozen_nodes(0).items() if isinstance(node, Broker)]
+
+    def keepers(self) -> Sequence[str]:
+        return [*self.brokers, self.values["subscriber"]]
+
+    def is_ghost(self, node: str, path: Path) -> bool:
+        """A subscriber's bundled fields list the events that it is owed."""
+        return node not in self.brokers and path[0][1:] in Subscriber.__dataclass_fields__
 
     def carries(self, message: Any) -> bool:
         content = unwrapped(message)
@@ -185,7 +192,7 @@ class ScenarioInvestigation(Investigation):
         end = self.trace.length
         if self.trace.property not in ROUTE_PROPERTIES or "subscriber" not in self.values:
             return None
-        brokers = self.keepers()
+        brokers = self.brokers
         # Simple routing's entries name no subscriber.
         if not any(self.hops(broker, k) for broker in brokers for k in (0, end)):
             return None
@@ -216,7 +223,7 @@ class ScenarioInvestigation(Investigation):
         for step in self.trace.steps:
             receipts = self.instant_messages(step) if step.action == "publish" else ()
             arrivals += ((step.number, to) for _, to, m in receipts if self.carries(m))
-        brokers = self.keepers()
+        brokers = self.brokers
         yield from ((name, number - 1) for number, name in sorted(arrivals) if name in brokers)
 
     def leading_clues(self) -> Iterator[Clue]:
@@ -233,7 +240,8 @@ class ScenarioInvestigation(Investigation):
         )
         text = f"from here on, {broker}'s route to {subscriber} is wrong: it {found}, but {should}"
         if first and hops != self.hops(broker, first - 1):
-            writers = self.record(first, broker).writers((".routing",), self.node(broker, first))
+            node = self.node(broker, first)
+            writers = self.record(first, broker).writers((".routing",), node, node.routing.__eq__)
             yield Clue("route", first, text, self.cite_with_guard(writers))
             return
         yield Clue("route", first, text)

@@ -74,7 +74,7 @@ def test_an_overflow_leads_to_its_line_and_its_step(tmp_path) -> None:
     overflow = next(s.number for s in trace.steps if getattr(s.message, "event", "") == "e41")
     assert trace.clues[0].step == overflow
     cited = [line.place for line in trace.clues[0].lines]
-    assert "sized.py:6" in cited or trace.places()[0] == f"sized.py:5–7, step {overflow}"
+    assert "sized.py:6" in cited
     story = " ".join(str(trace).split())
     assert story.startswith("Subscriber s1 ")
     assert "Then come 39 more like it" in story

@@ -1,4 +1,4 @@
-"""Signal handlers, tiers, Hypothesis profiles, engines and Spark servers for the whole suite."""
+"""Signal handlers, samples, Hypothesis profiles, engines and Spark servers for the whole suite."""
 
 import gc
 import signal
@@ -10,7 +10,7 @@ from hypothesis import settings
 from roamcheck.nodes.recording import is_own_tracer
 from support.durations import report_durations
 from support.outside import find_program
-from support.tiers import assign_tiers, read_costs
+from support.tables import mark_undrawn_rows
 
 # A shell starts background jobs with these signals ignored, and subprocesses inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -125,7 +125,7 @@ def pytest_collection():
 
 @pytest.hookimpl(tryfirst=True)  # before -m and -k select
 def pytest_collection_modifyitems(items):
-    assign_tiers(items, read_costs())
+    mark_undrawn_rows(items)
 
 
 def pytest_runtest_setup(item):

@@ -17,6 +17,7 @@ jobs:
       fail-fast: false
       matrix:
         python: ["3.11", "3.12", "3.13", "3.14", "3.15"]
+        half: [core, features]
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
@@ -24,7 +25,7 @@ jobs:
           python-version: ${{ matrix.python }}
           cache: pip
           cache-dependency-path: pyproject.toml
-      - run: bash .ci/run
+      - run: bash .ci/run ${{ matrix.half }}
         env:
           ROAMCHECK_SKIP: newest-python # it has its own row in the matrix
 

@@ -16,7 +16,7 @@ from support.commands import roamcheck as command
 from support.endings import closing
 
 pytest_plugins = ["pytester"]
-pytestmark = [pytest.mark.in_ci, pytest.mark.filterwarnings("ignore::roamcheck.RoamcheckWarning")]
+pytestmark = pytest.mark.filterwarnings("ignore::roamcheck.RoamcheckWarning")
 
 MODELS = """
 from roamcheck import Network, Node

@@ -12,6 +12,7 @@ from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.engines.memoized.partial_order import attempt
 from support.commands import roamcheck
 from support.random_networks import PLAIN, Style, random_network
+from support.tables import sample
 
 SEEDS = 30
 STYLES = {
@@ -59,33 +60,36 @@ def test_random_networks_cover_both_verdicts_of_every_property_and_the_main_acti
 
 
 @pytest.mark.parametrize("seed", range(3))
-@pytest.mark.parametrize("style", STYLES)
+@pytest.mark.parametrize("style", sample(STYLES, rows=6))
 def test_equivalent_ways_to_write_a_node_give_the_same_verdicts(seed, style):
     assert verdicts(seed, STYLES[style]) == verdicts(seed)
 
 
 @pytest.mark.parametrize(
     ("fault", "order", "seed"),
-    [
-        ("losses", "fifo", 0),
-        ("losses", "any", 2),
-        ("duplicates", "fifo", 1),
-        ("duplicates", "any", 3),
-    ],
+    sample(
+        [
+            ("losses", "fifo", 0),
+            ("losses", "any", 2),
+            ("duplicates", "fifo", 1),
+            ("duplicates", "any", 3),
+        ],
+        rows=2,
+    ),
 )
 def test_larger_fault_budget_never_removes_a_violation(seed, order, fault):
     found = [witnessed(verdicts(seed, order=order, **{fault: n})) for n in (0, 1, 2, ALL)]
     assert all(fewer <= more for fewer, more in pairwise(found)), found
 
 
-@pytest.mark.parametrize("seed", range(SEEDS))
+@pytest.mark.parametrize("seed", sample(range(SEEDS), rows=4))
 def test_exhaustive_check_finds_every_violation_that_random_search_finds(seed):
     strategy = ("random", "swarm", "hypothesis")[seed % 3]
     result = search(random_network(seed), strategy=strategy, examples=20, steps=30, seed=seed)
     assert witnessed(statuses(result)) <= witnessed(verdicts(seed))
 
 
-@pytest.mark.parametrize("seed", range(SEEDS))
+@pytest.mark.parametrize("seed", sample(range(SEEDS), rows=7, seed=1))
 def test_exhaustive_check_finds_every_violation_that_simulation_finds(seed):
     network = random_network(seed)
     delay, loss = (0.001, 0.004), 0.2 if network.losses else 0.0
@@ -94,7 +98,7 @@ def test_exhaustive_check_finds_every_violation_that_simulation_finds(seed):
     assert {name for name in verdicts(seed) if result[name].runs} <= witnessed(verdicts(seed))
 
 
-@pytest.mark.parametrize("seed", range(SEEDS // 4))
+@pytest.mark.parametrize("seed", sample(range(SEEDS // 4), rows=2))
 def test_exhaustive_check_finds_every_violation_seen_in_tcp_runs(seed, tmp_path):
     (tmp_path / "generated.py").write_text(
         "from support.random_networks import random_network\n"
@@ -110,8 +114,9 @@ def test_exhaustive_check_finds_every_violation_seen_in_tcp_runs(seed, tmp_path)
         assert set(run["breaches"]) <= witnessed(verdicts(seed, world="real", early=ALL))
 
 
-@pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("seed", [*range(1, 11), 13, 14])  # the other networks are large
+@pytest.mark.parametrize(
+    "seed", sample([*range(1, 11), 13, 14], rows=1, seed=1)
+)  # the other networks are large
 def test_reference_memoized_and_compiled_engines_agree(seed):
     network = random_network(seed)
     reference = check(network, engine="reference")
@@ -124,7 +129,7 @@ def test_reference_memoized_and_compiled_engines_agree(seed):
             assert getattr(result.stats, count) == getattr(reference.stats, count)
 
 
-@pytest.mark.parametrize("seed", range(SEEDS))
+@pytest.mark.parametrize("seed", sample(range(SEEDS), rows=3))
 def test_partial_order_reduction_changes_no_verdict(seed, monkeypatch):
     safety = {"at_last": (), "leads_to": (), "rests": False}
     expected = verdicts(seed, **safety)
@@ -133,7 +138,7 @@ def test_partial_order_reduction_changes_no_verdict(seed, monkeypatch):
     assert statuses(check(random_network(seed, **safety))) == expected
 
 
-@pytest.mark.parametrize("seed", range(SEEDS // 2))
+@pytest.mark.parametrize("seed", sample(range(SEEDS // 2), rows=6))
 def test_saved_traces_of_random_networks_replay(seed, tmp_path):
     for name, trace in checked(seed).traces.items():
         trace.save(tmp_path / "trace.jsonl")

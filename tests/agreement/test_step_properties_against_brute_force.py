@@ -99,8 +99,14 @@ def require_agreement(plain, network, expected, **options):
         assert result.stats.states == without.stats.states
 
 
-@pytest.mark.sampled_in_ci
-@pytest.mark.parametrize(("first", "family"), [(8, "liveness"), (8, "symmetric"), (0, "sparse")])
+@pytest.mark.parametrize(
+    ("first", "family"),
+    [
+        pytest.param(8, "liveness", marks=pytest.mark.slow),
+        pytest.param(8, "symmetric", marks=pytest.mark.slow),
+        (0, "sparse"),
+    ],
+)
 def test_local_engines(family, first, monkeypatch):
     found = [*cases(family, range(first, first + 8))]
     assert found
@@ -111,7 +117,7 @@ def test_local_engines(family, first, monkeypatch):
             require_agreement(*case, reduce=family == "symmetric")
 
 
-@pytest.mark.parametrize("family", ["liveness", "symmetric"])
+@pytest.mark.parametrize("family", [pytest.param("liveness", marks=pytest.mark.slow), "symmetric"])
 def test_distributed_engine(family, monkeypatch):
     monkeypatch.setattr(spark, "open_cluster", lambda _: nullcontext(PicklingCluster(2)))
     monkeypatch.setattr(

@@ -49,8 +49,6 @@ def run(tmp_path, monkeypatch):
     return lambda line: roamcheck(*line.split())
 
 
-@pytest.mark.integration
-@pytest.mark.in_ci
 @pytest.mark.parametrize("line", RUNS)
 def test_the_default_text_has_every_limit_of_its_result(run, line, monkeypatch):
     results = []
@@ -155,15 +153,12 @@ def test_the_fixture_takes_each_advised_keyword():
     assert {flag.replace("-", "_") for flag in VALUE_FLAGS.split()} <= FIXTURE.options().keys()
 
 
-@pytest.mark.integration
-@pytest.mark.in_ci
 def test_a_passing_hunt_names_what_no_run_has_judged(run):
     block = closing(run(f"hunt {REPAIR} --examples 1 --moves 1").stdout)
     assert block.word == "PASSED"
     assert "unjudged delivered, eventual-delivery warnings" in block.text
 
 
-@pytest.mark.integration
 def test_the_hunt_after_a_pass_keeps_its_readings(run):
     run("init --variant alg6 mine.py")
     done = run("check client-migration --protocol mine.py --readings amended")

@@ -53,7 +53,9 @@ def test_unknown_verdict_names_the_capacity():
     ("name", "axis", "phrase"),
     [
         ("mqtt_takeover", "disconnects=0..2", "at most 2 disconnects"),
-        ("lease", "latency=1,0.5", "latency 0–500 ms, tick 500 ms"),
+        pytest.param(
+            "lease", "latency=1,0.5", "latency 0–500 ms, tick 500 ms", marks=pytest.mark.slow
+        ),
         ("deaf_leader", "one_way=True,False", "except through moves"),
     ],
 )

@@ -11,7 +11,6 @@ from roamcheck.checker.probability.rates import parse_losses
 from roamcheck.nodes.errors import UsageError
 from support.commands import roamcheck
 
-pytestmark = pytest.mark.in_ci
 SHORT = ("C2", "--set=publishes=10", "--set=lasts=20", "--runs=1")
 
 
@@ -35,7 +34,6 @@ def advised(done):
     return shlex.split(done.stderr.partition("run:")[2].strip().splitlines()[0])[1:]
 
 
-@pytest.mark.integration
 def test_the_radio_loses_frames_at_the_rate():
     plain = radio_run()
     lossy = radio_run("--loss=40%")
@@ -44,7 +42,6 @@ def test_the_radio_loses_frames_at_the_rate():
     assert 0 < lossy["overall_rate"] < plain["overall_rate"]
 
 
-@pytest.mark.integration
 def test_no_events_have_no_rate_and_no_delay():
     dead = radio_run("--loss=1")
     plain = radio_run()
@@ -54,7 +51,6 @@ def test_no_events_have_no_rate_and_no_delay():
     assert medians([dead, plain])["delay"] == plain["delay"]
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("percent", [0, 20, 100])
 def test_only_runs_without_loss_stand_beside_published_values(percent, tmp_path):
     evaluate = ["evaluate", "--speeds=2", "--protocols=mft-pubsub", "--master=none", "--out=out"]
@@ -67,7 +63,6 @@ def test_only_runs_without_loss_stand_beside_published_values(percent, tmp_path)
     assert len(axes.get_legend().texts) == (1 if percent else 2)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("options", ["", "--losses=9", "--losses=0", "--radio=detected"])
 def test_a_simulation_that_cannot_lose_names_one_that_does(options, monkeypatch):
     monkeypatch.setenv("COLUMNS", "60")
@@ -77,7 +72,6 @@ def test_a_simulation_that_cannot_lose_names_one_that_does(options, monkeypatch)
     assert (reliable.returncode, lossy.returncode, lossy.stderr) == (0, 1, "")
 
 
-@pytest.mark.integration
 def test_a_hunt_names_the_sweep_that_takes_its_rate(tmp_path):
     refused = roamcheck("hunt", "--protocol=mft-pubsub-r", "--radio=detected:2", "--loss=20%")
     assert refused.returncode == 2

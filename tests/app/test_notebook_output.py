@@ -13,7 +13,6 @@ from roamcheck import Network, Node, check
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from support.spark_cluster import CLUSTER_MARKS
 
-pytestmark = pytest.mark.integration
 EXAMPLE = Path(__file__).parents[2] / "examples" / "variant.ipynb"
 MARKUP = '<script><img src="x">'
 
@@ -83,6 +82,7 @@ def test_a_state_shows_its_nodes(kind, text):
     assert pickle.loads(pickle.dumps(state.nodes))["<img>"].count == 1
 
 
+@pytest.mark.slow
 class TestOnSpark:
     pytestmark = CLUSTER_MARKS
 

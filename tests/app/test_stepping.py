@@ -139,7 +139,6 @@ def reachable(first):
     return queue
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("kind", MODELS)
 def test_a_breadth_first_search_agrees_with_check(kind, tmp_path):
     system = load(MODELS[kind]())
@@ -184,7 +183,6 @@ def test_each_outcome_has_a_label_and_no_state_can_be_changed():
     assert deepcopy(first) == first
 
 
-@pytest.mark.in_ci
 def test_a_violation_on_the_way_is_remembered():
     first = start(dice)
     healed = next(s for s in map(first.step, first.enabled) if s.violated).settle()
@@ -194,7 +192,6 @@ def test_a_violation_on_the_way_is_remembered():
     assert [trace.length for trace in failure.value.roamcheck_traces] == [1]
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("name", "keywords"),
     [
@@ -211,7 +208,6 @@ def test_a_property_that_needs_check_never_passes(name, keywords):
         end.assert_holds(name)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("kind", "name"),
     [
@@ -299,7 +295,6 @@ class Deaf(pubsub.Broker):
         pass
 
 
-@pytest.mark.integration
 def test_settle_takes_the_move_after_which_events_are_owed():
     model = pubsub.model(Deaf, pubsub.Subscriber, brokers=2, moves=1, topics="a", events=1)
     attached = start(model()).step("attach(s1, b1)").settle()

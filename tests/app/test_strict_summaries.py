@@ -46,7 +46,6 @@ def output(command):
     return " ".join(process.stdout.split())
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("is_vacuous", [True, False])
 @pytest.mark.parametrize(
     "command", ["check", "check --world both", "probability", "probability --at-most 0.1"]

@@ -74,8 +74,6 @@ def save_from_readme(name, folder):
     (folder / name).write_text(re.search(rf"`{name}`:\s+```python\n(.*?)```", readme, re.S)[1])
 
 
-@pytest.mark.integration
-@pytest.mark.in_ci
 class TestCommands:
     def test_the_starter_model_is_checked(self, run):
         run(0, "roamcheck", "init")
@@ -106,7 +104,6 @@ class TestCommands:
         assert "é->\\u6771" in run(0, "roamcheck", "replay", trace, "--model", "m.py")
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "command",
     [
@@ -131,7 +128,6 @@ def test_what_does_not_work_is_refused(command, folder, monkeypatch):
     assert "WSL" in line
 
 
-@pytest.mark.integration
 def test_a_sweep_does_not_fork_where_that_is_unsafe(folder, monkeypatch):
     monkeypatch.setattr(forks, "IS_FORK_SAFE", False)
     monkeypatch.delattr(forks.ForkedFunction, "start")

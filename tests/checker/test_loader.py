@@ -8,6 +8,7 @@ import pytest
 
 from roamcheck import ALL, ModelError, UsageError, check, load
 from roamcheck.checker.core.loading.factories import ParamText, convert
+from support.tables import sample
 
 MODEL = """
 from dataclasses import dataclass
@@ -48,11 +49,14 @@ def model(top="import limits", inner="", default="=1"):
 @pytest.mark.parametrize("target", ["proto/core/net.py", "proto.core.net", "proto.core.net:build"])
 @pytest.mark.parametrize(
     "source",
-    [
-        model("from .. import limits"),
-        model("import proto.limits as limits"),
-        model("", "from .. import limits"),
-    ],
+    sample(
+        [
+            model("from .. import limits"),
+            model("import proto.limits as limits"),
+            model("", "from .. import limits"),
+        ],
+        rows=14,
+    ),
     ids=["relative", "absolute", "lazy"],
 )
 def test_reloading_a_model_in_a_package_picks_up_edits_to_its_imports(source, target, has_init):

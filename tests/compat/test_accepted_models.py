@@ -28,7 +28,6 @@ def test_assertion_in_a_helper_needs_no_warning():
     assert check(f"{ACCEPTED}:assert_in_helper", strict=True).ok
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("name", [name for name in MODELS if name != "assert_in_helper"])
 def test_model_passes_with_a_warning_that_fails_strict_mode(name):
     result = check(f"{ACCEPTED}:{name}")

@@ -20,8 +20,6 @@ from roamcheck.server.broker.service import BrokerService
 from support.commands import roamcheck
 from support.stored import RESUMABLE, SAMPLES, copy_sample, json_lines, snapshot
 
-pytestmark = pytest.mark.in_ci
-
 ROOT = SAMPLES.parents[2]
 # The file that bears each marker.
 FILES = {

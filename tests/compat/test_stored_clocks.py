@@ -6,7 +6,6 @@ import pytest
 
 import roamcheck
 
-pytestmark = pytest.mark.in_ci
 SAMPLES = Path(__file__).parent / "samples" / "clocks"
 MODEL = str(SAMPLES / "uptimes.py")
 VERSIONS = {"old-old": 5, "fresh-fresh": 6, "young-young": 6, "fresh-old": 6}

@@ -8,8 +8,6 @@ from roamcheck import Timing, load, simulate
 from support.commands import roamcheck
 from support.endings import closing
 
-pytestmark = pytest.mark.in_ci
-
 MODELS = '''
 import asyncio
 

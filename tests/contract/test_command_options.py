@@ -18,6 +18,7 @@ from roamcheck.checker.questions.entries import KINDS
 from support import endings
 from support.commands import roamcheck
 from support.contract import FOLDER, MODELS, MUTANT, observe
+from support.tables import sample
 
 
 def examples(text):
@@ -286,7 +287,7 @@ def test_cli_option_test_cases_cover_every_command():
     assert {*map(command_of, FORMS)} == {*top, *nested}
 
 
-@pytest.mark.parametrize(("form", "name", "param"), [*cases()])
+@pytest.mark.parametrize(("form", "name", "param"), sample([*cases()], rows=18, seed=1))
 def test_no_cli_option_is_silently_ignored(stored, form, name, param):
     assert name in VALUES, f"add an example of --{name} to VALUES"
     option = f" --{name} {(VALUES | examples(form.values))[name]}".rstrip()

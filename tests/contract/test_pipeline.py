@@ -9,6 +9,7 @@ import pytest
 from roamcheck.app.commands.replay import replay_command
 from support.commands import roamcheck
 from support.contract import MODELS
+from support.tables import sample
 
 EDITS = {"scenario": ('at = "b2"', 'at = "b1"'), "network": ("received > 0", "received >= 0")}
 HOLDING = {"scenario": "no-phantom", "network": "bounded"}
@@ -44,24 +45,27 @@ def edit(kind, path):
 
 @pytest.mark.parametrize(
     ("line", "code"),
-    [
-        ("check --property HOLDING", 0),
-        ("check --property delivered", 1),
-        ("check --property delivered --world both", 1),
-        ("check --property delivered --engine reference", 1),
-        ("check --property HOLDING --max-states 2", 3),
-        (f"{SEARCH} --property delivered", 1),
-        (f"{SEARCH} --property HOLDING", 3),
-        (f"{SIMULATE} --property HOLDING", 0),
-        (SIMULATE, 1),
-        ("probability --property HOLDING", 0),
-        ("probability --property delivered", 1),
-        ("probability --property HOLDING --max-states 2", 3),
-        *(
-            (f"{command} --property misspelt", 2)
-            for command in ("check", SEARCH, SIMULATE, "probability")
-        ),
-    ],
+    sample(
+        [
+            ("check --property HOLDING", 0),
+            ("check --property delivered", 1),
+            ("check --property delivered --world both", 1),
+            ("check --property delivered --engine reference", 1),
+            ("check --property HOLDING --max-states 2", 3),
+            (f"{SEARCH} --property delivered", 1),
+            (f"{SEARCH} --property HOLDING", 3),
+            (f"{SIMULATE} --property HOLDING", 0),
+            (SIMULATE, 1),
+            ("probability --property HOLDING", 0),
+            ("probability --property delivered", 1),
+            ("probability --property HOLDING --max-states 2", 3),
+            *(
+                (f"{command} --property misspelt", 2)
+                for command in ("check", SEARCH, SIMULATE, "probability")
+            ),
+        ],
+        rows=10,
+    ),
 )
 def test_toml_and_python_models_give_the_same_json_keys_and_exit_code(line, code):
     shapes = []
@@ -88,7 +92,9 @@ def test_run_validate_and_replay_give_the_same_json_keys_for_toml_and_python(sto
 
 
 @pytest.mark.parametrize("world", ["real", "ideal"])
-@pytest.mark.parametrize("line", ["check", SEARCH, SIMULATE, "check --checkpoint saved"])
+@pytest.mark.parametrize(
+    "line", sample(["check", SEARCH, SIMULATE, "check --checkpoint saved"], rows=5, seed=1)
+)
 def test_traces_saved_by_each_command_replay(kind, world, line):
     lossy = [
         "--losses",
@@ -126,7 +132,9 @@ def test_trace_does_not_replay_after_the_model_is_repaired(stored, kind):
     assert roamcheck("replay", stored("trace", kind), "--model", model).returncode == 4
 
 
-@pytest.mark.parametrize("line", ["sweep --master none --out saved", "check --checkpoint saved"])
+@pytest.mark.parametrize(
+    "line", sample(["sweep --master none --out saved", "check --checkpoint saved"], rows=3)
+)
 def test_resume_refuses_other_options_and_an_edited_model(kind, line):
     model = Path(shutil.copy(MODELS[kind], "."))
     args = (*line.split(), model, "--resume")

@@ -9,7 +9,6 @@ import pytest
 from support.commands import roamcheck
 
 pytest_plugins = ["pytester"]
-pytestmark = pytest.mark.in_ci
 
 MODEL = """
 from roamcheck import IN_RANGE, Network, Node

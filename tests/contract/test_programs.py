@@ -23,6 +23,7 @@ from support import endings, programs
 from support.commands import roamcheck
 from support.contract import FOLDER
 from support.programs import Server, echo
+from support.tables import sample
 
 pytest_plugins = ["pytester"]
 
@@ -73,16 +74,19 @@ def test_the_api_refuses_too():
 
 @pytest.mark.parametrize(
     "options",
-    [
-        "",
-        "--engine reference",
-        "--workers 2",
-        "--max-memory 8G",  # the limit includes what earlier tests have left in this process
-        "--debug",
-        "--no-reduction --fingerprint-bits 128",
-        "--first --open",
-        "--audit 100 --counts --pages",
-    ],
+    sample(
+        [
+            "",
+            "--engine reference",
+            "--workers 2",
+            "--max-memory 8G",  # the limit includes what earlier tests have left in this process
+            "--debug",
+            "--no-reduction --fingerprint-bits 128",
+            "--first --open",
+            "--audit 100 --counts --pages",
+        ],
+        rows=1,
+    ),
 )
 def test_check(options, monkeypatch):
     monkeypatch.setattr("webbrowser.open", lambda _: True)
@@ -91,13 +95,14 @@ def test_check(options, monkeypatch):
         assert result.returncode == code, result.stdout + result.stderr
 
 
-@pytest.mark.parametrize("strategy", STRATEGIES)
+@pytest.mark.parametrize("strategy", sample(STRATEGIES, rows=1, seed=1))
 def test_search(strategy):
     result = search(echo(), strategy=strategy, examples=30)
     assert result["is_answered"].status == "violated"
     assert not search(echo(gives_up=False), strategy=strategy, examples=10).traces
 
 
+@pytest.mark.slow
 def test_replay_in_every_form_and_in_another_process():
     assert "the client gives up" in run("check MODEL").stderr  # under its step
     for options in ("", "--step 2", "--to mermaid", "--to itf", "--json -"):
@@ -213,7 +218,10 @@ def model():
 """
 
 
-@pytest.mark.parametrize("command", ["check", "search --examples 10000000 --strategy random"])
+@pytest.mark.parametrize(
+    "command",
+    ["check", pytest.param("search --examples 10000000 --strategy random", marks=pytest.mark.slow)],
+)
 def test_ctrl_c_keeps_the_violation_found(command, tmp_path):
     (tmp_path / "counter.py").write_text(INTERRUPTED)
     arguments = [sys.executable, "-m", "roamcheck", *command.split(), "counter.py"]

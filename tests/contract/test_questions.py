@@ -20,6 +20,7 @@ from roamcheck.checker.sweeps.plans.rows import JobLimits
 from roamcheck.spec.readings import NAMED_SETS
 from support.commands import roamcheck as command
 from support.contract import FOLDER, MODELS, MUTANT
+from support.tables import sample
 
 SCENARIO, NETWORK = map(str, MODELS.values())
 GRAPHS = str(FOLDER / "graphs.py")
@@ -104,7 +105,7 @@ def test_one_new_field_reaches_the_command_the_function_and_pytest(monkeypatch):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.parametrize("name", SMALLEST)
+@pytest.mark.parametrize("name", sample(SMALLEST, rows=4))
 def test_the_answer_reads_each_field_of_its_question(name, monkeypatch):
     verb, targets, options = SMALLEST[name]
     kind = Entry(verb, COMMAND).kinds()[name]

@@ -51,7 +51,6 @@ def network(choices=RING, prop=loop_free, kind=Router, **keywords):
     return Network({name: kind(hop) for name, hop in choices.items()}, always=[prop], **keywords)
 
 
-@pytest.mark.in_ci
 def test_cycles_agree_with_a_topological_sort():
     rng = random.Random(0)
     for _ in range(2000):
@@ -104,7 +103,6 @@ def test_a_set_of_hops_needs_no_order(kind, prop):
     assert not result.warnings
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("back", "bc")
 def test_a_hop_that_is_picked_from_a_set_is_tried_in_every_order(back):
     @acyclic
@@ -118,7 +116,6 @@ def test_a_hop_that_is_picked_from_a_set_is_tried_in_every_order(back):
     assert check(network(choices, first))[first].failed
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("hop", ["10.0.0.1", 7, ("b", 3)])
 def test_a_hop_that_is_no_node_does_not_pass(hop):
     with pytest.raises(ModelError, match="is not a node's name"):
@@ -147,13 +144,11 @@ def test_a_constant_function_gets_a_warning():
     assert "acyclic reads nothing of the state" in warning
 
 
-@pytest.mark.in_ci
 def test_the_function_is_guarded():
     with pytest.raises(ModelError, match="random"):
         check(network(prop=acyclic(lambda router: random.choice([None, "a", router.hop]))))
 
 
-@pytest.mark.in_ci
 def test_analyses_see_the_function():
     scan = Scan(is_harmless=lambda path: False)
     scan.add("", loop_free)
@@ -180,7 +175,6 @@ class Daemon(Program):
         ROUTES["default"] = "a"
 
 
-@pytest.mark.in_ci
 def test_it_sees_the_globals_of_a_program():
     prop = acyclic(lambda daemon: ROUTES.get("default"))
     assert check(Network({"a": Daemon()}, always=[prop]))[prop].failed
@@ -190,7 +184,6 @@ def towards(router, destination):
     return router.hop if destination in "cd" else None
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("kind", [Router, Frozen])
 def test_a_loop_to_one_destination_is_named_and_drawn(kind):
     prop = acyclic(towards, rank=lambda router, destination: ())
@@ -202,7 +195,6 @@ def test_a_loop_to_one_destination_is_named_and_drawn(kind):
     assert node_reads(prop, ["net"]).attributes == {"hop"}
 
 
-@pytest.mark.in_ci
 def test_the_destination_is_not_asked():
     prop = acyclic(lambda router, to: 1 / 0 if to == router.name else router.hop)
     result = check(network(RING, prop))
@@ -210,13 +202,11 @@ def test_the_destination_is_not_asked():
     assert not result.warnings
 
 
-@pytest.mark.in_ci
 def test_a_parameter_with_a_default_is_no_destination():
     prop = acyclic(lambda router, to="elsewhere": router.hop if to == "elsewhere" else None)
     assert check(network(RING, prop))[prop].failed
 
 
-@pytest.mark.in_ci
 def test_destinations_are_interchangeable_if_the_function_treats_them_alike():
     def checked(hub, function=lambda router, to: router.hop):
         choices = {"hub": hub, "b": "hub", "c": "hub"}
@@ -228,7 +218,6 @@ def test_destinations_are_interchangeable_if_the_function_treats_them_alike():
         checked(frozenset("bc"), towards)
 
 
-@pytest.mark.in_ci
 def test_a_proof_needs_one_destination():
     pytest.importorskip("z3")
     result = prove(lambda graph: network(dict.fromkeys(graph), acyclic(towards), links=graph))

@@ -28,6 +28,7 @@ from roamcheck.checker.core.engines.memoized.partial_order.reduced_search import
 )
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.verdicts.verdict import path_of
+from support.tables import sample
 
 MISSING = object()
 
@@ -130,9 +131,8 @@ def random_history(specification, rng):
     return notes
 
 
-@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("count", [12, 80])
-@pytest.mark.parametrize("specification", OPERATIONS)
+@pytest.mark.parametrize("specification", sample(OPERATIONS, rows=2))
 def test_random_histories_get_the_verdict_of_brute_force(specification, count):
     rng = random.Random(count)
     verdicts = set()

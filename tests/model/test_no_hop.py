@@ -51,7 +51,6 @@ def labels(result):
     return [each.label for each in result.warnings]
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "options",
     [
@@ -83,7 +82,6 @@ def test_collections_without_a_name_are_no_hops(keyword):
     assert labels(check(network)) == ["no-hop:acyclic (2)"]
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(("nodes", "share"), [(3, 0), (3, 1), (80, 0)])
 def test_hunt(nodes, share, monkeypatch):
     monkeypatch.setattr(graph_hunter, "SEARCHED_SHARE", share)

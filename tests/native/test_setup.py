@@ -51,6 +51,7 @@ def test_zig_is_requested_only_without_a_compiler(project):
     assert run(project, REQUIREMENTS, PATH=str(project), ROAMCHECK_EXTENSION="none").stdout == "\n"
 
 
+@pytest.mark.slow
 def test_a_build_is_reused_until_its_sources_change(project):
     assert ".so" in build_wheel(project)
     (library,) = project.glob("build/extension/*/*.so")

@@ -32,7 +32,9 @@ def outcome(process):
     ("model", "options", "notes"),
     [
         ("classes/two_phase_commit.py", (), 0),
-        ("two_phase_commit.py", ("--set=workers=7", "--no-reduction"), 1),
+        pytest.param(
+            "two_phase_commit.py", ("--set=workers=7", "--no-reduction"), 1, marks=pytest.mark.slow
+        ),
     ],
     ids=["small", "large"],
 )

@@ -17,6 +17,7 @@ from roamcheck import (
     check,
     search,
 )
+from support.tables import sample
 
 TOPICS = frozenset({"news", "sport", "weather"})
 
@@ -65,7 +66,7 @@ def starts_with(broker, first, second):
 @pytest.mark.parametrize(
     "options", [{}, {"transport": "tcp"}, {"crashes": {"phone": 1}, "atomic_handlers": False}]
 )
-@pytest.mark.parametrize("kind", [Phone, Listener, FrozenPhone])
+@pytest.mark.parametrize("kind", sample([Phone, Listener, FrozenPhone], rows=6))
 def test_link_handler_sends_in_every_order_of_a_set(kind, options):
     ends = ("broker", "phone") if kind is Listener else ("phone", "broker")
     goals = [partial(starts_with, first=a, second=b) for a, b in permutations(sorted(TOPICS), 2)]

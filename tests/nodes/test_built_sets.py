@@ -12,6 +12,7 @@ import pytest
 from roamcheck import check, replay, search
 from roamcheck.nodes.guards import set_slots
 from roamcheck.nodes.runtime import PLAIN_RUNTIME
+from support.tables import sample
 
 PRELUDE = """
 import ast, functools, statistics
@@ -64,7 +65,6 @@ def write(tmp_path):
     return write_model
 
 
-@pytest.mark.in_ci
 @every_kind
 @pytest.mark.parametrize(
     ("body", "results"),
@@ -109,15 +109,18 @@ def test_a_set_that_changes_in_its_loop_still_raises(kind, write):
 @every_kind
 @pytest.mark.parametrize(
     "body",
-    [
-        ORDER.format("{1, 2, 3}"),
-        ORDER.format("set('abcdef')"),
-        "return [p for p in set(NAMES)] == [p for p in set(NAMES[::-1])]",
-        "return LATER if next(iter(set(NAMES))) == 'a' else 1",
-        "return [p for p in set('abcdef')] == [*'bdfeca']",
-        "return tuple(next(iter(set(s))) for s in ('abcd', 'efgh', 'ijkl'))",
-        "return functools.reduce(set.union, [GLOBAL, GLOBAL]).pop()",
-    ],
+    sample(
+        [
+            ORDER.format("{1, 2, 3}"),
+            ORDER.format("set('abcdef')"),
+            "return [p for p in set(NAMES)] == [p for p in set(NAMES[::-1])]",
+            "return LATER if next(iter(set(NAMES))) == 'a' else 1",
+            "return [p for p in set('abcdef')] == [*'bdfeca']",
+            "return tuple(next(iter(set(s))) for s in ('abcd', 'efgh', 'ijkl'))",
+            "return functools.reduce(set.union, [GLOBAL, GLOBAL]).pop()",
+        ],
+        rows=15,
+    ),
 )
 def test_orders_that_are_left_out_get_a_warning(kind, body, write):
     path = write(kind, body)

@@ -81,7 +81,6 @@ def frozen(): return network({"a": Frozen()})
 """
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("name", ["program", "classes", "frozen"])
 def test_a_check_runs_no_hook(name, tmp_path):
     (tmp_path / "hooks.py").write_text(MODEL)

@@ -10,6 +10,7 @@ import pytest
 
 import roamcheck
 from roamcheck import ModelError
+from support.tables import sample
 
 PRELUDE = """\
 import copy, functools, graphlib, json, logging, operator
@@ -271,7 +272,7 @@ def model(kind, body, members="xyz"):
     return f"{function(body)}{HAS_X}MEMBERS = {members!r}{MODELS[kind]}"
 
 
-@pytest.mark.parametrize("body", EXPLORED)
+@pytest.mark.parametrize("body", sample(EXPLORED, rows=50))
 @pytest.mark.parametrize("kind", MODELS)
 def test_stored_set_is_explored_in_every_order(kind, body, check):
     if kind == "move":
@@ -282,7 +283,7 @@ def test_stored_set_is_explored_in_every_order(kind, body, check):
         assert result["same"].failed
 
 
-@pytest.mark.parametrize("body", WARNED)
+@pytest.mark.parametrize("body", sample(WARNED, rows=26))
 @pytest.mark.parametrize("kind", MODELS)
 def test_order_of_a_built_set_is_explored_or_located(kind, body, check):
     result, file = check(model(kind, body))
@@ -300,7 +301,7 @@ def test_set_with_too_many_orders_is_located(kind, check):
     assert f"{file}:{len(function(body).splitlines())}, and only some of its orders" in warning
 
 
-@pytest.mark.parametrize("name", INNOCENT)
+@pytest.mark.parametrize("name", sample(INNOCENT, rows=8))
 @pytest.mark.parametrize(("kind", "members"), [*zip(MODELS, itertools.cycle(["xy", "uvwxyz"]))])
 def test_use_that_is_free_of_order_gets_no_warning(kind, members, name, check):
     result, _ = check(model(kind, INNOCENT[name], members))
@@ -396,7 +397,7 @@ HIDES_ORDER = [
 ]
 
 
-@pytest.mark.parametrize("body", SHOWS_ORDER + HIDES_ORDER)
+@pytest.mark.parametrize("body", sample(SHOWS_ORDER + HIDES_ORDER, rows=14))
 def test_class_node_branches_or_is_warned_only_if_an_order_may_show(body, check):
     result, file = check(PRELUDE + HANDLER.format(body))
     place = f"{file}:{len(PRELUDE.splitlines()) + 10}"

@@ -9,13 +9,14 @@ from pathlib import Path
 import pytest
 
 from support.commands import roamcheck
+from support.tables import sample
 
 MODELS = sorted(Path(__file__).with_name("styles").glob("*/*.py"))
 # It builds a dict from a set. Nothing reads the order of that dict, but no guard can tell.
 WARNED = {"mixin_gossip"}
 
 
-@pytest.mark.parametrize("path", MODELS, ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", sample(MODELS, rows=5, seed=2), ids=lambda path: path.stem)
 def test_a_correct_model_passes_in_strict_mode(path):
     result = roamcheck("check", f"{path}:model", "--strict")
     assert result.returncode == (3 if path.stem in WARNED else 0), result.stdout + result.stderr

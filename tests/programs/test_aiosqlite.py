@@ -4,6 +4,7 @@ import pytest
 
 from roamcheck import check
 from support.one_program import OneProgram
+from support.tables import sample
 
 pytest.importorskip("aiosqlite")
 
@@ -40,13 +41,16 @@ MANY = "b.executemany('INSERT INTO t VALUES (?)', iter([[2], [3]]))"
 
 @pytest.mark.parametrize(
     ("statement", "holder", "timeout", "result"),
-    [
-        (INSERT, "a.commit()", 5, 3),
-        (INSERT, "asyncio.sleep(0)", 5, "locked"),
-        (INSERT, "asyncio.sleep(0)", 0, "locked"),
-        (INSERT, "a.close()", 5, 2),
-        (MANY, "a.commit()", 5, 6),
-    ],
+    sample(
+        [
+            (INSERT, "a.commit()", 5, 3),
+            (INSERT, "asyncio.sleep(0)", 5, "locked"),
+            (INSERT, "asyncio.sleep(0)", 0, "locked"),
+            (INSERT, "a.close()", 5, 2),
+            (MANY, "a.commit()", 5, 6),
+        ],
+        rows=1,
+    ),
 )
 def test_a_statement_waits_for_a_lock_until_its_timeout(
     statement, holder, timeout, result, tmp_path

@@ -11,6 +11,7 @@ from roamcheck import Network, Program, check
 from roamcheck.programs.live.ending import EXECUTION, QUIET
 from roamcheck.programs.live.planned import execution
 from roamcheck.programs.searches.deviations import epilogue
+from support.tables import sample
 
 
 @pytest.fixture(autouse=True)
@@ -109,16 +110,15 @@ def gate(program, prop=is_right, **options):
 
 
 @pytest.mark.newest_python
-@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize(
-    "limit", [counted, remainder, truth, ranged, deadline, whole_seconds, date, age, timer]
+    "limit",
+    sample([counted, remainder, truth, ranged, deadline, whole_seconds, date, age, timer], rows=1),
 )
 def test_a_deviation_at_a_limit_is_found(limit):
     trace = gate(Poller(limit, 20))["is_right"].trace
     assert 190 <= trace.steps[-1].time <= 200
 
 
-@pytest.mark.sampled_in_ci
 def test_a_failure_after_a_jump_gets_a_trace_with_every_round():
     trace = gate(Poller(timer, 80))["is_right"].trace
     assert len(trace.steps) >= 2 * 80
@@ -169,7 +169,6 @@ class Leaking(Program):
             self.leaked += leak
 
 
-@pytest.mark.in_ci
 def test_an_execution_awaits_a_count_that_its_deviation_has_started():
     def is_small(a):
         return a.leaked < 30

@@ -57,7 +57,6 @@ def assumptions(result):
 
 
 @pytest.mark.newest_python
-@pytest.mark.in_ci
 @pytest.mark.parametrize("pause", [0, 1])
 def test_consecutive_writes_arrive_in_every_grouping(pause):
     groupings = ["a_b_c", "ab_c", "a_bc", "abc"]
@@ -117,7 +116,6 @@ def never_midway(starter):
     return starter.seen != 4
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(("source", "first"), [("job", False), ("timer", True)])
 def test_an_input_overlaps_the_first_step(source, first):
     result = check(Network({"starter": Starter(source)}, always=[never_midway]), first=first)

@@ -94,7 +94,6 @@ async def expire(self):
     self.is_broken = time.monotonic() - began > 0.6
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("script", "timers"),
     [
@@ -153,7 +152,6 @@ async def by_exit():
     task.get_loop().stop()
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("work", "cause"),
     [
@@ -182,7 +180,6 @@ async def outlive_task(self):
         await asyncio.sleep(30)
 
 
-@pytest.mark.in_ci
 def test_a_dead_task_beside_an_endless_loop_has_a_trace():
     prop = checked(outlive_task)["no_exception"]
     place = f"KeyError at test_blame.py:{crash.__code__.co_firstlineno + 2}"
@@ -193,6 +190,5 @@ def test_a_dead_task_beside_an_endless_loop_has_a_trace():
     assert prop.verdict.calm_seconds % 30 == 29
 
 
-@pytest.mark.in_ci
 def test_no_method_of_a_program_is_taken_for_a_misspelled_handler():
     assert checked(tick).passes_strict

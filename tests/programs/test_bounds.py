@@ -6,6 +6,7 @@ import time
 import pytest
 
 from roamcheck import ModelError, Network, Program, check, search
+from support.tables import sample
 
 
 async def nap(seconds):
@@ -66,13 +67,16 @@ def checked(program, **keywords):
 
 @pytest.mark.parametrize(
     ("settings", "latency", "states"),
-    [
-        ({"clock_limit": 3}, None, 4),
-        ({"clock_limit": 3.7, "tick": 0.5}, None, 8),
-        ({"clock_limit": 3, "tick": 1}, 1, 7),
-        ({"dormant_timers": ("Counter.count",)}, None, 1),
-        ({"dormant_timers": {f"{__name__}.Counter.count"}}, None, 1),
-    ],
+    sample(
+        [
+            ({"clock_limit": 3}, None, 4),
+            ({"clock_limit": 3.7, "tick": 0.5}, None, 8),
+            ({"clock_limit": 3, "tick": 1}, 1, 7),
+            ({"dormant_timers": ("Counter.count",)}, None, 1),
+            ({"dormant_timers": {f"{__name__}.Counter.count"}}, None, 1),
+        ],
+        rows=3,
+    ),
 )
 def test_one_bound_passes_a_strict_gate(settings, latency, states):
     result = checked(Counter(**settings), always=[few], eventually_always=[done], latency=latency)
@@ -95,7 +99,6 @@ def test_a_limit_that_cuts_nothing_is_no_bound(latency):
     assert result[done].cells()[0] == "holds"
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("kind", ["eventually_always", "when_quiescent"])
 @pytest.mark.parametrize("settings", [{"clock_limit": 1}, {"dormant_timers": ("nap",)}])
 def test_a_hang_names_the_bound_that_causes_it(kind, settings):

@@ -8,8 +8,6 @@ import pytest
 
 from roamcheck import Network, Program, check
 
-pytestmark = pytest.mark.integration
-
 
 class Busy(Exception):
     def __str__(self):

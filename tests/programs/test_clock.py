@@ -14,6 +14,7 @@ from roamcheck import check, load, replay
 from roamcheck.checker.core.results.result import DISPLAYED
 from roamcheck.programs.searches.interlude import Interlude
 from support.one_program import OneProgram
+from support.tables import sample
 
 MODELS = Path(__file__).parent / "models"
 CLOCKS = MODELS / "clocks.py"
@@ -47,14 +48,14 @@ def warning(result, words):
     return next((text for text in result.warnings if words in text), None)
 
 
-@pytest.mark.parametrize("use", ABSOLUTE_USES)
+@pytest.mark.parametrize("use", sample(ABSOLUTE_USES, rows=2))
 def test_a_reading_that_shows_its_value_makes_the_absolute_time_count(use):
     result = checked("stamps_once", use=use)
     assert statuses(result) == {"is_called": "holds"}
     assert result.system.learned.runtime_settings["server", "level"] == 2
 
 
-@pytest.mark.parametrize("use", TYPE_TESTS)
+@pytest.mark.parametrize("use", sample(TYPE_TESTS, rows=6, seed=1))
 def test_code_cannot_tell_a_reading_from_a_float(use):
     assert statuses(checked("tells_apart", use=use)) == {"is_never_true": "violated"}
 
@@ -117,7 +118,6 @@ def test_the_horizon_stops_an_idle_clock_whose_absolute_time_counts():
     assert warning(result, "set clock_limit instead")
 
 
-@pytest.mark.in_ci
 def test_a_clock_limit_stops_an_idle_clock_without_a_warning():
     result = checked("stamps_once", use="int", tick=1, clock_limit=2)
     assert result.ok
@@ -133,7 +133,7 @@ def test_an_idle_clock_does_not_lengthen_a_history_forever():
     assert statuses(checked("by_history", max_states=20)) == {"is_true": "holds"}
 
 
-@pytest.mark.parametrize(("use", "tick"), [*zip(AGES, cycle([1, None]))])
+@pytest.mark.parametrize(("use", "tick"), sample([*zip(AGES, cycle([1, None]))], rows=1))
 def test_an_old_reading_is_remembered_as_long_as_it_matters(use, tick):
     result = checked("ages", use=use, tick=tick)
     expected = {"is_true": "reachable", "is_false": "reachable", "is_called": "holds"}
@@ -181,12 +181,15 @@ def test_a_trace_replays_with_what_the_search_learned_on_other_paths(tmp_path):
 
 @pytest.mark.parametrize(
     ("settings", "status", "warns"),
-    [
-        ({}, "unreachable", True),
-        ({"tick": 1}, "reachable", False),
-        ({"horizon": 2}, "unreachable", False),
-        ({"short": 4}, "reachable", False),
-    ],
+    sample(
+        [
+            ({}, "unreachable", True),
+            ({"tick": 1}, "reachable", False),
+            ({"horizon": 2}, "unreachable", False),
+            ({"short": 4}, "reachable", False),
+        ],
+        rows=2,
+    ),
     ids=str,
 )
 def test_the_order_of_two_timers(settings, status, warns):
@@ -197,7 +200,11 @@ def test_the_order_of_two_timers(settings, status, warns):
 
 @pytest.mark.parametrize(
     ("patient", "early", "status"),
-    [(False, 0, "violated"), (True, 0, "holds"), (True, 1, "violated")],
+    [
+        pytest.param(False, 0, "violated", marks=pytest.mark.slow),
+        (True, 0, "holds"),
+        pytest.param(True, 1, "violated", marks=pytest.mark.slow),
+    ],
 )
 def test_a_patient_timer_waits_for_dials_messages_and_paused_loops(patient, early, status):
     assert statuses(checked("patience", patient=patient, early=early)) == {"is_on_time": status}
@@ -208,7 +215,9 @@ def test_only_a_timer_that_is_not_renewed_must_fire(has_alarm, status):
     assert statuses(checked("pings", has_alarm=has_alarm)) == {"stops": status}
 
 
-@pytest.mark.parametrize(("latency", "status"), [(0.2, "holds"), (0.5, "violated")])
+@pytest.mark.parametrize(
+    ("latency", "status"), [(0.2, "holds"), pytest.param(0.5, "violated", marks=pytest.mark.slow)]
+)
 def test_a_timeout_fires_only_if_the_latency_allows(latency, status):
     assert statuses(checked("round_trips", latency=latency)) == {"is_on_time": status}
 
@@ -267,7 +276,7 @@ def run(body, folder, **parts):
 
 
 @pytest.mark.parametrize("options", ["", "latency=1,"])
-@pytest.mark.parametrize("clock", FIVE_SECONDS)
+@pytest.mark.parametrize("clock", sample(FIVE_SECONDS, rows=3))
 def test_a_timer_is_late_and_readings_differ(clock, options, tmp_path):
     body = f"""
         read, limit = {clock}, {FIVE_SECONDS[clock]}
@@ -357,7 +366,7 @@ USES = {
 
 
 @pytest.mark.parametrize("is_absolute", [False, True])
-@pytest.mark.parametrize("use", USES)
+@pytest.mark.parametrize("use", sample(USES, rows=5))
 def test_only_a_use_that_can_notice_gets_the_warning_about_tick(use, is_absolute, tmp_path):
     body = f"""
         start = time.monotonic()

@@ -12,6 +12,7 @@ from roamcheck.checker.explorer.sampling.search import search_system
 from roamcheck.model.compiler.durations import WAIT
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.learned import COMMON_CLOCK, COMMON_TIME, Learned
+from support.tables import sample
 from tests.programs.models.common_clocks import Bell, Sleeper
 
 MODELS = Path(__file__).parent / "models"
@@ -42,7 +43,6 @@ def log(trace, name):
     return trace.states[-1].nodes[name].log
 
 
-@pytest.mark.in_ci
 def test_a_clock_moves_without_timers_of_its_own():
     trace, enabled = run({"a": Sleeper([2], peer="b"), "b": Sleeper()}, "wait; deliver(a, b)")
     assert log(trace, "b") == [("start", 0), ("message", 2)]
@@ -153,7 +153,7 @@ def test_a_failure_outlives_the_change_to_a_common_clock():
 
 
 @pytest.mark.parametrize("latency", [0, 1])
-@pytest.mark.parametrize(("wait", "is_safe"), [(2, False), (3, True)])
+@pytest.mark.parametrize(("wait", "is_safe"), sample([(2, False), (3, True)], rows=3))
 def test_deviations_compare_the_clocks_of_programs(latency, wait, is_safe):
     params = {"name": "by_body", "wait": wait, "latency": latency}
     result = check(load(f"{MODELS / 'leases.py'}:two", params=params), deviations=1)

@@ -8,6 +8,7 @@ import pytest
 
 from roamcheck import ModelError
 from support.one_program import OneProgram
+from support.tables import sample
 
 pytest.importorskip("cryptography")  # the newest Python is tested without the extras
 
@@ -55,7 +56,7 @@ def blamed(text):
     return re.findall(r"([\w.]+)\(\) at ", text)
 
 
-@pytest.mark.parametrize("name", DRAWS)
+@pytest.mark.parametrize("name", sample(DRAWS, rows=2))
 def test_a_key_is_blamed_on_the_call_that_drew_it(name, tmp_path):
     text = refusal_that_its_lines_cure(tmp_path, DRAWS[name])
     assert blamed(text) == [name]

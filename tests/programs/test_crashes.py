@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import Crash, ModelError, Network, Program, check, replay, search
+from support.tables import sample
 
 CUT = {"crashes": {"a": 1}, "atomic_handlers": False}
 EVENTS = []
@@ -104,15 +105,19 @@ def whole(a):
 
 @pytest.mark.parametrize(
     ("write", "read", "expected"),
-    [
-        (overwrite, content, (None, "", "1")),
-        (rename, content, (None, "1")),
-        (buffer, content, (None, "", "12")),
-        (clean_up, content, (None, "1")),
-        (append_many, content, (None, *("x" * n for n in range(11)))),
-        (commit, rows, (0, 2, 3)),
-        (commit_to_log, rows, (0, 2, 3)),
-    ],
+    sample(
+        [
+            (overwrite, content, (None, "", "1")),
+            (rename, content, (None, "1")),
+            (buffer, content, (None, "", "12")),
+            (clean_up, content, (None, "1")),
+            (append_many, content, (None, *("x" * n for n in range(11)))),
+            (commit, rows, (0, 2, 3)),
+            (commit_to_log, rows, (0, 2, 3)),
+        ],
+        rows=3,
+        seed=1,
+    ),
 )
 def test_a_restart_finds_exactly_the_files_of_each_moment(write, read, expected):
     network = Network(
@@ -224,17 +229,24 @@ def test_a_durable_object_that_cannot_be_put_back_is_refused():
 
 @pytest.mark.parametrize(
     ("actions", "options", "expected"),
-    [
-        ("send write", {"crashes": 1}, r"its disk at test_crashes.py:\d+ .* atomic_handlers=False"),
-        ("send keep", {"crashes": 1}, r"a sends at test_crashes.py:\d+ .* durable self.votes"),
-        ("send count", {"may": [Crash("a")]}, r"self.serials .* crashes=\{'a': 1\} with"),
-        ("write keep send", {"crashes": 1}, None),
-        ("send commit", {"crashes": 1}, "writes to its disk"),
-        ("commit send query", {"crashes": 1}, None),
-        ("send copy", {"crashes": 1}, None),
-        ("send write", {"crashes": {"b": 1}}, None),
-        ("send write", CUT, None),
-    ],
+    sample(
+        [
+            (
+                "send write",
+                {"crashes": 1},
+                r"its disk at test_crashes.py:\d+ .* atomic_handlers=False",
+            ),
+            ("send keep", {"crashes": 1}, r"a sends at test_crashes.py:\d+ .* durable self.votes"),
+            ("send count", {"may": [Crash("a")]}, r"self.serials .* crashes=\{'a': 1\} with"),
+            ("write keep send", {"crashes": 1}, None),
+            ("send commit", {"crashes": 1}, "writes to its disk"),
+            ("commit send query", {"crashes": 1}, None),
+            ("send copy", {"crashes": 1}, None),
+            ("send write", {"crashes": {"b": 1}}, None),
+            ("send write", CUT, None),
+        ],
+        rows=3,
+    ),
 )
 def test_a_warning_names_a_late_save_that_no_crash_precedes(actions, options, expected):
     result = check(election(*actions.split(), always=[lambda b: b.count <= 2], **options))
@@ -273,7 +285,10 @@ def distinct(b):
     return b.tickets != b"11"
 
 
-@pytest.mark.parametrize(("run", "options"), [(check, {"first": True}), (search, {"seed": 1})])
+@pytest.mark.parametrize(
+    ("run", "options"),
+    [pytest.param(check, {"first": True}, marks=pytest.mark.slow), (search, {"seed": 1})],
+)
 def test_a_reply_before_the_save_is_found_and_replays(run, options, tmp_path):
     nodes = {"a": Dispenser(), "b": Customer()}
     network = Network(nodes, transport="tcp", always=[distinct], **CUT)

@@ -54,7 +54,6 @@ def session(judge):
     return check(Network(nodes, transport="tcp", always=[is_fresh]))
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("judge", [by_negation, by_closeness])
 def test_one_delay_corrects_an_exhaustive_pass(judge):
     result = session(judge)

@@ -4,6 +4,7 @@ import pytest
 
 from roamcheck import check
 from support.one_program import OneProgram
+from support.tables import sample
 
 MODULE = """
 import collections, re
@@ -103,14 +104,14 @@ def checked(statements, folder, receiver="pass", **parts):
     return program, result
 
 
-@pytest.mark.parametrize("use", STORED)
+@pytest.mark.parametrize("use", sample(STORED, rows=3))
 def test_a_date_that_is_only_stored_is_an_assumption(use, tmp_path):
     _, result = checked(f"self.result = {use}", tmp_path)
     assert not result.warnings
     assert "decides by the dates that subject" in " ".join(str(result).split())
 
 
-@pytest.mark.parametrize("use", DECIDED)
+@pytest.mark.parametrize("use", sample(DECIDED, rows=4))
 def test_a_decision_by_a_date_needs_a_tick(use, tmp_path):
     _, result = checked(f"self.result = {use}", tmp_path)
     assert any("set tick" in text for text in result.warnings)

@@ -25,7 +25,6 @@ def watched(decisions):
     return tracing(watch.watch_of, give_up=pytest.fail, has_begun=False)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("method", [Scope.returns, Scope.raises])
 def test_a_finished_call_is_freed_at_once(method):
     scope = Scope()
@@ -37,7 +36,6 @@ def test_a_finished_call_is_freed_at_once(method):
         assert reference() is None
 
 
-@pytest.mark.in_ci
 def test_a_sort_key_that_sorts_is_still_seen():
     date = datetime(2024, 1, 1)
     decisions = []

@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 import pytest
 
 from roamcheck import Network, Program, check, load, replay
+from support.tables import sample
 
 CLOCKS = {
     "monotonic": lambda: time.monotonic(),
@@ -77,13 +78,20 @@ def fails(level, **settings):
     return not result.ok
 
 
-@pytest.mark.parametrize("clock", CLOCKS)
+@pytest.mark.parametrize("clock", sample(CLOCKS, rows=2))
 def test_a_token_expires_although_no_timer_waits(clock):
     assert not fails(0, clock=clock)
     assert fails(1, clock=clock)
 
 
-@pytest.mark.parametrize(("early", "level"), [(9.9, 1), (10.1, 2), (3600, 3)])
+@pytest.mark.parametrize(
+    ("early", "level"),
+    [
+        (9.9, 1),
+        pytest.param(10.1, 2, marks=pytest.mark.slow),
+        pytest.param(3600, 3, marks=pytest.mark.slow),
+    ],
+)
 def test_a_level_has_its_longest_delay(early, level):
     assert not fails(level - 1, early=early)
     assert fails(level, early=early)
@@ -91,15 +99,18 @@ def test_a_level_has_its_longest_delay(early, level):
 
 @pytest.mark.parametrize(
     "settings",
-    [
-        {"early": 3, "late": 3.2},
-        {"early": 0.2, "late": 0.25},
-        {"early": 7, "late": 8, "timeout": 5},
-        {"early": 4.9, "late": 4.9995, "timeout": 5},
-        {"early": 4, "late": 4.5, "beat": True},
-        {"early": 9.5, "beat": True},
-        {"early": 0.5, "late": 0.6, "latency": 1},
-    ],
+    sample(
+        [
+            {"early": 3, "late": 3.2},
+            {"early": 0.2, "late": 0.25},
+            {"early": 7, "late": 8, "timeout": 5},
+            {"early": 4.9, "late": 4.9995, "timeout": 5},
+            {"early": 4, "late": 4.5, "beat": True},
+            {"early": 9.5, "beat": True},
+            {"early": 0.5, "late": 0.6, "latency": 1},
+        ],
+        rows=1,
+    ),
     ids=str,
 )
 def test_a_window_between_timers_is_found(settings):

@@ -52,7 +52,7 @@ def test_an_execution_is_counted_beyond_its_witness():
     assert (with_goal.transitions, with_goal.depth) == (plain.transitions, plain.depth)
 
 
-@pytest.mark.parametrize("beats", [True, False])
+@pytest.mark.parametrize("beats", [pytest.param(True, marks=pytest.mark.slow), False])
 def test_a_long_check_advises_once_and_repeats_what_is_left(beats, monkeypatch, caplog):
     monkeypatch.setattr(progress, "SECONDS_BEFORE_NOTE", 0)
     monkeypatch.setattr(progress, "MAX_SECONDS_BETWEEN_NOTES", 0)
@@ -99,7 +99,6 @@ def test_a_goal_is_reached_or_unknown_and_hides_nothing_behind_it():
     assert result["in_order"].failed
 
 
-@pytest.mark.sampled_in_ci
 def test_a_premise_that_never_holds_fails_strict_mode():
     model = network(leads_to=[(is_reversed, has_both)])
     natural = check(model, deviations=0)
@@ -133,7 +132,7 @@ def test_a_bound_of_the_model_is_named():
     assert check(network(constraint=has_three), deviations=0).exit_code == 3
 
 
-@pytest.mark.parametrize("kind", [Raising, Unstartable])
+@pytest.mark.parametrize("kind", [pytest.param(Raising, marks=pytest.mark.slow), Unstartable])
 def test_an_exception_fails_the_gate_and_leaves_the_rest_open(kind):
     result = check(network(kind(), always=[at_most_two]), deviations=1)
     assert isinstance(result.failure.error, ValueError)
@@ -203,7 +202,9 @@ def test_search_begins_with_the_first_levels():
     assert result.stats.examples == sum(result.stats.levels.executions)
 
 
-@pytest.mark.parametrize(("examples", "levels"), [(6, 2), (80, 3)])
+@pytest.mark.parametrize(
+    ("examples", "levels"), [(6, 2), pytest.param(80, 3, marks=pytest.mark.slow)]
+)
 def test_deviations_get_at_most_half_of_a_search(examples, levels):
     stats = search(network(always=[at_most_two]), strategy="swarm", examples=examples).stats
     assert stats.examples == examples

@@ -117,6 +117,7 @@ async def fail_after(self, seconds, period):
     self.is_wrong = True
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("period", [1, 40])
 def test_a_distant_deadline_is_reached_after_a_deviation(period):
     async def work(self):
@@ -133,7 +134,6 @@ def test_a_long_delay_counts_as_several(timeout, level):
     assert_needs(level, {"a": Script(ask, timeout), "b": Script(serve)})
 
 
-@pytest.mark.sampled_in_ci
 def test_a_late_round_that_first_sends_costs_no_more():
     async def flush(self):
         while True:
@@ -144,7 +144,7 @@ def test_a_late_round_that_first_sends_costs_no_more():
     assert explore({"a": Script(flush), "b": Script(serve)}, 1)["right"].failed
 
 
-@pytest.mark.parametrize(("rounds", "level"), [(1, 1), (9, 2)])
+@pytest.mark.parametrize(("rounds", "level"), [(1, 1), pytest.param(9, 2, marks=pytest.mark.slow)])
 def test_a_higher_level_reaches_later_rounds_of_an_endless_loop(rounds, level):
     class Counting(Program):
         overlaps = 0
@@ -177,7 +177,6 @@ def test_a_plain_node_iterates_a_set_in_every_order():
     assert_needs(1, {"a": Picking(), "b": Script(serve)})
 
 
-@pytest.mark.sampled_in_ci
 def test_a_level_is_counted_exactly_and_never_stored(monkeypatch):
     async def toss(_):
         for _ in range(10):
@@ -199,7 +198,6 @@ def test_a_level_is_counted_exactly_and_never_stored(monkeypatch):
 # ---- what must not pass --------------------------------------------------------------------------
 
 
-@pytest.mark.sampled_in_ci
 def test_a_timer_beyond_the_bound_on_steps_is_no_pass():
     result = explore({"a": Script(fail_after, 25, 25), "b": Script(beat, 0.01)}, 0)
     assert result.exit_code == 3

@@ -11,6 +11,7 @@ from itertools import product
 import pytest
 
 from roamcheck import check
+from support.tables import sample
 
 from .models.exchanges import (
     FAMILIES,
@@ -46,8 +47,9 @@ def outcomes(family, seed, allowed=None, **options):
     return frozenset(SEEN)
 
 
-@pytest.mark.sampled_in_ci
-@pytest.mark.parametrize(("seed", "family"), [*product([1], VARIED), *product([2], FAMILIES)])
+@pytest.mark.parametrize(
+    ("seed", "family"), sample([*product([1], VARIED), *product([2], FAMILIES)], rows=1)
+)
 def test_the_levels_reach_exactly_the_outcomes_of_an_exhaustive_check(family, seed, monkeypatch):
     expected = outcomes(family, seed, audit=0)
     assert expected

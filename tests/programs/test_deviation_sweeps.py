@@ -115,8 +115,16 @@ def test_an_option_that_does_not_apply_is_refused(option):
     assert not Path("out").exists()
 
 
-@pytest.mark.parametrize("name", ["violated", "raising", "logged", "crashing", "refused"])
-@pytest.mark.sampled_in_ci
+@pytest.mark.parametrize(
+    "name",
+    [
+        pytest.param("violated", marks=pytest.mark.slow),
+        pytest.param("raising", marks=pytest.mark.slow),
+        pytest.param("logged", marks=pytest.mark.slow),
+        pytest.param("crashing", marks=pytest.mark.slow),
+        "refused",
+    ],
+)
 def test_the_verdict_is_that_of_check(name):
     target = f"model.py:{name}", "--deviations=1"
     checked = roamcheck("check", *target, "--workers=1")
@@ -127,6 +135,7 @@ def test_the_verdict_is_that_of_check(name):
         assert trace in roamcheck("report", "out").stdout
 
 
+@pytest.mark.slow
 def test_a_resumed_sweep_runs_only_the_missing_jobs_of_the_same_model(monkeypatch):
     monkeypatch.setattr(cluster, "JOB_SECONDS", 0)  # so that each job leaves its subtree open
     first = roamcheck("sweep", *TOSSING, *HERE, "--set=tosses=5")
@@ -167,6 +176,7 @@ def test_a_job_that_dies_is_an_error_until_it_is_resumed(monkeypatch):
     assert roamcheck(*command, "--resume").returncode == 0
 
 
+@pytest.mark.slow
 class TestFromPython:
     pytestmark = CLUSTER_MARKS
 
@@ -179,6 +189,7 @@ class TestFromPython:
         assert "all 2 executions" in roamcheck("report", "out", "--master=none").stdout
 
 
+@pytest.mark.slow
 class TestOnSpark:
     pytestmark = CLUSTER_MARKS
 

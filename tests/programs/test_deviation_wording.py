@@ -13,6 +13,7 @@ from roamcheck.checker.core.verdicts.deviation import Deviation, DeviationKind, 
 from support import deviating
 from support.commands import roamcheck
 from support.deviating import deviating_trace
+from support.tables import sample
 
 MODEL = f"{deviating.__file__}:chat"
 TIMER = r"client's 1 s timer from deviating.py:\d+"
@@ -20,17 +21,20 @@ TIMER = r"client's 1 s timer from deviating.py:\d+"
 
 @pytest.mark.parametrize(
     ("flaw", "sentence"),
-    [
-        ("delay", f"b'<b>' from client to server is delayed by 1 s, so {TIMER} fires first"),
-        (
-            "overlap",
-            f"b'<b>' from server to client is delayed by 1 s, and {TIMER} fires while client is"
-            " still busy with it",
-        ),
-        ("fault", "server crashes"),
-        ("choice", "client chooses True among False, True"),
-        ("merge", r"several writes arrive as one: b'<b>!' from \w+ to \w+"),
-    ],
+    sample(
+        [
+            ("delay", f"b'<b>' from client to server is delayed by 1 s, so {TIMER} fires first"),
+            (
+                "overlap",
+                f"b'<b>' from server to client is delayed by 1 s, and {TIMER} fires while client is"
+                " still busy with it",
+            ),
+            ("fault", "server crashes"),
+            ("choice", "client chooses True among False, True"),
+            ("merge", r"several writes arrive as one: b'<b>!' from \w+ to \w+"),
+        ],
+        rows=2,
+    ),
 )
 def test_each_deviation_is_one_sentence(flaw, sentence):
     (deviation,) = deviating_trace(flaw).deviation_texts

@@ -37,6 +37,7 @@ def test_no_coroutine_of_a_copy_is_reported_as_never_awaited(body, is_full, tmp_
     assert [str(each.message) for each in caught if each.category is RuntimeWarning] == []
 
 
+@pytest.mark.slow
 def test_unclosed_streams_do_not_warn():
     pytest.importorskip("redis")
     COPIES.collect()  # what earlier tests have left must not count

@@ -13,6 +13,7 @@ import pytest
 from roamcheck import ModelError, check
 from support.commands import roamcheck
 from support.one_program import OneProgram
+from support.tables import sample
 
 MODELS = Path(__file__).parent / "models"
 IMPORTS = """
@@ -90,9 +91,8 @@ def file_steps(draw):
     yield "c['f'].close(), c['g'].close()"
 
 
-@pytest.mark.sampled_in_ci
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("seed", sample(range(2), rows=1, seed=2))
 def test_random_operations_have_the_results_of_real_ones(seed, real_folder, tmp_path, monkeypatch):
     steps = [*file_steps(random.Random(seed))]
     runner = RUNNER.replace("STEPS", ", ".join(f"lambda: ({step})" for step in steps))
@@ -192,7 +192,7 @@ USES = {
 }
 
 
-@pytest.mark.parametrize("use", USES)
+@pytest.mark.parametrize("use", sample(USES, rows=4))
 def test_the_standard_library_works_on_it(use, tmp_path):
     subject = program(USES[use], module="class Own(sqlite3.Connection): pass")
     code, text = report(subject, tmp_path, "--strict")

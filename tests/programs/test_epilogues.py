@@ -10,6 +10,7 @@ from roamcheck import Network, Program, check
 from roamcheck.programs.live import timers
 from roamcheck.programs.live.ending import EXECUTION, QUIET
 from roamcheck.programs.searches.deviations import epilogue
+from support.tables import sample
 
 
 @pytest.fixture(autouse=True)
@@ -88,7 +89,6 @@ def gate(*arguments, **options):
     return check(network, deviations=0)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("work", "seconds", "patient"),
     [(rotation, 200, False), (third_rotation, 150, False), (lease, 120, False), (lease, 120, True)],
@@ -102,7 +102,7 @@ def test_a_failure_beyond_the_calm_is_a_violation_without_jumps(work, seconds, p
 @pytest.mark.parametrize(
     ("work", "words"), [(rotation, "before the timer of a"), (lease, "right fails if the clock")]
 )
-@pytest.mark.parametrize("options", [{}, {"latency": 0.1}])
+@pytest.mark.parametrize("options", sample([{}, {"latency": 0.1}], rows=1))
 def test_a_failure_that_is_out_of_reach_gets_a_warning(work, words, options):
     result = gate(work, 86_400, **options)
     assert result.ok
@@ -117,7 +117,10 @@ def test_a_clock_limit_leaves_the_failure_out(monkeypatch):
 
 @pytest.mark.parametrize(
     ("work", "seconds"),
-    [(clean_up, 86_400), (watchdog, 30), (renewed_timeout, 900), (stamped_timeout, None)],
+    sample(
+        [(clean_up, 86_400), (watchdog, 30), (renewed_timeout, 900), (stamped_timeout, None)],
+        rows=1,
+    ),
 )
 def test_correct_programs_pass_strictly(work, seconds):
     result = gate(work, seconds)

@@ -8,6 +8,7 @@ import pytest
 
 from roamcheck import check, replay
 from roamcheck.programs import wait_orders
+from support.tables import sample
 
 TEMPLATE = """
 import asyncio, ssl, threading
@@ -114,7 +115,6 @@ def closing(folder, case, context="context(ssl.PROTOCOL_TLS_SERVER)", results=No
     return written(folder, module, CLOSE.format(before=before), results or real)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("case", CLOSES)
 def test_a_close_of_tls_ends_as_a_real_one(case, tmp_path):
     assert_exactly(closing(tmp_path, case))
@@ -143,9 +143,12 @@ def test_a_plain_server_answers_the_close_however_late(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("before", "results"), [("await stream.receive()", ["closed"]), ("", ["SSLError"])]
+    ("before", "results"),
+    [
+        pytest.param("await stream.receive()", ["closed"], marks=pytest.mark.slow),
+        ("", ["SSLError"]),
+    ],
 )
-@pytest.mark.sampled_in_ci
 def test_anyio_waits_for_the_peer_too(before, results, tmp_path):
     pytest.importorskip("anyio")
     body = f"""
@@ -198,9 +201,8 @@ ORDERS = {
 }
 
 
-@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("deviations", [None, 1])
-@pytest.mark.parametrize("case", ORDERS)
+@pytest.mark.parametrize("case", sample(ORDERS, rows=3))
 def test_each_order_of_a_wait_is_tried(case, deviations, tmp_path):
     assert_exactly(written(tmp_path, WAIT, *ORDERS[case]), deviations=deviations)
 
@@ -292,17 +294,18 @@ THREADS = {
 }
 
 
-@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("deviations", [None, 1])
-@pytest.mark.parametrize("case", THREADS)
+@pytest.mark.parametrize("case", sample(THREADS, rows=3))
 def test_a_job_has_the_values_of_its_thread(case, deviations, tmp_path):
     path = written(tmp_path, LOCALS, *THREADS[case])
     assert_exactly(path, deviations=deviations)
     assert asyncio.run(runpy.run_path(str(path))["run"]("")) in THREADS[case][1]
 
 
-@pytest.mark.parametrize(("url", "result"), [("sqlite://", "0"), ("sqlite:///app.db", "1")])
-@pytest.mark.sampled_in_ci
+@pytest.mark.parametrize(
+    ("url", "result"),
+    [pytest.param("sqlite://", "0", marks=pytest.mark.slow), ("sqlite:///app.db", "1")],
+)
 def test_only_an_engine_in_memory_has_a_database_for_each_thread(url, result, tmp_path):
     pytest.importorskip("sqlalchemy")
     body = f"""
@@ -363,15 +366,13 @@ OWN_LISTENERS = {
 }
 
 
-@pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("case", OWN_LISTENERS)
+@pytest.mark.parametrize("case", sample(OWN_LISTENERS, rows=1, seed=2))
 def test_a_listener_hears_only_its_own_program(case, tmp_path):
     pytest.importorskip("sqlalchemy")
     module = LISTENERS.format(other=LISTENS.get(case, ENGINE))
     assert_exactly(written(tmp_path, module, *OWN_LISTENERS[case]))
 
 
-@pytest.mark.sampled_in_ci
 def test_a_listener_of_another_program_is_not_called_by_deviations(tmp_path):
     pytest.importorskip("sqlalchemy")
     path = written(tmp_path, LISTENERS.format(other=ENGINE), "return await use()", ["0"])

@@ -12,6 +12,7 @@ import pytest
 from roamcheck import Network, Program, check
 from roamcheck.checker.core.support.text import without_lists
 from roamcheck.checker.sweeps.plans.assumptions import stated_phrases
+from support.tables import sample
 
 BACKGROUND = set()
 WEAK = weakref.WeakSet()
@@ -141,17 +142,20 @@ def assumptions(nodes, **options):
 
 @pytest.mark.parametrize(
     ("run", "expected"),
-    [
-        (waits_for_an_event, []),
-        (handles_a_signal, [SIGNALS]),
-        (handles_a_signal_in_the_loop, [SIGNALS]),
-        (ignores_a_signal, []),
-        (sleeps_in_a_task, [NO_TICK]),
-        (reads_the_clock, [NO_TICK, READINGS, SOME_DELAYS]),
-        (builds_a_set, [SETS]),
-        (iterates_a_constant, [SETS]),
-        (waits_for_a_set, [SETS]),
-    ],
+    sample(
+        [
+            (waits_for_an_event, []),
+            (handles_a_signal, [SIGNALS]),
+            (handles_a_signal_in_the_loop, [SIGNALS]),
+            (ignores_a_signal, []),
+            (sleeps_in_a_task, [NO_TICK]),
+            (reads_the_clock, [NO_TICK, READINGS, SOME_DELAYS]),
+            (builds_a_set, [SETS]),
+            (iterates_a_constant, [SETS]),
+            (waits_for_a_set, [SETS]),
+        ],
+        rows=7,
+    ),
 )
 def test_a_lone_program_gets_only_the_assumptions_that_it_touches(run, expected):
     assert assumptions({"client": Client(run)}) == expected

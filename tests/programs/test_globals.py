@@ -11,6 +11,7 @@ import pytest
 from roamcheck import ModelError, check
 from roamcheck.programs.runtime.discarded import COPIES
 from support.commands import roamcheck
+from support.tables import sample
 
 TEMPLATE = """\
 import asyncio, collections, dataclasses, enum, functools, itertools, os, threading, weakref
@@ -96,7 +97,7 @@ COUNTERS = [
 ]
 
 
-@pytest.mark.parametrize(("module", "change", "count"), COUNTERS)
+@pytest.mark.parametrize(("module", "change", "count"), sample(COUNTERS, rows=4))
 def test_a_global_belongs_to_one_life_of_one_program(module, change, count, tmp_path):
     body = f"{change}\nawait asyncio.sleep(1)\n{change}\nself.result = {count}"
     properties = OWN_RESULT.format(2) + "\ndef ends(a, b): return a.result == b.result == 2"
@@ -108,7 +109,11 @@ def test_a_global_belongs_to_one_life_of_one_program(module, change, count, tmp_
 
 
 @pytest.mark.parametrize(
-    "kind", [row(k, k) for k in ("dict", "collections.OrderedDict", "list", "collections.deque")]
+    "kind",
+    sample(
+        [row(k, k) for k in ("dict", "collections.OrderedDict", "list", "collections.deque")],
+        rows=4,
+    ),
 )
 @pytest.mark.parametrize("is_emptied", [False, True])
 def test_a_task_may_wait_in_a_loop_over_a_global(kind, is_emptied, tmp_path):
@@ -203,21 +208,24 @@ SERVING = "self.result = Server()\nawait asyncio.sleep(1)\nLOG.append(self.name)
 
 @pytest.mark.parametrize(
     ("value", "is_ambiguous"),
-    [
-        row("variable", "s.leads()", False),
-        row("constant name", "getattr(s, 'term', 0)", False),
-        row("captures", "s.size()", True),
-        row("operator", "len(s)", True),
-        row("class", "s.nodes", True),
-        row("namespace", "s.box", True),
-        row("weak", "s.weak().log", True),
-        row("computed name", "getattr(s, 'LOG'.lower())", True),
-        row("copy", "copy.deepcopy(Entry(s.term)).term", False),
-        row("copy of all", "copy.copy(s.box)", True),
-        row("vars", "[*vars(s).values()][0]", True),
-        row("attrgetter", "get_log(s)", True),
-        row("format", "'{0.log}'.format(s)", True),
-    ],
+    sample(
+        [
+            row("variable", "s.leads()", False),
+            row("constant name", "getattr(s, 'term', 0)", False),
+            row("captures", "s.size()", True),
+            row("operator", "len(s)", True),
+            row("class", "s.nodes", True),
+            row("namespace", "s.box", True),
+            row("weak", "s.weak().log", True),
+            row("computed name", "getattr(s, 'LOG'.lower())", True),
+            row("copy", "copy.deepcopy(Entry(s.term)).term", False),
+            row("copy of all", "copy.copy(s.box)", True),
+            row("vars", "[*vars(s).values()][0]", True),
+            row("attrgetter", "get_log(s)", True),
+            row("format", "'{0.log}'.format(s)", True),
+        ],
+        rows=5,
+    ),
 )
 def test_only_what_a_property_reads_can_be_ambiguous(value, is_ambiguous, tmp_path):
     function = f"""def prop(net):
@@ -296,16 +304,19 @@ def test_a_late_import_registers_itself_in_all_programs(library, tmp_path):
 
 @pytest.mark.parametrize(
     "definition",
-    [
-        row("captures", "class C:\n def get(self): return n\nitem = C()"),
-        row("member", "class C:\n m = n\n @classmethod\n def get(cls): return cls.m\nitem = C"),
-        row(
-            "dataclass",
-            "@dataclasses.dataclass\nclass C:\n m: int = n\n def get(s): return s.m\nitem = C()",
-        ),
-        row("namedtuple", "item = collections.namedtuple('C', 'get')(lambda m=n: m)"),
-        row("enum", "class C(enum.Enum):\n A = n\n def get(s): return s.value\nitem = C.A"),
-    ],
+    sample(
+        [
+            row("captures", "class C:\n def get(self): return n\nitem = C()"),
+            row("member", "class C:\n m = n\n @classmethod\n def get(cls): return cls.m\nitem = C"),
+            row(
+                "dataclass",
+                "@dataclasses.dataclass\nclass C:\n m: int = n\n def get(s): return s.m\nitem = C()",
+            ),
+            row("namedtuple", "item = collections.namedtuple('C', 'get')(lambda m=n: m)"),
+            row("enum", "class C(enum.Enum):\n A = n\n def get(s): return s.value\nitem = C.A"),
+        ],
+        rows=3,
+    ),
 )
 @pytest.mark.parametrize("wanted", [1, 2])
 def test_classes_that_a_step_defines_are_compared_by_their_members(definition, wanted, tmp_path):

@@ -81,11 +81,12 @@ def test_the_line_that_is_offered_shortens_the_run():
     assert silenced.stats.depth < 10 < result.stats.depth
 
 
-@pytest.mark.parametrize("loop", ["beat", "own"])
+@pytest.mark.parametrize("loop", ["beat", pytest.param("own", marks=pytest.mark.slow)])
 def test_a_loop_that_sends_or_is_the_users_gets_no_such_advice(loop):
     assert not natural_run(loop).stats.notes
 
 
+@pytest.mark.slow
 def test_the_note_comes_before_a_higher_level(caplog):
     natural_run("tidy", deviations=1)
     assert caplog.text.count('dormant_timers = ("framework.tidy",)') == 1

@@ -144,7 +144,7 @@ def test_an_exception_is_found(kind, error):
     assert isinstance(hunt(kind, {}, first=True).failure.error, error)
 
 
-@pytest.mark.parametrize("kind", [Greeter, Beacon])
+@pytest.mark.parametrize("kind", [Greeter, pytest.param(Beacon, marks=pytest.mark.slow)])
 def test_correct_programs_are_judged_whether_or_not_they_end(kind):
     keywords = {
         "eventually_always": [has_heard],
@@ -156,7 +156,6 @@ def test_correct_programs_are_judged_whether_or_not_they_end(kind):
     assert [*result.judged_runs.values()] == [2, 2, 2]
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("kind", "keywords"),
     [
@@ -196,6 +195,7 @@ def test_workers_make_the_same_runs():
     assert one.findings[0].origin() == two.findings[0].origin()
 
 
+@pytest.mark.slow
 def test_the_trace_of_a_sweep_replays(tmp_path):
     pytest.importorskip("pyarrow")  # the newest Python is tested without the extras
     target = f"{__file__}:greeters"

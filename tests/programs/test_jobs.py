@@ -4,6 +4,7 @@ import pytest
 
 from roamcheck import ModelError, check
 from support.one_program import OneProgram
+from support.tables import sample
 
 TEMPLATE = """
 import asyncio, contextvars, itertools, random, socket, threading, time
@@ -178,7 +179,7 @@ def checked(folder, body, results, patient=False, options="", **bounds):
     return check(path, **bounds)
 
 
-@pytest.mark.parametrize("case", CASES)
+@pytest.mark.parametrize("case", sample(CASES, rows=2))
 def test_jobs_give_exactly_the_results_that_threads_can(case, tmp_path):
     result = checked(tmp_path, *CASES[case])
     assert result.ok, result
@@ -220,7 +221,6 @@ await asyncio.to_thread(dial)
         checked(tmp_path, body, [""])
 
 
-@pytest.mark.in_ci
 def test_a_job_whose_dial_depends_on_a_later_change_is_refused(tmp_path):
     body = """
 def dial():
@@ -236,7 +236,7 @@ await asyncio.gather(asyncio.to_thread(dial), asyncio.to_thread(log.append, "x")
 @pytest.mark.parametrize(
     ("body", "results", "deviations"),
     [
-        (COUNTS.format([1, 2, 1]), ["121ccchihi3"], 0),
+        pytest.param(COUNTS.format([1, 2, 1]), ["121ccchihi3"], 0, marks=pytest.mark.slow),
         (DIALS.format([1], 5), ["hi"], 0),
         (DIALS.format([1], 5), ["hi", "TimeoutError"], 1),
     ],

@@ -49,7 +49,7 @@ def is_done(poller):
     return poller.is_done
 
 
-@pytest.mark.parametrize("is_global", [False, True])
+@pytest.mark.parametrize("is_global", [False, pytest.param(True, marks=pytest.mark.slow)])
 def test_an_idle_engine_closes_a_cycle_under_a_stated_assumption(is_global):
     network = Network({"poller": Poller(is_global, rows=0)}, eventually_always=[is_done])
     result = check(network, deviations=0)
@@ -57,8 +57,7 @@ def test_an_idle_engine_closes_a_cycle_under_a_stated_assumption(is_global):
     assert "connections in their pools" in " ".join(str(result).split())
 
 
-@pytest.mark.parametrize("is_global", [False, True])
-@pytest.mark.sampled_in_ci
+@pytest.mark.parametrize("is_global", [False, pytest.param(True, marks=pytest.mark.slow)])
 def test_the_state_of_a_pooled_connection_counts(is_global):
     network = Network({"poller": Poller(is_global, rows=8)}, eventually_always=[is_done])
     assert check(network, deviations=0).ok

@@ -16,6 +16,7 @@ from roamcheck.programs.live.planned import lookout
 from roamcheck.programs.live.planned.execution import Execution
 from roamcheck.programs.searches.deviations import epilogue
 from support.small_services import STORE, draw_service
+from support.tables import sample
 
 from .models.exchanges import FAMILIES, draw_network
 
@@ -159,15 +160,18 @@ def test_a_loop_that_only_waits_ends_when_its_state_repeats(monkeypatch):
 
 @pytest.mark.parametrize(
     "work",
-    [
-        token_as_text,
-        kept_deadline,
-        deadline_of_a_timer,
-        date_of_a_file,
-        time_in_a_uuid,
-        count_in_a_global,
-        count_on_the_disk,
-    ],
+    sample(
+        [
+            token_as_text,
+            kept_deadline,
+            deadline_of_a_timer,
+            date_of_a_file,
+            time_in_a_uuid,
+            count_in_a_global,
+            count_on_the_disk,
+        ],
+        rows=1,
+    ),
 )
 def test_a_loop_that_learns_the_time_or_counts_has_no_cycle(work, monkeypatch):
     assert not is_foreseen(work, monkeypatch)
@@ -250,6 +254,7 @@ def service(remember, **options):
     return Network(nodes, transport="tcp", always=[is_content])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reads_clock", [False, True])
 def test_a_forgotten_deviation_ends_early(reads_clock, monkeypatch):
     quick, plain = compare(lambda: service(forget, reads_clock=reads_clock), monkeypatch)
@@ -257,7 +262,14 @@ def test_a_forgotten_deviation_ends_early(reads_clock, monkeypatch):
     assert quick.stats.transitions < 0.7 * plain.stats.transitions
 
 
-@pytest.mark.parametrize("remember", [in_a_global, on_the_disk, in_an_unreadable_object])
+@pytest.mark.parametrize(
+    "remember",
+    [
+        in_a_global,
+        pytest.param(on_the_disk, marks=pytest.mark.slow),
+        pytest.param(in_an_unreadable_object, marks=pytest.mark.slow),
+    ],
+)
 def test_a_deviation_that_leaves_a_trace_is_followed(remember):
     assert check(service(remember), deviations=1, first=True).properties["is_content"].failed
 
@@ -303,8 +315,9 @@ def has_short_logs(net):
     return all(len(node.log) < 4 for node in net.nodes.values())
 
 
-@pytest.mark.parametrize("seed", [2, 13])  # a cut connection, and a crash while the client beats
-@pytest.mark.sampled_in_ci
+@pytest.mark.parametrize(
+    "seed", [pytest.param(2, marks=pytest.mark.slow), 13]
+)  # a cut connection, and a crash while the client beats
 def test_drawn_services_get_the_same_result(seed, monkeypatch):
     drawn = draw_service(seed)
     beater = "client" if seed % 2 else None
@@ -321,7 +334,7 @@ def test_drawn_services_get_the_same_result(seed, monkeypatch):
     compare(network, monkeypatch)
 
 
-@pytest.mark.parametrize("family", FAMILIES)
+@pytest.mark.parametrize("family", sample(FAMILIES, rows=1))
 def test_drawn_exchanges_get_the_same_result_at_level_two(family, monkeypatch):
     compare(lambda: draw_network(family, seed=0), monkeypatch, level=2)
 
@@ -348,7 +361,6 @@ async def relapsing(program):
             await asyncio.sleep(1)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("work", [idling, relapsing, giving_up])
 def test_a_cycle_with_an_unmet_goal_is_a_violation(work):
     result = check(Network({"node": Looping(work)}, eventually_always=[is_done]), deviations=0)

@@ -69,14 +69,12 @@ def copies(size, beats=False, **keywords):
     return model
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("beats", [False, True])
 def test_a_second_crash_falls_late_in_a_long_recovery(beats):
     result = hunt(copies(20, beats, always=[is_intact]), nodes=2, examples=60, first=True)
     assert [str(each.kind) for each in result.findings[0].trace.deviations] == ["fault", "fault"]
 
 
-@pytest.mark.in_ci
 def test_a_hunt_of_programs_draws_the_histories_of_the_model():
     oracle = Oracle(Probe(copies(3), PAIR, views=(count, order, progress)), has_programs=True)
     missed = {*oracle.possible}

@@ -16,6 +16,7 @@ from roamcheck.programs.live.confirmation.confirmer import Confirmer
 from roamcheck.programs.live.confirmation.following import StepFollower
 from roamcheck.programs.searches.random_leads import RandomLeads
 from support.commands import press_ctrl_c
+from support.tables import sample as sample_rows
 
 from .models import sampled
 from .models.sampled import NETWORKS, Pinger, Store, grows, pings
@@ -43,7 +44,7 @@ def repeats(monkeypatch):
     return counts
 
 
-@pytest.mark.parametrize("name", NETWORKS)
+@pytest.mark.parametrize("name", sample_rows(NETWORKS, rows=1, seed=1))
 def test_every_sampled_state_is_one_of_the_guarded_model(name, monkeypatch, repeats):
     followed = []
 
@@ -61,7 +62,14 @@ def test_every_sampled_state_is_one_of_the_guarded_model(name, monkeypatch, repe
     assert name in ("every_step", "constraint") or not any(repeats)
 
 
-@pytest.mark.parametrize("options", [{}, {"every_step": [grows]}, {"constraint": sampled.few}])
+@pytest.mark.parametrize(
+    "options",
+    [
+        {},
+        {"every_step": [grows]},
+        pytest.param({"constraint": sampled.few}, marks=pytest.mark.slow),
+    ],
+)
 def test_a_long_run_repeats_few_inputs(options, repeats):
     network = pings(pinger={"pings": 10**6, "overlaps": 0}, **options)
     result = sample(network, examples=1, steps=600)

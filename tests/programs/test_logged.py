@@ -9,6 +9,7 @@ from types import ModuleType
 import pytest
 
 from roamcheck import ModelError, Network, Program, check, search
+from support.tables import sample
 
 LOG = logging.getLogger(__name__)
 
@@ -116,7 +117,6 @@ def assert_warns(result, kind="KeyError"):
     assert kind in str(result.warning_traces["logged_exception"])
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "run",
     [
@@ -151,7 +151,6 @@ def test_an_exception_that_the_user_catches_by_name_is_handled():
     assert check(Network({"worker": Careful()})).passes_strict
 
 
-@pytest.mark.sampled_in_ci
 def test_uvicorn():
     pytest.importorskip("uvicorn")
     result = check(served(Uvicorn(raise_key_error), 8000), deviations=0)
@@ -160,9 +159,12 @@ def test_uvicorn():
 
 
 @pytest.mark.parametrize(
-    ("work", "kind"), [(raise_own, "UpstreamError"), (raise_after_timeout, "KeyError")]
+    ("work", "kind"),
+    [
+        pytest.param(raise_own, "UpstreamError", marks=pytest.mark.slow),
+        (raise_after_timeout, "KeyError"),
+    ],
 )
-@pytest.mark.sampled_in_ci
 def test_aiohttp(work, kind):
     pytest.importorskip("aiohttp.web")
     assert_warns(check(served(Api(work)), deviations=0), kind)
@@ -170,12 +172,15 @@ def test_aiohttp(work, kind):
 
 @pytest.mark.parametrize(
     ("work", "expected"),
-    [
-        (raise_reset, ()),
-        (raise_wrapped_timeout, ()),
-        (raise_key_error, (LookupError,)),
-        (raise_own, ("UpstreamError",)),
-    ],
+    sample(
+        [
+            (raise_reset, ()),
+            (raise_wrapped_timeout, ()),
+            (raise_key_error, (LookupError,)),
+            (raise_own, ("UpstreamError",)),
+        ],
+        rows=1,
+    ),
 )
 def test_what_is_exempt_or_expected_is_an_assumption(work, expected):
     pytest.importorskip("aiohttp.web")
@@ -200,7 +205,6 @@ def dispatch(handlers):
 """
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("handlers", "passes"),
     [({}, True), ({"key": raise_key_error}, False), ({"key": lambda missing: None}, False)],

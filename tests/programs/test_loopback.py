@@ -12,6 +12,7 @@ from math import inf
 import pytest
 
 from roamcheck import Network, Program, check
+from support.tables import sample
 
 from .models.conversations import (
     NO_LINGER,
@@ -86,14 +87,17 @@ SCRIPTS = {
 # Streams are built on protocols, and both cost more than raw sockets, so these two take turns.
 @pytest.mark.parametrize(
     ("name", "style"),
-    [*zip(SCRIPTS, cycle(["raw"])), *zip(SCRIPTS, cycle(["streams", "protocols"]))],
+    sample(
+        [*zip(SCRIPTS, cycle(["raw"])), *zip(SCRIPTS, cycle(["streams", "protocols"]))],
+        rows=2,
+        seed=1,
+    ),
 )
 def test_scripted_conversation(name, style):
     assert_explored(style, *SCRIPTS[name])
 
 
-@pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("seed", sample(SEEDS, rows=2))
 def test_random_conversation(seed):
     rng = random.Random(seed)
     scripts = ["".join(rng.choices("wwwrrrzzzelp", k=rng.randint(1, 5))) for _ in range(2)]
@@ -265,17 +269,20 @@ class Alone(Program):
 
 @pytest.mark.parametrize(
     "script",
-    [
-        unconnected,
-        ports,
-        options,
-        refused,
-        own_server,
-        pair,
-        full_buffers,
-        datagrams,
-        numeric_names,
-    ],
+    sample(
+        [
+            unconnected,
+            ports,
+            options,
+            refused,
+            own_server,
+            pair,
+            full_buffers,
+            datagrams,
+            numeric_names,
+        ],
+        rows=6,
+    ),
 )
 def test_a_script_within_one_node(script):
     real = repr(asyncio.run(script()))

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 import pytest
 
 from roamcheck import Inject, ModelError, Network, Node, Program, check
+from support.tables import sample
 
 
 class Server(Program):
@@ -90,15 +91,22 @@ def test_a_program_can_inform_a_monitor(transport):
 @pytest.mark.parametrize("transport", ["link", "tcp"])
 @pytest.mark.parametrize(
     ("nodes", "moves", "text"),
-    [
-        ({"caller": Caller("server")}, [], "has only sockets|is never linked to server"),
-        ({}, [Inject("server", "hello")], "has only sockets"),
-        ({"program": Acting("send", "listener", 1)}, [], r"a Program cannot use self\.send\(\)"),
-        ({"program": Acting("broadcast", ["listener"], 1)}, [], "a Program cannot use"),
-        ({"program": Acting("open", "server")}, [], r"a Program cannot use self\.open\(\)"),
-        ({"program": Acting("close", "server")}, [], r"a Program cannot use self\.close\(\)"),
-        ({"program": Acting("set_timer", "t")}, [], "use asyncio's timers"),
-    ],
+    sample(
+        [
+            ({"caller": Caller("server")}, [], "has only sockets|is never linked to server"),
+            ({}, [Inject("server", "hello")], "has only sockets"),
+            (
+                {"program": Acting("send", "listener", 1)},
+                [],
+                r"a Program cannot use self\.send\(\)",
+            ),
+            ({"program": Acting("broadcast", ["listener"], 1)}, [], "a Program cannot use"),
+            ({"program": Acting("open", "server")}, [], r"a Program cannot use self\.open\(\)"),
+            ({"program": Acting("close", "server")}, [], r"a Program cannot use self\.close\(\)"),
+            ({"program": Acting("set_timer", "t")}, [], "use asyncio's timers"),
+        ],
+        rows=10,
+    ),
 )
 def test_messages_and_sockets_do_not_mix(transport, nodes, moves, text):
     nodes = {"server": Server(), "listener": Listener(), **nodes}

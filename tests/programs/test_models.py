@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import check, load
+from support.tables import sample
 
 MODELS = Path(__file__).parent / "models"
 
@@ -20,12 +21,16 @@ def violated(model, **parameters):
 
 @pytest.mark.parametrize(
     ("parameters", "expected"),
-    [
-        ({}, []),
-        ({"overlaps": 1}, []),
-        ({"bug": "leak"}, ["unlocked"]),
-        ({"bug": "release", "clients": 3}, ["exclusive"]),
-    ],
+    sample(
+        [
+            ({}, []),
+            ({"overlaps": 1}, []),
+            ({"bug": "leak"}, ["unlocked"]),
+            ({"bug": "release", "clients": 3}, ["exclusive"]),
+        ],
+        rows=1,
+        seed=8,
+    ),
     ids=str,
 )
 def test_lock_service(parameters, expected):

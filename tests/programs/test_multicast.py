@@ -14,6 +14,7 @@ from roamcheck.programs.runtime.precision import Surroundings
 from roamcheck.programs.runtime.sockets import endpoint
 from roamcheck.programs.runtime.sockets.kernel import Kernel
 from support.commands import roamcheck
+from support.tables import sample
 
 from .models import multicast, shared_ports
 from .models.multicast import GROUP, PORT, Announcer, Member, announcement, join, udp
@@ -40,15 +41,18 @@ def counts_at_rest(sender, a, b, **options):
 
 @pytest.mark.parametrize(
     ("options", "expected"),
-    [
-        ({}, {(1, 1)}),
-        ({"transport": "tcp"}, {(1, 1)}),
-        ({"losses": 1}, {(1, 1), (0, 1), (1, 0)}),
-        ({"losses": 2}, {(1, 1), (0, 1), (1, 0), (0, 0)}),
-        ({"duplicates": 1}, {(1, 1), (2, 1), (1, 2)}),
-        ({"moves": [Partition(["sender", "a"], ["b"])]}, {(1, 1), (1, 0)}),
-        ({"moves": [Partition(["sender", "a"], ["b"])], "transport": "tcp"}, {(1, 1), (1, 0)}),
-    ],
+    sample(
+        [
+            ({}, {(1, 1)}),
+            ({"transport": "tcp"}, {(1, 1)}),
+            ({"losses": 1}, {(1, 1), (0, 1), (1, 0)}),
+            ({"losses": 2}, {(1, 1), (0, 1), (1, 0), (0, 0)}),
+            ({"duplicates": 1}, {(1, 1), (2, 1), (1, 2)}),
+            ({"moves": [Partition(["sender", "a"], ["b"])]}, {(1, 1), (1, 0)}),
+            ({"moves": [Partition(["sender", "a"], ["b"])], "transport": "tcp"}, {(1, 1), (1, 0)}),
+        ],
+        rows=4,
+    ),
     ids=str,
 )
 def test_a_fault_strikes_each_receiver_on_its_own(options, expected):
@@ -57,16 +61,19 @@ def test_a_fault_strikes_each_receiver_on_its_own(options, expected):
 
 @pytest.mark.parametrize(
     ("sender", "a", "b", "expected"),
-    [
-        (Announcer(), Member(host=GROUP), Member(None), {(1, 0)}),
-        (Announcer(), Member("239.9.9.9"), Member(host="10.0.0.2"), {(0, 0)}),
-        (Announcer(), Member(), Member(delay=1), {(1, 0), (1, 1)}),
-        (Announcer(hops=0), Member(), Member(), {(0, 0)}),
-        (Announcer("<broadcast>"), Member(None), Member(None, "10.0.0.2"), {(1, 0)}),
-        (Announcer("192.168.1.255"), Member(None), Member(host=GROUP), {(1, 0)}),
-        (Announcer("ff02::fb%eth0"), Member("ff02::fb", "::"), Member(None, "::"), {(1, 0)}),
-        (Announcer("ff02::1"), Member(None, "::"), Member(None), {(1, 0)}),
-    ],
+    sample(
+        [
+            (Announcer(), Member(host=GROUP), Member(None), {(1, 0)}),
+            (Announcer(), Member("239.9.9.9"), Member(host="10.0.0.2"), {(0, 0)}),
+            (Announcer(), Member(), Member(delay=1), {(1, 0), (1, 1)}),
+            (Announcer(hops=0), Member(), Member(), {(0, 0)}),
+            (Announcer("<broadcast>"), Member(None), Member(None, "10.0.0.2"), {(1, 0)}),
+            (Announcer("192.168.1.255"), Member(None), Member(host=GROUP), {(1, 0)}),
+            (Announcer("ff02::fb%eth0"), Member("ff02::fb", "::"), Member(None, "::"), {(1, 0)}),
+            (Announcer("ff02::1"), Member(None, "::"), Member(None), {(1, 0)}),
+        ],
+        rows=3,
+    ),
     ids=["joined", "other address", "late", "ttl", "broadcast", "subnet", "ipv6", "all hosts"],
 )
 def test_only_those_who_listen_hear(sender, a, b, expected):

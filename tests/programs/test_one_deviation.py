@@ -24,6 +24,7 @@ from support.small_services import (
     retry,
     takeover_service,
 )
+from support.tables import sample
 
 SEEN = set()
 # Each limit and each setting occurs. After a change to the search, try range(100).
@@ -102,7 +103,6 @@ def test_a_late_reply_meets_its_timer_in_a_busy_loop():
     assert {client[1:] for _, client in outcomes} == expected
 
 
-@pytest.mark.sampled_in_ci
 def test_a_delay_brings_two_replies_together():
     service = draw_service(first_seed(race, None))
     both = ("client", "empty", "race")
@@ -110,7 +110,6 @@ def test_a_delay_brings_two_replies_together():
     assert any(both in outcome for outcome in compare(service))
 
 
-@pytest.mark.sampled_in_ci
 def test_a_crash_ends_a_read_in_both_ways_and_outlasts_any_number_of_retries():
     service = draw_service(first_seed(retry, "crash"))
     logs = [client[1:] for _, client in compare(service)]
@@ -119,7 +118,6 @@ def test_a_crash_ends_a_read_in_both_ways_and_outlasts_any_number_of_retries():
     assert {log.count("refused") for log in logs} == {*range(attempts + 1)}
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(("pause", "login"), [(0, 0), (1, 0.3)])
 def test_a_server_notices_a_cut_at_any_stage_of_the_next_session(pause, login):
     logs = {store[1:] for store, _ in compare(takeover_service(pause, login))}
@@ -128,14 +126,12 @@ def test_a_server_notices_a_cut_at_any_stage_of_the_next_session(pause, login):
 
 
 # With 1 and 9, which are compared above, each client meets two of the three kinds of fault.
-@pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("seed", [2, 3, 5, 7, 8, 10, 12, 14])
+@pytest.mark.parametrize("seed", sample([2, 3, 5, 7, 8, 10, 12, 14], rows=1))
 def test_level_1_reaches_every_outcome_of_the_oracle(seed):
     compare(draw_service(seed))
 
 
-@pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("seed", ENDLESS_SEEDS)
+@pytest.mark.parametrize("seed", sample(ENDLESS_SEEDS, rows=1, seed=11))
 def test_level_1_reaches_every_outcome_near_the_limit_of_an_endless_loop(seed, monkeypatch):
     # Shorter executions are faster, and can only reach fewer outcomes.
     monkeypatch.setattr(EXECUTION, "seconds", 60)
@@ -144,7 +140,7 @@ def test_level_1_reaches_every_outcome_near_the_limit_of_an_endless_loop(seed, m
     compare(draw_endless_service(seed))
 
 
-@pytest.mark.parametrize("seed", range(0, len(KINDS), 7))
+@pytest.mark.parametrize("seed", sample(range(0, len(KINDS), 7), rows=3))
 def test_level_0_is_the_natural_run(seed):
     service = draw_service(seed)
     assert reached(service, level=0) == {one_deviation.natural_outcome(service)}

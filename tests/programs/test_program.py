@@ -287,7 +287,6 @@ async def cancelled_main(self):
     await asyncio.sleep(1)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("script", "error"),
     [

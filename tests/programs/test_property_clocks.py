@@ -7,6 +7,7 @@ import pytest
 
 from roamcheck import Network, Node, check, load, replay, search
 from roamcheck.nodes.errors import ModelError
+from support.tables import sample
 
 LEASES = Path(__file__).parent / "models" / "leases.py"
 CLOCKS = ["time", "alias", "reference", "nanoseconds", "datetime", "bound", "gmtime", "loop"]
@@ -21,7 +22,6 @@ def violated(result):
     return {name for name, each in result.properties.items() if each.status == "violated"}
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("clock", CLOCKS)
 def test_the_time_counts_although_no_attribute_changes(clock):
     result = checked("one", clock=clock)
@@ -34,7 +34,9 @@ def test_a_stub_of_the_clock_applies():
     assert len(result.properties["lasts"].trace.steps) == 2
 
 
-@pytest.mark.parametrize("name", ["by_methods", "by_body", "by_net", "by_net_in_a_method"])
+@pytest.mark.parametrize(
+    "name", sample(["by_methods", "by_body", "by_net", "by_net_in_a_method"], rows=2)
+)
 def test_latency_gives_a_common_clock_without_the_absolute_time(name):
     result = checked("two", name=name, wait=3)
     assert not violated(result)
@@ -63,7 +65,12 @@ def test_an_unknown_time_is_refused(name, advice):
 
 
 @pytest.mark.parametrize(
-    ("name", "clock"), [("lasts", "time"), ("lasts", "datetime"), ("avoids_a_second", "time")]
+    ("name", "clock"),
+    [
+        ("lasts", "time"),
+        pytest.param("lasts", "datetime", marks=pytest.mark.slow),
+        ("avoids_a_second", "time"),
+    ],
 )
 def test_a_violation_between_timers_gets_advice_that_works(name, clock):
     [warning] = checked("asleep", name=name, clock=clock).warnings

@@ -223,7 +223,6 @@ def test_frames_of_an_unknown_extension_stay_bytes():
     assert texts(UPGRADE, switch, Reply(b"\x81\2hi"))[-1] == r"b'\x81\x02hi'"
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("control", [b"\x89\1!", b"\x8a\1!"])
 def test_a_control_frame_leaves_the_compressed_message_around_it_intact(control):
     deflate = zlib.compressobj(wbits=-15)
@@ -237,7 +236,6 @@ def test_a_control_frame_leaves_the_compressed_message_around_it_intact(control)
     assert [text.split()[-1] for text in shown] == ["'hello'", "'!'", "'world'", "'helloworld'"]
 
 
-@pytest.mark.in_ci
 def test_a_stray_fragment_stays_bytes():
     assert texts(UPGRADE, Reply(SWITCH % b""), Reply(b"\x80\2hi"))[-1] == r"b'\x80\x02hi'"
 
@@ -279,7 +277,6 @@ MQTT_FAULTS = {
 }
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("fault", MQTT_FAULTS)
 def test_invalid_mqtt_stays_bytes(fault):
     level, sender, *twins = MQTT_FAULTS[fault]

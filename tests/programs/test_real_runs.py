@@ -20,6 +20,7 @@ import pytest
 
 from roamcheck import ALL, Network, Program, check
 from support.random_programs import draw_nodes
+from support.tables import sample
 
 pytestmark = pytest.mark.skipif(
     sys.platform != "linux", reason="the virtual sockets are those of Linux"
@@ -153,8 +154,7 @@ def check_denials(nodes, outcomes, max_states=None, **settings):
     return statuses, [bound for bound, words in WORDING.items() if words in assumed]
 
 
-@pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", sample(range(10), rows=1))
 def test_each_real_outcome_is_reached_or_its_bound_is_named(seed):
     nodes = draw_nodes(seed)
     outcomes = sorted({real_outcome(nodes, run) for run in range(RUNS)})

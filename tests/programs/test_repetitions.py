@@ -77,7 +77,7 @@ def test_an_outage_does_not_end_in_each_round_of_a_loop_whose_state_repeats():
     assert executions(outage(None)) < 20  # the loop has that many rounds within 10 s
 
 
-@pytest.mark.parametrize("watches", ["count", "clock"])
+@pytest.mark.parametrize("watches", ["count", pytest.param("clock", marks=pytest.mark.slow)])
 def test_it_does_if_the_loop_can_tell_its_rounds_apart(watches):
     assert is_found(outage(watches))
 
@@ -136,12 +136,12 @@ def polling(wait, rounds=None):
     return Network(nodes, transport="tcp", always=[is_fine])
 
 
+@pytest.mark.slow
 def test_more_idle_rounds_add_no_executions_with_or_without_workers():
     assert executions(polling(wait=21)) == executions(polling(wait=29), workers=2)
 
 
-@pytest.mark.parametrize("rounds", [0, 8])
-@pytest.mark.sampled_in_ci
+@pytest.mark.parametrize("rounds", [0, pytest.param(8, marks=pytest.mark.slow)])
 def test_a_delay_is_tried_in_the_one_idle_round_from_which_its_effect_reaches_the_job(rounds):
     assert is_found(polling(wait=31, rounds=rounds))
 

@@ -26,7 +26,6 @@ def path(tmp_path):
     return OneProgram(GARBAGE, "not subject.result", "class Ring: pass").write(tmp_path)
 
 
-@pytest.mark.in_ci
 def test_no_collection_cuts_the_output_short(path, monkeypatch):
     trace = check(path).traces["as_expected"]
     monkeypatch.setattr(discarded, "COPIES_PER_COLLECTION", 0)

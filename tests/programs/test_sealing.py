@@ -81,6 +81,7 @@ def check_orm(folder, *options):
     return done.returncode, " ".join(done.stdout.split())
 
 
+@pytest.mark.slow
 def test_the_orm_runs_and_its_release_is_stated(tmp_path):
     sqlalchemy = pytest.importorskip("sqlalchemy")
     code, text = check_orm(tmp_path)
@@ -89,24 +90,28 @@ def test_the_orm_runs_and_its_release_is_stated(tmp_path):
     assert "while it holds an unreadable object of sqlalchemy" in text
 
 
+@pytest.mark.slow
 def test_each_program_has_its_own_version_of_a_global_engine(tmp_path):
     options = "--set", "is_global=true", "--set", "names=ab", "--deviations", "0"
     code, text = check_orm(tmp_path, *options)
     assert code == 0, text
 
 
+@pytest.mark.slow
 def test_a_global_engine_survives_an_exhaustive_search(tmp_path):
     code, text = check_orm(tmp_path, "--set", "is_global=true")
     assert code == 0, text
     assert "the globals of sqlalchemy 2." in text
 
 
+@pytest.mark.slow
 def test_a_lost_update_is_found(tmp_path):
     code, text = check_orm(tmp_path, "--set", "visitors=2", "--deviations", "1", "--first")
     assert code == 1, text
     assert "counted is violated" in text
 
 
+@pytest.mark.slow
 def test_a_trace_leaves_out_what_a_global_engine_stores(tmp_path):
     pytest.importorskip("sqlalchemy")
     module = "import sqlalchemy\nENGINE = sqlalchemy.create_engine('sqlite://')"
@@ -188,7 +193,6 @@ def stamping_program(call):
     return OneProgram(body, "not subject.result", "import stamps", options="sealed=['stamps']")
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("options", [{}, {"deviations": 0}])
 def test_a_trace_replays_with_the_caches_of_a_sealed_package_empty(
     options, stamping_library, tmp_path

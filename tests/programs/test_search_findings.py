@@ -111,6 +111,7 @@ class Client(Program):
         self.writer.write(b"go\n")
 
 
+@pytest.mark.slow
 def test_a_finding_keeps_the_overlap_that_it_needs():
     def alone(server):
         return server.most < 2
@@ -295,7 +296,11 @@ def has_begun(c):
 
 
 @pytest.mark.parametrize(
-    "options", [{"eventually_always": [never]}, {"leads_to": [(has_begun, never)]}]
+    "options",
+    [
+        pytest.param({"eventually_always": [never]}, marks=pytest.mark.slow),
+        {"leads_to": [(has_begun, never)]},
+    ],
 )
 def test_a_run_that_never_settles_is_a_suspicion(options, tmp_path):
     network = Network({"c": Counting()}, **options)
@@ -334,7 +339,6 @@ def test_a_property_that_returns_a_number_is_refused_early(monkeypatch):
         sampled(Network({"c": Counting()}, eventually_always=[lambda c: 1]))
 
 
-@pytest.mark.sampled_in_ci
 def test_a_suspicion_fails_a_test(roamcheck):
     network = Network({"c": Counting()}, eventually_always=[never])
     with pytest.raises(pytest.fail.Exception, match="never is suspected"):
@@ -379,6 +383,7 @@ def test_timers_fire_in_the_order_of_one_clock(kind, options):
     assert (result.exit_code, result.traces) == (3, {})
 
 
+@pytest.mark.slow
 def test_endless_traffic_does_not_hold_a_timer_back():
     class Echoing(Peer):
         is_done = False

@@ -6,6 +6,7 @@ import pytest
 
 from roamcheck import check, search
 from support.one_program import OneProgram
+from support.tables import sample
 
 sees_copies = pytest.mark.skipif(sys.version_info >= (3, 13), reason="list(s) bypasses the watch")
 MODULE = """
@@ -119,13 +120,16 @@ def test_uses_that_show_no_order(body, tmp_path):
 
 @pytest.mark.parametrize(
     "body",
-    [
-        TASKS.format("tidy(ended, n)") + "for task in tasks: task.cancel()",
-        TASKS.format("asyncio.sleep(2, n)") + "self.result = await asyncio.gather(*tasks)",
-        "await asyncio.gather(*{asyncio.sleep(0) for _ in 'ab'})",
-        "await asyncio.wait({asyncio.create_task(asyncio.sleep(1, x)) for x in set('ab')})",
-        "s = set('ab')\nlog.info(s.pop())",
-    ],
+    sample(
+        [
+            TASKS.format("tidy(ended, n)") + "for task in tasks: task.cancel()",
+            TASKS.format("asyncio.sleep(2, n)") + "self.result = await asyncio.gather(*tasks)",
+            "await asyncio.gather(*{asyncio.sleep(0) for _ in 'ab'})",
+            "await asyncio.wait({asyncio.create_task(asyncio.sleep(1, x)) for x in set('ab')})",
+            "s = set('ab')\nlog.info(s.pop())",
+        ],
+        rows=4,
+    ),
 )
 def test_similar_uses_that_do_show_it(body, tmp_path):
     (warning,) = warnings_of(body, tmp_path)

@@ -166,7 +166,6 @@ class Stubbed(Program):
             update(key)
 
 
-@pytest.mark.in_ci
 def test_the_search_for_sets_does_not_change_a_mock():
     assert check(Network({"a": Stubbed()})).ok
     assert not update.mock_calls

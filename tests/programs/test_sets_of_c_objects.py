@@ -47,7 +47,6 @@ class Holder(Program):
             await asyncio.sleep(1)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("kind", KINDS)
 def test_such_a_set_does_not_end_the_check(kind):
     assert not can_have_twin(KINDS[kind])

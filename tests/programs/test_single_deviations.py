@@ -63,13 +63,11 @@ async def say(_, start, *words, host="a"):
         await reader.readline()
 
 
-@pytest.mark.in_ci
 def test_a_late_message_lands_between_two_inputs():
     nodes = {"a": Script(echo), "b": Script(say, 0, "late"), "c": Script(say, 1, "get", "put")}
     assert_one_deviation(nodes, ["get", "late", "put"])
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("ending", ["end of file", "reset"])
 @pytest.mark.parametrize("refusals", [0, 3])
 def test_a_crash_shows_in_both_ways_and_ends_in_any_round(ending, refusals):
@@ -103,7 +101,6 @@ def test_an_outage_ends_between_attempts_that_do_not_pause():
     assert_one_deviation(nodes, ["refused", "refused", "connected"], crashes={"b": 1})
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("requests", [1, 10**9])
 def test_a_delay_ends_in_any_round_of_a_retry_loop(requests):
     async def ask(log):
@@ -120,7 +117,6 @@ def test_a_delay_ends_in_any_round_of_a_retry_loop(requests):
     assert_one_deviation({"a": Script(ask), "b": Script(echo)}, [3])
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("is_numbered", [False, True])
 def test_new_work_in_a_late_round_is_delayed(is_numbered):
     async def poll(log):
@@ -159,7 +155,6 @@ async def request(log, word):
     return transport
 
 
-@pytest.mark.in_ci
 def test_a_late_reply_reaches_a_loop_that_is_busy_with_a_timer():
     async def ask(log):
         def expire():
@@ -186,7 +181,6 @@ def test_a_delay_brings_two_replies_together(order):
     assert_one_deviation(nodes, [*order, *(f"{word} done" for word in order)])
 
 
-@pytest.mark.in_ci
 def test_a_delay_joins_two_replies_in_one_read():
     async def ask(log):
         transport = await request(log, "x")
@@ -196,7 +190,6 @@ def test_a_delay_joins_two_replies_in_one_read():
     assert_one_deviation({"a": Script(ask), "b": Script(echo)}, ["x y", "x y done"])
 
 
-@pytest.mark.in_ci
 def test_a_timer_that_a_late_message_starts_falls_between_two_others():
     async def grant(log):
         async def serve(reader, _):
@@ -238,7 +231,6 @@ def test_a_timeout_that_has_waited_for_a_slow_start_is_not_overdue(protocol):
     assert run({"a": Script(ask), "b": Script(start_slowly)}, ["timeout"], level=0).ok
 
 
-@pytest.mark.in_ci
 def test_no_connection_is_served_while_a_timer_is_overdue():
     async def expiring(log):
         asyncio.get_running_loop().call_later(1, log.append, "expired")

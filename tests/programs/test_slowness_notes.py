@@ -8,6 +8,7 @@ import pytest
 
 from roamcheck import Network, Program, check
 from support.commands import roamcheck
+from support.tables import sample
 
 
 class Server(Program):
@@ -56,12 +57,16 @@ def failure(**settings):
 
 @pytest.mark.parametrize(
     ("settings", "fact"),
-    [
-        ({"timeout": 300}, "beats client's dial to server"),
-        ({"timeout": 300, "work": 1, "patient": True}, "beats server's 1 s timer"),
-        ({"start": "job"}, "server is not listening yet: it waits for its job int"),
-        ({"start": "sleep"}, "server is not listening yet: it waits for its 1 s timer"),
-    ],
+    sample(
+        [
+            ({"timeout": 300}, "beats client's dial to server"),
+            ({"timeout": 300, "work": 1, "patient": True}, "beats server's 1 s timer"),
+            ({"start": "job"}, "server is not listening yet: it waits for its job int"),
+            ({"start": "sleep"}, "server is not listening yet: it waits for its 1 s timer"),
+        ],
+        rows=2,
+        seed=1,
+    ),
 )
 def test_the_advised_level_passes(settings, fact):
     trace = failure(**settings)

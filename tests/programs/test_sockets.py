@@ -9,6 +9,7 @@ import pytest
 
 from roamcheck import ALL, Inject, LinkDown, Network, Partition, Program, check
 from roamcheck.nodes.errors import ModelError
+from support.tables import sample
 
 
 class Scripted(Program):
@@ -297,13 +298,16 @@ async def count_one_read(reader, writer):
 
 @pytest.mark.parametrize(
     ("size", "settings", "expected"),
-    [
-        (1_448, {}, [1_448]),
-        (3_000, {}, [3_000, 1_448, 2_999]),
-        (3_000, {"tcp_segment": ALL}, [3_000]),
-        (4, {"tcp_segment": 1}, [1, 2, 3, 4]),
-        (70_000, {}, [65_536, 1_448]),
-    ],
+    sample(
+        [
+            (1_448, {}, [1_448]),
+            (3_000, {}, [3_000, 1_448, 2_999]),
+            (3_000, {"tcp_segment": ALL}, [3_000]),
+            (4, {"tcp_segment": 1}, [1, 2, 3, 4]),
+            (70_000, {}, [65_536, 1_448]),
+        ],
+        rows=2,
+    ),
     ids=str,
 )
 def test_one_read_may_get_a_part_of_a_write(size, settings, expected):
@@ -494,7 +498,9 @@ def test_a_size_must_be_a_positive_integer(value):
 # ---- partitions ----------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("remedy", ["none", "TCP_USER_TIMEOUT", "SO_KEEPALIVE", "timeout"])
+@pytest.mark.parametrize(
+    "remedy", sample(["none", "TCP_USER_TIMEOUT", "SO_KEEPALIVE", "timeout"], rows=3)
+)
 def test_a_reader_learns_of_a_partition_only_by_keepalive_or_a_timeout(remedy):
     async def wait(node):
         node.sock = await dial()
@@ -580,13 +586,16 @@ async def send_datagrams(node):
 
 @pytest.mark.parametrize(
     ("options", "expected"),
-    [
-        ({}, [b"ab"]),
-        ({"losses": 1}, [b"ab", b"a", b"b"]),
-        ({"duplicates": 1}, [b"ab", b"aab", b"abb"]),
-        ({"order": "any"}, [b"ab", b"ba"]),
-        ({"transport": "tcp"}, [b"ab", b"ba"]),
-    ],
+    sample(
+        [
+            ({}, [b"ab"]),
+            ({"losses": 1}, [b"ab", b"a", b"b"]),
+            ({"duplicates": 1}, [b"ab", b"aab", b"abb"]),
+            ({"order": "any"}, [b"ab", b"ba"]),
+            ({"transport": "tcp"}, [b"ab", b"ba"]),
+        ],
+        rows=4,
+    ),
     ids=str,
 )
 def test_datagrams_suffer_the_faults_of_the_network(options, expected):
@@ -610,18 +619,22 @@ def test_a_datagram_for_a_closed_port_may_be_reported():
 
 @pytest.mark.parametrize(
     ("host", "hosts", "expected"),
-    [
-        ("server", {}, "10.0.0.2"),
-        ("10.0.0.2", {}, "10.0.0.2"),
-        ("DB.example.com.", {"db.example.com": "server"}, "10.0.0.2"),
-        ("server", {"192.0.2.7": "server"}, "192.0.2.7"),
-        ("127.0.0.1", {"localhost": "server"}, "127.0.0.1"),
-        ("localhost", {"127.0.0.1": "server"}, "127.0.0.1"),
-        ("::1", {"localhost": "server"}, "::1"),
-        ("localhost", {}, "ConnectionRefusedError"),
-        ("nobody", {}, "gaierror"),
-        ("192.0.2.8", {}, "OSError"),
-    ],
+    sample(
+        [
+            ("server", {}, "10.0.0.2"),
+            ("10.0.0.2", {}, "10.0.0.2"),
+            ("DB.example.com.", {"db.example.com": "server"}, "10.0.0.2"),
+            ("server", {"192.0.2.7": "server"}, "192.0.2.7"),
+            ("127.0.0.1", {"localhost": "server"}, "127.0.0.1"),
+            ("localhost", {"127.0.0.1": "server"}, "127.0.0.1"),
+            ("::1", {"localhost": "server"}, "::1"),
+            ("localhost", {}, "ConnectionRefusedError"),
+            ("nobody", {}, "gaierror"),
+            ("192.0.2.8", {}, "OSError"),
+        ],
+        rows=4,
+        seed=1,
+    ),
 )
 def test_a_host_is_resolved(host, hosts, expected):
     async def peer(node):

@@ -209,6 +209,7 @@ def finishes(subscriber):
     return subscriber.is_done
 
 
+@pytest.mark.slow
 def test_a_suspicion_reaches_the_hang_and_ends_a_search_for_the_first(monkeypatch):
     monkeypatch.setattr(SETTLING, "steps", 200)
     monkeypatch.setattr(SETTLING, "least_steps", 150)

@@ -7,6 +7,7 @@ import pytest
 
 from roamcheck import ModelError
 from support.one_program import OneProgram
+from support.tables import sample
 
 STATEMENTS = Path(__file__).parent / "models" / "statements.py"
 MODULE = """
@@ -40,9 +41,8 @@ def checked(tmp_path):
     )
 
 
-@pytest.mark.sampled_in_ci
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
-@pytest.mark.parametrize("batch", range(4))
+@pytest.mark.parametrize("batch", sample(range(4), rows=2))
 def test_statements_have_the_results_of_real_ones(batch, tmp_path, monkeypatch):
     module = runpy.run_path(str(STATEMENTS))
     scripted = [*module["scripted_runs"]()]
@@ -63,7 +63,6 @@ def test_statements_have_the_results_of_real_ones(batch, tmp_path, monkeypatch):
         OneProgram(body, module=source).check(tmp_path)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "body",
     [
@@ -102,7 +101,6 @@ def test_states_differ_by_the_position_of_a_cursor(last, checked):
     assert not checked(body, f"subject.result != ({last},)").ok
 
 
-@pytest.mark.in_ci
 def test_a_cursor_sees_rows_that_are_inserted_meanwhile(checked):
     body = """
         db = connect()

@@ -91,7 +91,14 @@ def reactions_by_two_histories(monkeypatch, network):
             yield [[*map(result_key, table.react(each, call))] for each in (state, twin)]
 
 
-@pytest.mark.parametrize("model", ["lock_service", "reconnecting_client", "swallowed_cancel"])
+@pytest.mark.parametrize(
+    "model",
+    [
+        "lock_service",
+        pytest.param("reconnecting_client", marks=pytest.mark.slow),
+        pytest.param("swallowed_cancel", marks=pytest.mark.slow),
+    ],
+)
 def test_states_that_two_histories_reach_react_alike(monkeypatch, model):
     network = load(MODELS / f"{model}.py")
     pairs = [*reactions_by_two_histories(monkeypatch, network)]

@@ -9,6 +9,7 @@ import pytest
 
 from roamcheck import ModelError, Network, Program, check
 from support.one_program import OneProgram
+from support.tables import sample
 
 RESPONSE = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 NO_TIMERS = {"ping_interval": None, "open_timeout": None, "close_timeout": None}
@@ -147,14 +148,18 @@ def exchange(client, server, **options):
 
 @pytest.mark.parametrize(
     ("client", "server"),
-    [
-        ("asyncio", "asyncio"),
-        ("start_tls", "start_tls"),
-        ("anyio", "anyio"),
-        ("httpx", "plain"),
-        ("aiohttp", "aiohttp"),
-        ("websockets", "websockets"),
-    ],
+    sample(
+        [
+            ("asyncio", "asyncio"),
+            ("start_tls", "start_tls"),
+            ("anyio", "anyio"),
+            ("httpx", "plain"),
+            ("aiohttp", "aiohttp"),
+            ("websockets", "websockets"),
+        ],
+        rows=1,
+        seed=5,
+    ),
 )
 def test_a_request_is_answered_under_a_stated_assumption(client, server):
     if client != "start_tls":
@@ -165,6 +170,7 @@ def test_a_request_is_answered_under_a_stated_assumption(client, server):
     assert f"TLS in {owners} is plain bytes" in str(result)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("deviations", [None, 1])
 def test_a_disconnect_reaches_the_program(deviations):
     result = check(exchange("asyncio", "asyncio", disconnects=1), deviations=deviations)
@@ -191,15 +197,18 @@ def asking(question, before="", **parts):
 
 @pytest.mark.parametrize(
     "question",
-    [
-        "tls.getpeercert()",
-        "tls.getpeercert(binary_form=True)",
-        "writer.get_extra_info('peercert')",
-        "writer.get_extra_info('cipher')",
-        "tls.version()",
-        "tls.selected_alpn_protocol()",
-        "tls.get_channel_binding()",
-    ],
+    sample(
+        [
+            "tls.getpeercert()",
+            "tls.getpeercert(binary_form=True)",
+            "writer.get_extra_info('peercert')",
+            "writer.get_extra_info('cipher')",
+            "tls.version()",
+            "tls.selected_alpn_protocol()",
+            "tls.get_channel_binding()",
+        ],
+        rows=2,
+    ),
 )
 def test_a_question_for_the_handshake_is_refused_with_a_stub_that_works(question, tmp_path):
     program = asking(question)
@@ -234,7 +243,6 @@ def test_a_callback_that_would_never_run_is_refused(tmp_path):
         asking("None", before="own.sni_callback = print").check(tmp_path)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("mistake", "error"),
     [

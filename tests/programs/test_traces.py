@@ -342,7 +342,6 @@ class Stillborn(Quiet):
         (Careless, "b detects that its connection 0 to a has ended and raises"),
     ],
 )
-@pytest.mark.in_ci
 def test_a_step_that_raises_is_not_shown_as_a_handler(program, line):
     result = check(Network({"a": Receiver(), "b": program()}, transport="tcp", disconnects=1))
     text = f"{result!r}\n{result.traces['no_exception']}"
@@ -380,7 +379,13 @@ class Talker(Program):
 
 
 @pytest.mark.parametrize(
-    "faults", [{"disconnects": 1, "crashes": 1}, {"partitions": 1}, {"latency": 1}], ids=str
+    "faults",
+    [
+        pytest.param({"disconnects": 1, "crashes": 1}, marks=pytest.mark.slow),
+        {"partitions": 1},
+        {"latency": 1},
+    ],
+    ids=str,
 )
 def test_every_kind_of_step_has_its_words_and_every_connection_its_name(faults, tmp_path):
     rng = Random(1)
@@ -403,6 +408,7 @@ def test_the_explorer_words_the_next_steps(stuck):
     assert "waits for the event self.ready" in page
 
 
+@pytest.mark.slow
 def test_a_trace_replays_in_another_process(tmp_path):
     model = MODELS / "lock_service.py"
     command = [sys.executable, "-m", "roamcheck"]

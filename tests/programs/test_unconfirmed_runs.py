@@ -128,7 +128,6 @@ def sampled(network, **options):
     return search(network, strategy="random", compare=0, **options)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("seed", range(3))
 def test_the_choices_of_the_start_outlive_a_rebuild(seed):
     assert sampled(drawing(), seed=seed).exit_code == 1

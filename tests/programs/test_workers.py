@@ -16,6 +16,7 @@ from roamcheck.app.commands.check import check as check_command
 from roamcheck.programs.live.ending import SETTLING
 from roamcheck.programs.searches.deviations import gate, workers
 from roamcheck.programs.searches.deviations.runner import PlanRunner
+from support.tables import sample
 
 from .models.gated import (
     Raising,
@@ -102,7 +103,7 @@ def own_plans(monkeypatch):
     return plans
 
 
-@pytest.mark.parametrize("name", NETWORKS)
+@pytest.mark.parametrize("name", sample(NETWORKS, rows=1, seed=13))
 def test_the_result_does_not_depend_on_the_workers(name, monkeypatch):
     # The server that beats would otherwise get a thousand steps to settle.
     monkeypatch.setattr(SETTLING, "least_steps", 100)
@@ -121,6 +122,7 @@ def test_a_refusal_in_a_worker_is_the_usual_one():
         check(network(Timing(), always=[at_most_two]), deviations=1, workers=2)
 
 
+@pytest.mark.slow
 def test_an_endless_loop_in_a_worker_is_the_usual_error(monkeypatch):
     monkeypatch.setenv("ROAMCHECK_HANDLER_TIMEOUT", "0.4")
     with pytest.raises(ModelError, match="did not return"):
@@ -158,7 +160,11 @@ def test_workers_serve_a_check_in_another_thread():
 
 @pytest.mark.parametrize(
     ("options", "patience", "forks"),
-    [([], 0, True), ([], 600, False), (["--workers", "1"], 0, False)],
+    [
+        pytest.param([], 0, True, marks=pytest.mark.slow),
+        ([], 600, False),
+        pytest.param(["--workers", "1"], 0, False, marks=pytest.mark.slow),
+    ],
 )
 def test_the_command_takes_all_cores_if_it_lasts(options, patience, forks, monkeypatch, tmp_path):
     started = []

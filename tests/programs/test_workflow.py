@@ -41,7 +41,9 @@ def test_first_finds_a_bug_without_overlaps_on_the_model_as_written(
     assert replay(tmp_path / "trace.jsonl", MODEL).property == name
 
 
-@pytest.mark.parametrize("rounds", [1, -1], ids=["finite", "endless"])
+@pytest.mark.parametrize(
+    "rounds", [1, pytest.param(-1, marks=pytest.mark.slow)], ids=["finite", "endless"]
+)
 def test_first_finds_a_bug_that_needs_an_overlap(rounds):
     result = check(jobs(rounds=rounds), properties="atomic", first=True)
     assert result["atomic"].failed
@@ -49,7 +51,8 @@ def test_first_finds_a_bug_that_needs_an_overlap(rounds):
 
 
 @pytest.mark.parametrize(
-    ("rounds", "limits"), [(2, {}), (-1, {"max_states": 12}), (-1, {"max_depth": 3})]
+    ("rounds", "limits"),
+    [(2, {}), (-1, {"max_states": 12}), pytest.param(-1, {"max_depth": 3}, marks=pytest.mark.slow)],
 )
 def test_first_without_a_violation_is_a_plain_check(monkeypatch, rounds, limits):
     monkeypatch.setattr(overlaps_last, "FIRST_TURN", 4)
@@ -74,6 +77,7 @@ def test_ctrl_c_without_overlaps_ends_the_whole_check():
     assert len(calls) == 1
 
 
+@pytest.mark.slow
 def test_a_check_at_its_limit_prints_a_search_that_can_be_pasted(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     words = [MODEL, "--set", "rounds=9", "--set", "fault=it's $fine", "--property", "few"]
@@ -102,7 +106,7 @@ def test_the_trace_of_the_requested_property_comes_before_that_of_an_exception(
     assert text.index("\natomic: ") < text.index("\nno_exception: ")
 
 
-@pytest.mark.parametrize("limit", [[], ["--max-states=99"]])
+@pytest.mark.parametrize("limit", [[], pytest.param(["--max-states=99"], marks=pytest.mark.slow)])
 def test_a_sweep_of_programs_says_how_to_sample_sooner(tmp_path, limit):
     pytest.importorskip("pyarrow")  # the newest Python is tested without the extras
     words = [MODEL, "--set=client=False", "--master=none", f"--out={tmp_path / 'out'}", *limit]

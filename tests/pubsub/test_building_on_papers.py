@@ -77,7 +77,6 @@ def test_the_ordered_repair_keeps_the_order_that_the_repair_does_not():
     assert check(ORDERED, params=sizes).ok
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("changes", "subscriber", "expected"),
     [
@@ -95,14 +94,12 @@ def test_a_variant_runs_in_place_of_its_base(changes, subscriber, expected):
         assert "`delivered`" not in str(result.warnings)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(("function", "text"), [(counts, "CALLS"), (tosses, "random")])
 def test_a_variant_stays_under_its_guards(function, text):
     with pytest.raises(ModelError, match=text):
         check(pubsub.bundled(variant("phoenix", {alg1.on_pub: function}), **TINY))
 
 
-@pytest.mark.in_ci
 def test_a_property_of_a_variant_is_not_dropped_in_silence():
     def has_no_routes(i: state.Broker):
         return not i.routing

@@ -56,7 +56,6 @@ publish = 1
 """
 
 
-@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize(("protocol", "kind"), ROWS)
 def test_the_judge_agrees_with_scenarios(protocol, kind, tmp_path):
     rng = Random(f"{protocol} {kind}")

@@ -13,7 +13,6 @@ from roamcheck.checker.sweeps.stores.storage import LocalStore
 from support import limited_models as models
 from support.commands import roamcheck
 
-pytestmark = pytest.mark.integration
 FILE = models.__file__
 
 

@@ -6,7 +6,6 @@ import pytest
 
 from roamcheck import hunt, pubsub
 
-pytestmark = [pytest.mark.integration, pytest.mark.in_ci]
 CLASSES = pubsub.Broker, pubsub.Subscriber
 single = pubsub.model(*CLASSES, brokers=1)
 unfixed = pubsub.model(*CLASSES)

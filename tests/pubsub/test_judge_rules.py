@@ -6,8 +6,6 @@ from roamcheck import Harness
 from roamcheck.pubsub import judge as rules
 from roamcheck.pubsub.nodes import READY
 
-pytestmark = pytest.mark.in_ci
-
 E1, E2 = "e1:ab@b1", "e2:ab@b1"
 MOVED = ("moved", ("s1", "s2"))
 OWED = ("published", E1, (("s2", ("a", "b")),), ())

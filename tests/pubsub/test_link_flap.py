@@ -84,7 +84,6 @@ resending = pubsub.model(Resending, Reader, **SMALL)
 forgetful = pubsub.model(Forgetful, Reader, kinds="link-flap", **SMALL)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("world", ["real", "ideal"])
 def test_only_bridges_that_store_survive_a_flap(world):
     assert run("check", f"{__file__}:bridges", "--world", world, "--strict").returncode == 0

@@ -230,7 +230,6 @@ def test_the_model_delivers_the_expected_events(qos, script):
 
 
 @pytest.mark.needs("mosquitto")
-@pytest.mark.in_ci
 def test_bridged_mosquittos_deliver_the_same_events():
     def play(case):
         qos, script = case

@@ -8,7 +8,6 @@ from roamcheck import check
 
 MODELS = Path(__file__).with_name("pubsub_filters.py")
 SMALL = {"brokers": 1, "events": 1, "topics": "a"}
-pytestmark = pytest.mark.in_ci
 
 
 @pytest.mark.parametrize(

@@ -61,12 +61,10 @@ def test_what_is_not_promised_is_listed_and_checked_on_request():
     assert pickle.loads(pickle.dumps(UNPROMISED)) == UNPROMISED
 
 
-@pytest.mark.in_ci
 def test_to_promise_nothing_does_not_excuse_silence():
     check("m.py:mute").assert_violated("service_resumes")
 
 
-@pytest.mark.in_ci
 def test_an_unpromised_failure_does_not_end_a_run():
     failed = hunt("m.py:lossy", nodes=1, examples=4, first=True, workers=1).failing_runs
     assert "no_loss" in failed
@@ -99,7 +97,9 @@ def test_a_fixed_overlap_gets_no_note(target):
     assert "races on" not in printed(f"check m.py:{target}", 0)
 
 
-@pytest.mark.parametrize("options", ["", "--nodes 1 --seeds 3"])
+@pytest.mark.parametrize(
+    "options", ["", pytest.param("--nodes 1 --seeds 3", marks=pytest.mark.slow)]
+)
 def test_a_comparison_shows_what_is_not_promised(options):
     options += " --set kinds=join"  # without hand-overs, whose costs take long to measure
     text = printed(f"sweep m.py:modest m.py:lossy {options} --master none --out t.d", 1)

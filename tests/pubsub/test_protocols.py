@@ -12,7 +12,6 @@ SMALL = {"brokers": 2, "moves": 1, "events": 1, "topics": "a"}
 NO_SERVICE = {"no_loss", "service_resumes"}
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("name", "params", "failures"),
     [
@@ -37,7 +36,6 @@ def test_a_check_finds_exactly_the_failures(name, params, failures):
     assert failures or result.strict().ok
 
 
-@pytest.mark.in_ci
 def test_an_event_that_was_not_asked_for_is_a_phantom():
     params = SMALL | {"brokers": 1, "moves": 0, "topics": "a+b"}
     result = check(f"{MODELS}:unfiltered", params=params)
@@ -49,14 +47,12 @@ def hunted(name, folder, *options):
     return command("hunt", f"{MODELS}:{name}", *sizes, *options, cwd=folder)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("name", ["home_agent", "soft_state"])
 def test_a_correct_protocol_passes_a_strict_hunt(name, tmp_path):
     done = hunted(name, tmp_path, "--strict")
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("name", ["mute", "counting", "escalating", "periodic_echoing"])
 def test_a_mute_or_restless_protocol_fails_a_plain_hunt(name, tmp_path):
     done = hunted(name, tmp_path, "--first")

@@ -2,8 +2,6 @@
 
 import re
 
-import pytest
-
 from roamcheck import check, hunt, pubsub
 
 TRIANGLE = {"x": ["y", "z"], "y": ["z"], "z": []}
@@ -31,7 +29,6 @@ def is_idle(broker: Flooding):
     return not broker.count
 
 
-@pytest.mark.in_ci
 def test_a_dropped_link_fails_strict():
     protocol = pubsub.model(Flooding, Plain, **SMALL)
     for result in check(protocol(TRIANGLE)), hunt(protocol, graph=TRIANGLE, examples=2):

@@ -1,7 +1,5 @@
 """A broker may keep the value that `neighbours` or `clients` had."""
 
-import pytest
-
 from roamcheck import check, pubsub
 
 
@@ -18,8 +16,6 @@ def is_unchanged(broker: Saving):
     return broker.saved == broker.copied
 
 
-@pytest.mark.in_ci
-@pytest.mark.integration
 def test_a_saved_list_does_not_change_with_the_links():
     bounds = {"brokers": 2, "topics": "a", "events": 1, "moves": 1, "kinds": "link-flap"}
     model = pubsub.model(Saving, pubsub.Subscriber, always=[is_unchanged], **bounds)

@@ -109,7 +109,6 @@ class Asking(Reader):
         self.send(self.broker, "hello")
 
 
-@pytest.mark.integration
 def test_a_loss_names_the_step_that_evicts_the_event():
     trace = trace_of(pubsub.model(Outbox, Asking), "no_loss", brokers=1, events=2)
     _, second = (step.number for step in trace.steps if step.action == "publish")
@@ -117,7 +116,6 @@ def test_a_loss_names_the_step_that_evicts_the_event():
     assert second in trace.system.presenter.focus(trace)[1]
 
 
-@pytest.mark.integration
 def test_to_send_an_event_on_is_no_eviction():
     trace = trace_of(pubsub.model(Flushing, Asking), "no_loss", brokers=1, moves=2, overlap=2)
     assert "never gets event e1" in words(trace)

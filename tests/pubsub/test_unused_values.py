@@ -7,7 +7,6 @@ from roamcheck.checker.hunts.networks.system import load_network_hunt
 from roamcheck.checker.scopes.networks.system import load_graph_scopes
 from roamcheck.checker.sweeps.plans.assumptions import stated_phrases
 
-pytestmark = pytest.mark.integration
 protocol = pubsub.model(pubsub.Broker, pubsub.Subscriber, brokers=1)
 each_loader = pytest.mark.parametrize("loader", [load_network_hunt, load_graph_scopes])
 

@@ -82,7 +82,7 @@ def normalize(process):
 
 
 @pytest.mark.needs("unshare", "mount")
-@pytest.mark.unfit_for_ci("needs root and Linux namespaces")
+@pytest.mark.slow  # needs root and Linux namespaces
 @pytest.mark.parametrize("command", COMMANDS)
 def test_command_gives_the_same_output_in_a_container(command, run_in_container, tmp_path):
     roamcheck = " ".join(ROAMCHECK)

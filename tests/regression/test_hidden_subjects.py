@@ -4,7 +4,6 @@ import pytest
 
 from roamcheck import check
 
-pytestmark = pytest.mark.integration
 MODEL = """
 import os
 from roamcheck import Network, Node

@@ -28,7 +28,7 @@ from roamcheck.programs.searches.hunting import ProgramHunt
 from support import always_failing
 from support.commands import press_ctrl_c, roamcheck
 
-pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("only_random_runs")]
+pytestmark = pytest.mark.usefixtures("only_random_runs")
 FILE = always_failing.__file__
 RANDOM = "--strategy=random"
 LOCAL = "sweep --master=none --out=out"
@@ -112,10 +112,7 @@ def assert_reported(kind, done):
 
 @pytest.mark.parametrize(
     "kind",
-    [
-        pytest.param(kind, marks=pytest.mark.slow if kind in COSTLY else pytest.mark.in_ci)
-        for kind in KINDS
-    ],
+    [pytest.param(kind, marks=pytest.mark.slow if kind in COSTLY else ()) for kind in KINDS],
 )
 def test_a_signal_ends_the_shrinking(kind):
     done = stopped(kind, signalling(signal.SIGTERM))

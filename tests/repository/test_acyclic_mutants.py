@@ -13,7 +13,6 @@ def mutants():
     return draw(200, seed=0)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("number", LOOPING)
 def test_a_mutant_with_a_loop_is_not_proved(number, mutants, tmp_path):
     target = mutants[number].write(tmp_path / "mutant.py")

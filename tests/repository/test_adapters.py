@@ -27,7 +27,6 @@ def unwrapped(text):
     return " ".join(text.split())
 
 
-@pytest.mark.in_ci
 def test_the_guide_to_libraries_quotes_its_adapter_and_its_hunt(tmp_path):
     require(PONS)
     code = re.search(r"```python\n([^`]*)", GUIDE)[1]
@@ -51,8 +50,10 @@ def test_pons_needs_a_move_to_lose_a_bundle_and_two_bundles_to_skip_one(params, 
     ("release", "row", "violated"),
     [
         (PONS, "dtn --nodes 2-6 --property not_lost", "not_lost"),
-        (NRF24, "nrf24 --nodes 3-5", "one_sender"),
-        (RFM, "rfm --nodes 2 --steps 150", "acknowledged_is_received"),
+        pytest.param(NRF24, "nrf24 --nodes 3-5", "one_sender", marks=pytest.mark.slow),
+        pytest.param(
+            RFM, "rfm --nodes 2 --steps 150", "acknowledged_is_received", marks=pytest.mark.slow
+        ),
     ],
     ids=["pons", "nrf24", "rfm"],
 )

@@ -17,6 +17,7 @@ EXAMPLES = ROOT / "examples" / "programs"
 MODELS = ROOT / "benchmarks" / "programs"
 
 
+@pytest.mark.slow
 def test_the_streams_example_charges_twice_with_a_replayable_trace(tmp_path):
     model = EXAMPLES / "payment.py"
     trace = check(model, first=True).assert_violated("charged_once")["charged_once"].trace
@@ -24,6 +25,7 @@ def test_the_streams_example_charges_twice_with_a_replayable_trace(tmp_path):
     assert replay(tmp_path / "trace.jsonl", model).length == trace.length
 
 
+@pytest.mark.slow
 def test_the_web_service_charges_twice_and_another_process_replays_that(tmp_path):
     model = EXAMPLES / "checkout.py"
     command = [sys.executable, "-m", "roamcheck"]
@@ -32,6 +34,7 @@ def test_the_web_service_charges_twice_and_another_process_replays_that(tmp_path
     assert replay(tmp_path / "checkout.charged_once.jsonl", model).violation
 
 
+@pytest.mark.slow
 def test_the_fixed_web_service_passes_a_strict_gate():
     assert check(load(EXAMPLES / "checkout.py", params={"version": 2})).passes_strict
 
@@ -76,7 +79,7 @@ def test_the_redis_example_gets_the_wrong_reply():
 @pytest.mark.parametrize(
     ("release", "model", "params", "violated"),
     [
-        ("aiohttp==3.14.5", "aiohttp_pool", {}, "finishes"),
+        pytest.param("aiohttp==3.14.5", "aiohttp_pool", {}, "finishes", marks=pytest.mark.slow),
         ("aiomysql==0.3.2", "aiomysql_pool", {}, "finishes"),
         ("aiomcache==0.8.2", "aiomcache_cancel", {}, "own_reply"),
         ("aiosmtplib==5.1.3", "aiosmtplib_cancel", {}, "own_reply"),
@@ -86,7 +89,7 @@ def test_the_redis_example_gets_the_wrong_reply():
         ("nats-py==2.17.0", "nats_reconnect", {}, None),
         ("anyio==4.16.0", "anyio_streams", {}, None),
         ("anyio==4.16.0", "anyio_streams", {"native": True}, "delivered"),
-        ("httpx==0.29.0", "httpx_pool", {}, "no_exception"),
+        pytest.param("httpx==0.29.0", "httpx_pool", {}, "no_exception", marks=pytest.mark.slow),
     ],
     ids=str,
 )
@@ -99,7 +102,7 @@ def test_a_library_has_its_documented_verdict(release, model, params, violated):
         result.assert_holds()
 
 
-@pytest.mark.parametrize("repaired", [False, True])
+@pytest.mark.parametrize("repaired", [False, pytest.param(True, marks=pytest.mark.slow)])
 def test_one_deviation_hangs_aiohttp_unless_the_wake_up_is_passed_on(repaired):
     require("aiohttp==3.14.5")
     model = load(MODELS / "aiohttp_pool.py", params={"repaired": repaired})
@@ -131,7 +134,7 @@ def test_a_script_fails_only_with_its_cancellation(release, script, right, wrong
         ("amqtt==0.12.1", "amqtt_sessions"),
         ("kademlia==2.2.3", "kademlia_store"),
         ("swim-protocol==0.6.3", "swim_metadata"),
-        (None, "own_brokers"),
+        pytest.param(None, "own_brokers", marks=pytest.mark.slow),
     ],
 )
 def test_a_distributed_system_can_be_searched(release, model, tmp_path):

@@ -6,6 +6,7 @@ import pytest
 from classes import paxos, raft
 
 from roamcheck import ALL, Harness, check, load, replay
+from support.tables import sample
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 
@@ -21,16 +22,19 @@ def summary(result):
 
 @pytest.mark.parametrize(
     ("name", "params"),
-    [
-        ("phone", {}),
-        ("cafe", {}),
-        ("cafe", {"losses": 1}),
-        ("retry", {}),
-        ("retry", {"durable": True}),
-        ("two_phase_commit", {}),
-        ("cafe_repaired", {"losses": ALL}),
-        ("lamport_mutex", {}),
-    ],
+    sample(
+        [
+            ("phone", {}),
+            ("cafe", {}),
+            ("cafe", {"losses": 1}),
+            ("retry", {}),
+            ("retry", {"durable": True}),
+            ("two_phase_commit", {}),
+            ("cafe_repaired", {"losses": ALL}),
+            ("lamport_mutex", {}),
+        ],
+        rows=3,
+    ),
 )
 def test_class_version_has_the_verdicts_and_counts_of_the_frozen_version(name, params):
     expected = summary(check_example(name, **params))
@@ -40,9 +44,9 @@ def test_class_version_has_the_verdicts_and_counts_of_the_frozen_version(name, p
 @pytest.mark.parametrize(
     ("name", "params", "states"),
     [
-        ("two_phase_commit", {"workers": 6}, 50_816),
+        pytest.param("two_phase_commit", {"workers": 6}, 50_816, marks=pytest.mark.slow),
         ("paxos", {}, 16_668),
-        ("lamport_mutex", {"latest": 6}, 724_274),
+        pytest.param("lamport_mutex", {"latest": 6}, 724_274, marks=pytest.mark.slow),
     ],
 )
 def test_class_version_has_the_published_state_count(name, params, states):
@@ -50,7 +54,6 @@ def test_class_version_has_the_published_state_count(name, params, states):
     assert (result.ok, result.stats.states) == (True, states)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("name", "params", "violated"),
     [

@@ -26,8 +26,12 @@ def test_h2_reproducers_raise_the_documented_errors_without_roamcheck():
 @pytest.mark.parametrize(
     ("params", "error"),
     [
-        ({"client": "reset", "server": "push"}, "missing mandatory"),
-        ({"client": "shrink", "server": "data"}, "window shrunk below 0"),
+        pytest.param(
+            {"client": "reset", "server": "push"}, "missing mandatory", marks=pytest.mark.slow
+        ),
+        pytest.param(
+            {"client": "shrink", "server": "data"}, "window shrunk below 0", marks=pytest.mark.slow
+        ),
         ({"client": "nopush", "server": "push", "eager": True}, "Received pushed stream"),
     ],
 )
@@ -38,7 +42,9 @@ def test_http2_example_finds_each_h2_failure_with_a_replayable_trace(params, err
     assert replay(tmp_path / "trace.jsonl", HTTP2).length == failure.trace.length
 
 
-@pytest.mark.parametrize("params", [{}, {"client": "nopush", "server": "push"}])
+@pytest.mark.parametrize(
+    "params", [{}, pytest.param({"client": "nopush", "server": "push"}, marks=pytest.mark.slow)]
+)
 def test_http2_example_holds_without_the_failing_actions(params):
     check(load(HTTP2, params=params)).assert_holds()
 

@@ -186,8 +186,6 @@ def on_example(script, level):
 
 
 @pytest.mark.needs("mosquitto")
-@pytest.mark.in_ci
-@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("level", [4, 5])
 @pytest.mark.parametrize("name", SCRIPTS)
 def test_the_replies_are_those_of_mosquitto(name, level):
@@ -195,7 +193,6 @@ def test_the_replies_are_those_of_mosquitto(name, level):
 
 
 @pytest.mark.needs("mosquitto")
-@pytest.mark.in_ci
 def test_a_silent_client_is_dropped_as_by_mosquitto():
     script = "a connect; a sub w=0; b connect will silent"
     assert on_example(script, 4) == on_mosquitto(script, 4)
@@ -299,8 +296,6 @@ def test_what_the_standard_forbids_is_malformed(name):
 
 
 @pytest.mark.needs("mosquitto")
-@pytest.mark.in_ci
-@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("name", BAD_CONNECTS)
 def test_mosquitto_refuses_the_same_connects(name):
     level, steps = BAD_CONNECTS[name]
@@ -321,22 +316,18 @@ def test_only_a_normal_disconnect_discards_the_will(packet, is_published):
     assert (encode(5, "b", "pub", "w", "b") in [reply for _, _, reply in log]) == is_published
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("role", ["receiver", "sender"])
-@pytest.mark.integration
 def test_qos_0_may_lose_a_message(role):
     model = load(EXAMPLES / "mqtt_client.py", params={"role": role, "qos": 0})
     check(model, deviations=1).assert_holds()
 
 
-@pytest.mark.in_ci
 def test_qos_0_may_not_always_lose_it(tmp_path):
     model = edited_client(tmp_path, "receiver", "self.got.append(body.read())", "pass", qos=0)
     with pytest.raises(AssertionError, match="all_arrive"):
         check(model, deviations=0).assert_holds()
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("role", ["receiver", "sender"])
 def test_the_written_example_passes(tmp_path, role):
     written = roamcheck("init", "--example", "mqtt", cwd=tmp_path)
@@ -366,7 +357,6 @@ def edited_client(folder, role, old, new, qos=2):
     return load(path, params={"role": role, "qos": qos})
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("name", FAULTS)
 def test_a_faulty_client_fails(tmp_path, name):
     role, deviations, old, new = FAULTS[name]
@@ -374,14 +364,12 @@ def test_a_faulty_client_fails(tmp_path, name):
     check(model, deviations=deviations, first=True).assert_violated(name)
 
 
-@pytest.mark.in_ci
 def test_a_sender_that_promises_nothing_does_not_pass(tmp_path):
     model = edited_client(tmp_path, "sender", "self.sent.append(payload)", "pass")
     with pytest.raises(AssertionError, match="all_sent"):
         check(model, deviations=0).assert_holds()
 
 
-@pytest.mark.in_ci
 def test_a_sender_that_awaits_a_lost_acknowledgement_for_ever_fails(tmp_path):
     roamcheck("init", "--example", "mqtt", cwd=tmp_path)
     path = tmp_path / "mqtt_client.py"
@@ -397,7 +385,6 @@ def test_a_sender_that_awaits_a_lost_acknowledgement_for_ever_fails(tmp_path):
     check(model, deviations=1, first=True).assert_violated("no_hang")
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("limit", [None, 120])
 def test_a_client_that_connects_late_loses_nothing(tmp_path, limit):
     late = f"clock_limit = {limit}\n    async def receiver(self):\n        await asyncio.sleep(30)"

@@ -29,7 +29,6 @@ CAPABILITIES = {
 }
 
 
-@pytest.mark.in_ci  # each row is a rule of its own
 @pytest.mark.parametrize("rule", RULES)
 def test_no_other_package_singles_out_programs(rule):
     pattern, allowed = RULES[rule]

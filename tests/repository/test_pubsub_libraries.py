@@ -29,7 +29,6 @@ def documented(library):
     return model.split(), script
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("library", "violation"),
     [
@@ -48,7 +47,6 @@ def test_a_client_fails_by_the_documented_command(library, violation, tmp_path, 
     assert violation in done.stdout
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("library", "right", "wrong"),
     [

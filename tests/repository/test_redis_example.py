@@ -174,8 +174,6 @@ def normalized(data):
 
 
 @pytest.mark.needs("redis-server")
-@pytest.mark.in_ci
-@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("protocol", [2, 3])
 @pytest.mark.parametrize("name", SCRIPTS)
 def test_the_replies_are_those_of_a_real_server(example, real_port, name, protocol):
@@ -191,7 +189,14 @@ def test_the_replies_are_those_of_a_real_server(example, real_port, name, protoc
     assert asyncio.run(asyncio.wait_for(simulated(), 60)) == expected
 
 
-@pytest.mark.parametrize("feature", ["expiry", "blocking", "pubsub"])
+@pytest.mark.parametrize(
+    "feature",
+    [
+        pytest.param("expiry", marks=pytest.mark.slow),
+        pytest.param("blocking", marks=pytest.mark.slow),
+        "pubsub",
+    ],
+)
 def test_a_feature_works_with_redis_py_in_the_natural_run(example, feature):
     check(load(FEATURES, params={"feature": feature}), deviations=0).assert_holds()
 
@@ -213,6 +218,7 @@ def test_a_faulty_initial_command_is_refused(example):
         asyncio.run(start())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "code"), [([], 0), (["--set", "watch=false"], 1)])
 def test_the_written_example_oversells_only_without_watch(example, tmp_path, options, code):
     written = roamcheck("init", "--example", "redis", cwd=tmp_path)

@@ -13,20 +13,24 @@ from speed_cases import CASES, WINDOW, Case
 from spin import pan
 
 from roamcheck import check
+from support.tables import sample
 
 SMALL = Case(WINDOW, "size=1 items=2", 13, naive=True)
 
 
 @pytest.mark.parametrize(
     ("file", "name", "value"),
-    [
-        ("history.py", "senders", 2),
-        ("window.py", "items", 4),
-        ("raft.py", "terms", 1),
-        ("ring.py", "size", 4),
-        ("selective_repeat.py", "items", 3),
-        ("shopping_cart.py", "edits", "1,1"),
-    ],
+    sample(
+        [
+            ("history.py", "senders", 2),
+            ("window.py", "items", 4),
+            ("raft.py", "terms", 1),
+            ("ring.py", "size", 4),
+            ("selective_repeat.py", "items", 3),
+            ("shopping_cart.py", "edits", "1,1"),
+        ],
+        rows=4,
+    ),
 )
 def test_naive_search_and_reference_explorer_count_the_same_states(file, name, value):
     path = ROOT / "benchmarks" / "models" / file

@@ -58,14 +58,12 @@ def run_pytest(folder):
     return subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
 
 
-@pytest.mark.in_ci
 def test_the_suite_passes(suite):
     process = run_pytest(suite)
     assert process.returncode == 0, process.stdout
     assert f"= {len(FAILURES)} passed in" in process.stdout
 
 
-@pytest.mark.in_ci
 def test_each_part_fails_on_its_planted_bug(suite):
     (suite / "bugs.py").write_text(BUGS, encoding="utf-8")
     for name, old, new in EDITS:

@@ -24,6 +24,7 @@ from roamcheck.server.driver import RunTiming
 from support.commands import roamcheck
 from support.networks import Reader, Sender
 from support.random_networks import random_network
+from support.tables import sample
 
 
 def run(network, folder, times=1, **pace):
@@ -98,8 +99,7 @@ def test_logs_of_tcp_runs_pass_validation_against_the_model(name, tmp_path):
         assert result.ok, result
 
 
-@pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("seed", range(40))
+@pytest.mark.parametrize("seed", sample(range(40), rows=6))
 def test_logs_of_lossy_tcp_runs_of_random_networks_conform_to_the_model(seed, tmp_path):
     network = random_network(seed, early=ALL)
     for ran, result in run(network, tmp_path, time_limit=0.1, loss=0.2 * bool(network.losses)):
@@ -232,7 +232,7 @@ def test_log_validation_rejects_a_step_that_raises_in_the_model(tmp_path):
     assert "the model raises TypeError" in str(result)
 
 
-@pytest.mark.parametrize("length", [60, 21_000])
+@pytest.mark.parametrize("length", [60, pytest.param(21_000, marks=pytest.mark.slow)])
 def test_validate_checks_every_state_of_a_long_log(length, tmp_path, monkeypatch):
     def never_30(a):
         return a.last != 30

@@ -233,9 +233,9 @@ def test_setting_a_running_timer_restarts_it_in_a_simulation(latency, expired):
 @pytest.mark.parametrize(
     ("example", "flags", "verdict"),
     [
-        ("http2", [], Conformance.RUN),
+        pytest.param("http2", [], Conformance.RUN, marks=pytest.mark.slow),
         ("websocket_close", ["--stubs"], Conformance.RUN),
-        ("websocket_close", [], Conformance.NONE),
+        pytest.param("websocket_close", [], Conformance.NONE, marks=pytest.mark.slow),
     ],
 )
 def test_library_examples_run_over_tcp(example, flags, verdict, tmp_path):

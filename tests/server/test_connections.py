@@ -16,6 +16,7 @@ from roamcheck.checker.logs.validation import Conformance
 from roamcheck.server.driver import RunTiming
 from roamcheck.server.processes import LOOPBACK, make_node, serve, start_tasks
 from roamcheck.server.standalone import manage_links
+from support.tables import sample
 
 CROSSING = Path(__file__).parents[2] / "examples" / "classes" / "crossing_dials.py"
 
@@ -75,7 +76,7 @@ def pool(limit):
     return Network(nodes, [], transport="tcp", connections=limit)
 
 
-@pytest.mark.parametrize("fixed", [False, True])
+@pytest.mark.parametrize("fixed", [pytest.param(False, marks=pytest.mark.slow), True])
 def test_crossing_dials_lose_both_connections_unless_fixed(fixed, tmp_path):
     runs = run(CROSSING, tmp_path, 20 if fixed else 60, fixed=fixed)
     assert any(len(events(record.logs["a"], "detach")) for record, _ in runs)
@@ -148,7 +149,7 @@ class Erratic:
         return self.react(("link_down", connection))
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", sample(range(8), rows=1))
 def test_logs_of_random_dials_closes_and_faults_match_the_model(seed, tmp_path, monkeypatch):
     monkeypatch.setattr(validation, "BASE_TIMEOUT", 300)  # whatever the machine's load
     rng = Random(seed)

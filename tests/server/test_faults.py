@@ -40,6 +40,7 @@ from roamcheck.server.standalone import manage_links
 from support.commands import roamcheck
 from support.networks import Reader, Sender
 from support.oracle.generator import random_network, with_class_nodes
+from support.tables import sample
 
 TAKEOVER = Path(__file__).parents[2] / "examples" / "classes" / "mqtt_takeover.py"
 
@@ -133,7 +134,7 @@ def test_budgets_are_spent_and_followed_by_their_recoveries(transport, tmp_path)
         assert "crash(a)" not in record.moves
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", sample(range(20), rows=11))
 def test_logs_of_random_networks_with_faults_match_the_model(seed, tmp_path):
     network = random_network(seed)
     nodes = {  # without the features that keep a run going

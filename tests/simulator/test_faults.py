@@ -25,6 +25,7 @@ from roamcheck.simulator.scheduler import Scheduler
 from support.commands import roamcheck
 from support.networks import Reader, Sender
 from support.oracle.generator import random_network, with_class_nodes
+from support.tables import sample
 
 EXAMPLES = Path(__file__).parents[2] / "examples" / "classes"
 TIMED_OR_NOT = pytest.mark.parametrize("latency", [None, 1])
@@ -176,8 +177,7 @@ def random_timing(net):
     return Timing(latency, notice=(0, 2), moves=3, loss=0.2 if net.losses else 0, most=8)
 
 
-@pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", sample(range(10), rows=1, seed=1))
 def test_check_finds_every_simulated_violation(seed):
     net = replace(random_network(seed), capacity=ALL)
     exhaustive = check(net, max_states=2000)
@@ -189,7 +189,7 @@ def test_check_finds_every_simulated_violation(seed):
             assert result.trace_of(seen.path, name).property == name  # replays the run
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", sample(range(20), rows=2))
 def test_simulated_time_never_passes_a_tick_for_which_the_model_waits(seed, monkeypatch):
     choose = Scheduler.choose
 

@@ -5,8 +5,6 @@ import pytest
 from roamcheck import Network, Node, Timing, simulate
 from support.endings import closing, flat
 
-pytestmark = pytest.mark.in_ci
-
 
 class Meter(Node):
     def start(self):

@@ -7,6 +7,7 @@ import pytest
 from roamcheck.nodes.answers import parse_outcomes
 from roamcheck.spec.aodv import Careful, Packet, Route, Router, Rrep, Rreq, loop
 from roamcheck.spec.aodv_rfc import RfcRouter
+from support.tables import sample
 
 ROUTER = RfcRouter("a", ("b", "c"))
 REQUEST = Rreq(origin="o", number=3, request=2, target="x", known=0, hops=1)
@@ -109,7 +110,7 @@ def has_loop(kind, careful, seed):
 
 
 @pytest.mark.parametrize("raises", [True, False])
-@pytest.mark.parametrize("kind", [Router, RfcRouter])
+@pytest.mark.parametrize("kind", sample([Router, RfcRouter], rows=3, seed=1))
 def test_random_runs_loop_only_if_expiry_keeps_the_sequence_number(kind, raises):
     assert any(has_loop(kind, Careful(raises=raises), seed) for seed in range(30)) != raises
 

@@ -1,6 +1,6 @@
 """Find the programs that some tests need, and that `make` does not install.
 
-Mark such a test with `needs(NAME)`, which keeps it out of `make check`.
+Mark such a test with `needs(NAME)`, and keep it out of the folders of `make check`.
 """
 
 import os

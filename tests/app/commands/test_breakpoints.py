@@ -136,6 +136,7 @@ def test_quitting_or_the_end_of_the_input_ends_cleanly(program, commands):
     assert sys.breakpointhook is sys.__breakpointhook__
 
 
+@pytest.mark.slow
 def test_pythonbreakpoint_is_honoured(program, monkeypatch):
     monkeypatch.setenv("PYTHONBREAKPOINT", "0")
     assert "(Pdb)" not in debugged(program)

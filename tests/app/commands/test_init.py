@@ -57,6 +57,7 @@ def test_asyncio_example_is_written_with_its_service(model, service, tmp_path):
     assert "unknown example" in roamcheck("init", "--example", service, cwd=tmp_path).stderr
 
 
+@pytest.mark.slow
 def test_help_leads_to_a_counterexample_in_an_asyncio_service(tmp_path):
     text = " ".join(roamcheck("--help").stdout.split())
     assert "asyncio" in text
@@ -98,6 +99,7 @@ def test_refused_example_writes_nothing(args, message, tmp_path):
     assert [path.read_text() for path in tmp_path.iterdir()] == ["mine"]
 
 
+@pytest.mark.slow
 def test_routing_example_has_a_bug_that_its_commands_find_and_fix(tmp_path):
     written = roamcheck("init", "--example", "routing", cwd=tmp_path)
     assert len((tmp_path / "routing.py").read_text().splitlines()) < 80

@@ -80,6 +80,7 @@ def test_every_command_loads_without_any_extra(tmp_path):
     assert result.returncode == 0, result.stderr
 
 
+@pytest.mark.slow
 def test_the_small_extra_runs_a_hunt_its_report_and_an_evaluation(tmp_path):
     short_run = "--speeds 2 --seeds 1 --protocols aodv --set publishes=5 --set lasts=10"
     for command, code in [

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import check, load, search
+from support.tables import sample
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
 CAFE = str(EXAMPLES / "cafe.py")
@@ -49,6 +50,7 @@ def test_set_flag_overrides_a_model_parameter_and_is_listed_in_json(tmp_path: Pa
     assert output["properties"]["agree"]["verdict"] == "holds"
 
 
+@pytest.mark.slow
 def test_sweep_checks_each_combination_once_and_resumes_a_truncated_file(tmp_path: Path) -> None:
     args = ("sweep", str(EXAMPLES / "lossy_link.py"), "--set", "losses=0..2", "--out", "grid")
     full_args = (*args, "--set", "bit=True,False", "--master", "none", "--json", "-")
@@ -78,18 +80,21 @@ def test_killed_search_resumes_from_its_checkpoint(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("text", "args", "message"),
-    [
-        ("def f(:\n", (), "mine.py:1: "),
-        ("x = 1\n", (), "has no network: write a function that returns a roamcheck.Network"),
-        ("import nowhere\n", (), "No module named 'nowhere'"),
-        ("raise SystemExit(0)\n", (), "exits when it is imported"),
-        (None, ("--set", "x=1"), "cafe has no parameter 'x'; choose from losses"),
-        (None, ("--set", "losses=two"), "cafe: parameter losses must be a number, got 'two'"),
-        (PHONE, ("--set", "x=1"), "call has no parameter 'x'; it has none"),
-        (None, ("--set", "x"), "expected NAME=VALUE"),
-        (None, ("--property", "nonsense"), "choose from once, arrives"),
-        (None, ("--protocol", "modular"), "--protocol applies only to TOML scenarios"),
-    ],
+    sample(
+        [
+            ("def f(:\n", (), "mine.py:1: "),
+            ("x = 1\n", (), "has no network: write a function that returns a roamcheck.Network"),
+            ("import nowhere\n", (), "No module named 'nowhere'"),
+            ("raise SystemExit(0)\n", (), "exits when it is imported"),
+            (None, ("--set", "x=1"), "cafe has no parameter 'x'; choose from losses"),
+            (None, ("--set", "losses=two"), "cafe: parameter losses must be a number, got 'two'"),
+            (PHONE, ("--set", "x=1"), "call has no parameter 'x'; it has none"),
+            (None, ("--set", "x"), "expected NAME=VALUE"),
+            (None, ("--property", "nonsense"), "choose from once, arrives"),
+            (None, ("--protocol", "modular"), "--protocol applies only to TOML scenarios"),
+        ],
+        rows=5,
+    ),
 )
 def test_bad_model_or_option_exits_2_without_traceback(
     tmp_path: Path, text: str | None, args: tuple[str, ...], message: str
@@ -111,7 +116,6 @@ def test_counts_flag_lists_transitions_by_action_and_moves_never_taken(tmp_path:
     assert "moves never taken: walk(s, b2, b1)\n" in output
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("disabled_rule", "length"), [("keeps", 10), ("raises", 10), ("remembers", 11), (None, None)]
 )
@@ -133,13 +137,17 @@ def test_aodv_that_assigns_sequence_numbers_loops_in_a_triangle() -> None:
     assert result["no_loop"].trace.length == 14
 
 
-@pytest.mark.parametrize("params", [{"compares": False}, {"triangle": True, "crash": False}])
+@pytest.mark.parametrize(
+    "params",
+    [{"compares": False}, pytest.param({"triangle": True, "crash": False}, marks=pytest.mark.slow)],
+)
 def test_aodv_has_no_loop_with_only_the_assignment_or_only_the_triangle(params: dict) -> None:
     result = check(load(EXAMPLES / "aodv.py", params=params))
     assert result["no_loop"].trace is None
     assert result.stats.complete
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("bug", "nodes"),
     [

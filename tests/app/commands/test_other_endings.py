@@ -12,8 +12,6 @@ from roamcheck.checker.proofs.acyclic import answers
 from support.commands import roamcheck
 from support.endings import VERDICT, closing, flat
 
-pytestmark = pytest.mark.integration
-
 RELAY = "'my relay.py'"
 LOSSY = f"simulate {RELAY} --runs 20 --losses 1 --loss 0.5"
 ENUMERATE = "check --enumerate --brokers 3 --kinds migrate --unordered"

@@ -30,7 +30,6 @@ def answer_with(monkeypatch):
     return install
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("answer", "peers", "code"),
     [
@@ -64,6 +63,7 @@ def test_an_interrupted_proof_is_no_pass(answer_with):
     assert not prove(MODEL).ok
 
 
+@pytest.mark.slow
 def test_a_violation_comes_with_a_trace_that_replays():
     done = command("prove", MODEL, "--traces", "kept", "--json", "-")
     assert done.returncode == 1
@@ -72,6 +72,7 @@ def test_a_violation_comes_with_a_trace_that_replays():
     assert "form a loop" in command("replay", trace, "--model", MODEL).stdout
 
 
+@pytest.mark.slow
 def test_pytest_shows_the_loop(request):
     with pytest.raises(pytest.fail.Exception, match=r"(?s)form a loop.*FAILED.*help: .*pytest "):
         Checker(request.node)(MODEL).proved()

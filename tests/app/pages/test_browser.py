@@ -59,7 +59,6 @@ def trace_url(tmp_path_factory: pytest.TempPathFactory) -> str:
     return written.as_uri()
 
 
-@pytest.mark.in_ci
 def test_arrow_keys_step_through_a_counterexample(tab: Any, trace_url: str) -> None:
     tab.goto(trace_url)
     assert tab.locator("h1").inner_text() == "Event e1 never reaches subscriber s1."
@@ -89,6 +88,7 @@ def test_clicking_nodes_messages_and_steps_shows_details(tab: Any, trace_url: st
     assert tab.locator("#more").inner_text() == ""
 
 
+@pytest.mark.slow
 def test_idle_rounds_unfold_when_one_is_selected(tab: Any, tmp_path: Path) -> None:
     trace = deviating_trace()
     trace.save(tmp_path / "trace.jsonl")
@@ -119,7 +119,6 @@ MEASURE = """() => {
 }"""
 
 
-@pytest.mark.in_ci
 def test_arrows_end_beside_their_steps_and_numbers_clear_the_chart(tab: Any) -> None:
     view = export.view_of(deviating_trace())
     view = replace(view, rows=(view.rows[0], replace(view.rows[1], steps=88_800), *view.rows[2:]))
@@ -160,6 +159,7 @@ def served() -> Iterator[str]:
     server.server_close()
 
 
+@pytest.mark.slow
 def test_clicking_successor_steps_in_the_explorer_reaches_a_violation(
     tab: Any, served: str
 ) -> None:

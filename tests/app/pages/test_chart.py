@@ -103,7 +103,7 @@ def drawn_texts(svg):
     return [Box(float(t.get("x")), float(t.get("y")), text_width(t.text), 13) for t in texts]
 
 
-@pytest.mark.parametrize("flaw", ["delay", "merge", "fault"])
+@pytest.mark.parametrize("flaw", [pytest.param("delay", marks=pytest.mark.slow), "merge", "fault"])
 def test_no_two_texts_of_a_chart_of_programs_overlap(flaw):
     view = view_of(deviating_trace(flaw))
     labels = ("POST /charges 8840718e-6569-413f… #1", "POST /charges #1")

@@ -104,7 +104,9 @@ def test_limit_is_named(roamcheck, model):
         roamcheck(model, max_states=3).counts(states=100)
 
 
-@pytest.mark.parametrize("program", ["roamcheck check protocol.py", "pytest"])
+@pytest.mark.parametrize(
+    "program", ["roamcheck check protocol.py", pytest.param("pytest", marks=pytest.mark.slow)]
+)
 def test_workflow_of_the_guide_fails_and_writes_a_page(model, program):
     workflow = GUIDE.read_text(encoding="utf-8")
     (line,) = re.findall(rf"- run: ({program} .*)", workflow)
@@ -122,6 +124,7 @@ def test_workflow_of_the_guide_fails_and_writes_a_page(model, program):
     assert page.with_suffix(".jsonl").is_file()
 
 
+@pytest.mark.slow
 def test_workflow_of_the_guide_takes_deviations(tmp_path):
     (line,) = re.findall(r"- run: roamcheck (.* --deviations .*)", GUIDE.read_text("utf-8"))
     command("init", "--example", "payment", cwd=tmp_path)

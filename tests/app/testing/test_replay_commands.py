@@ -6,6 +6,8 @@ import sys
 
 import pytest
 
+from support.tables import sample
+
 MODEL = """
 from roamcheck import Network, Node
 
@@ -93,7 +95,18 @@ def pasted(tmp_path, test, *options):
 
 @pytest.mark.parametrize(
     "test",
-    ["test_file", "test_module", "test_scenario", "test_variant", "test_hunt", "test_network_hunt"],
+    sample(
+        [
+            "test_file",
+            "test_module",
+            "test_scenario",
+            "test_variant",
+            "test_hunt",
+            "test_network_hunt",
+        ],
+        rows=1,
+        seed=1,
+    ),
 )
 def test_a_model_that_a_command_can_load_is_replayed_by_roamcheck(tmp_path, test):
     result = pasted(tmp_path, test)
@@ -102,7 +115,13 @@ def test_a_model_that_a_command_can_load_is_replayed_by_roamcheck(tmp_path, test
 
 
 @pytest.mark.parametrize(
-    "options", [(), ("--roamcheck-traces=kept",), ("-p", "no:cacheprovider")], ids=" ".join
+    "options",
+    [
+        (),
+        ("--roamcheck-traces=kept",),
+        pytest.param(("-p", "no:cacheprovider"), marks=pytest.mark.slow),
+    ],
+    ids=" ".join,
 )
 def test_a_network_of_the_test_is_replayed_by_pytest(tmp_path, options):
     result = pasted(tmp_path, "test_fixture", *options)

@@ -186,6 +186,7 @@ class AnyDeployment:
             assert len(other.result()) == 1
 
 
+@pytest.mark.slow
 class TestStandalone(AnyDeployment):
     @pytest.fixture(scope="class")
     @staticmethod
@@ -230,6 +231,7 @@ class TestStandalone(AnyDeployment):
         assert [(started / str(n)).read_text() for n in range(3)] == ["x", "x", "xx"]
 
 
+@pytest.mark.slow
 class TestConnect(AnyDeployment):
     @pytest.fixture(scope="class")
     @staticmethod

@@ -60,6 +60,7 @@ def baseline(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return path / "out"
 
 
+@pytest.mark.slow
 def test_spark_sweep_resumes_after_driver_is_killed(
     standalone: StandaloneCluster, baseline: Path, tmp_path: Path
 ) -> None:
@@ -80,6 +81,7 @@ def test_spark_sweep_resumes_after_driver_is_killed(
     assert stable_rows(folder) == stable_rows(baseline)
 
 
+@pytest.mark.slow
 def test_interrupted_sweep_keeps_finished_job_chunks(baseline: Path, tmp_path: Path) -> None:
     process, folder = (
         start_command(*SWEEP_ARGS, "--out", "out", "--master", "local[2]", cwd=tmp_path),
@@ -103,6 +105,7 @@ def test_interrupted_sweep_keeps_finished_job_chunks(baseline: Path, tmp_path: P
     assert stable_rows(folder) == stable_rows(baseline)
 
 
+@pytest.mark.slow
 def test_sweep_runs_under_spark_submit_from_a_wheel(
     standalone: StandaloneCluster, tmp_path: Path
 ) -> None:

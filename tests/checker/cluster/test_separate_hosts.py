@@ -12,7 +12,7 @@ from support.hosts import MASTER_URL, separate_hosts, why_unavailable
 from support.spark_cluster import SMALL_EXECUTORS, STARTUP_TIMEOUT
 from support.sweeps import stable_rows
 
-pytestmark = pytest.mark.unfit_for_ci("needs root and Linux namespaces")
+pytestmark = pytest.mark.slow  # needs root and Linux namespaces
 
 VARIANT = """
 from roamcheck import variant

@@ -65,7 +65,9 @@ def short_timeout(monkeypatch):
 
 @pytest.mark.usefixtures("short_timeout")
 class TestWatchdog:
-    @pytest.mark.parametrize("message", ["spin", "block", "catch"])
+    @pytest.mark.parametrize(
+        "message", ["spin", "block", pytest.param("catch", marks=pytest.mark.slow)]
+    )
     def test_check_timeout_error_names_the_hanging_handler(self, message):
         with pytest.raises(ModelError, match=r"test_limits.py:\d+: Node.receive did not return"):
             roamcheck.check(network(message))

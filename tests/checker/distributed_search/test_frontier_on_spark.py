@@ -53,6 +53,7 @@ def session() -> Iterator[Any]:
         yield started
 
 
+@pytest.mark.slow
 def test_spark_engine_matches_reference_engine(session: Any) -> None:
     make_model = factory_for("child-above-parent")
     assert comparable(
@@ -60,6 +61,7 @@ def test_spark_engine_matches_reference_engine(session: Any) -> None:
     ) == comparable(reference.explore(make_model()))
 
 
+@pytest.mark.slow
 def test_cycle_detection_prunes_edges_on_spark_when_too_many_for_the_driver(
     session: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -81,7 +83,6 @@ def test_cycle_detection_prunes_edges_on_spark_when_too_many_for_the_driver(
     assert 2 <= kept[0] < 92, "of 92 protocol steps"
 
 
-@pytest.mark.sampled_in_ci
 def test_spark_engine_matches_reference_engine_with_more_partitions_than_cores(
     session: Any,
 ) -> None:
@@ -95,6 +96,7 @@ def test_spark_engine_matches_reference_engine_with_more_partitions_than_cores(
     ) == comparable(reference.explore(make_model()))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("event", ["raises", "exits"])
 def test_spark_engine_retries_a_failed_task(event: str, session: Any, tmp_path: Path) -> None:
     make_model, marker = factory_for("broker-migration"), tmp_path / "marker"
@@ -114,6 +116,7 @@ def test_spark_engine_retries_a_failed_task(event: str, session: Any, tmp_path: 
     assert marker.exists()
 
 
+@pytest.mark.slow
 def test_persistent_spark_task_failure_is_reported_in_one_line(session: Any) -> None:
     def fails() -> Model:
         raise OSError("a cable was pulled")
@@ -125,6 +128,7 @@ def test_persistent_spark_task_failure_is_reported_in_one_line(session: Any) -> 
     assert not result.complete
 
 
+@pytest.mark.slow
 def test_interrupted_spark_search_resumes_from_last_bfs_level(session: Any, tmp_path: Path) -> None:
     make_model, expected, sent = (
         factory_for("hunt-lost-control"),
@@ -180,6 +184,7 @@ def pickers():
 """
 
 
+@pytest.mark.slow
 def test_network_built_from_sets_matches_under_another_hash_seed(
     session: Any, tmp_path: Path
 ) -> None:
@@ -187,6 +192,7 @@ def test_network_built_from_sets_matches_under_another_hash_seed(
     assert comparable_result(check(path, engine="spark")) == comparable_result(check(path))
 
 
+@pytest.mark.slow
 def test_network_defined_in_a_function_runs_on_spark(session: Any) -> None:
     done = object()
 
@@ -201,6 +207,7 @@ def test_network_defined_in_a_function_runs_on_spark(session: Any) -> None:
     assert comparable_result(check(network, engine="spark")) == comparable_result(check(network))
 
 
+@pytest.mark.slow
 def test_two_phase_commit_has_its_published_count_on_spark(session: Any) -> None:
     system = load(
         Path(__file__).parents[3] / "examples" / "two_phase_commit.py", params={"workers": 3}
@@ -210,6 +217,7 @@ def test_two_phase_commit_has_its_published_count_on_spark(session: Any) -> None
     assert comparable_result(result) == comparable_result(check(system, reduce=False))
 
 
+@pytest.mark.slow
 def test_folder_that_differs_on_the_executors_is_refused(
     session: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -218,6 +226,7 @@ def test_folder_that_differs_on_the_executors_is_refused(
         check("figure-1a", engine="spark", checkpoint="/proc/self/cwd/search")
 
 
+@pytest.mark.slow
 def test_pyspark_gateway_environment_variables_do_not_leak_to_subprocesses(session: Any) -> None:
     assert not {*GATEWAY_VARIABLES} & {*os.environ}
 
@@ -275,6 +284,7 @@ def local_result(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
     )
 
 
+@pytest.mark.slow
 def test_spark_search_resumes_after_driver_is_killed(
     local_result: dict[str, Any], tmp_path: Path
 ) -> None:
@@ -289,6 +299,7 @@ def test_spark_search_resumes_after_driver_is_killed(
     assert [path.name for path in tmp_path.iterdir()] == ["search.d"]
 
 
+@pytest.mark.slow
 def test_spark_search_survives_killed_executor(
     standalone: StandaloneCluster, local_result: dict[str, Any], tmp_path: Path
 ) -> None:
@@ -302,6 +313,7 @@ def test_spark_search_survives_killed_executor(
     assert wait_for_result(process) == local_result
 
 
+@pytest.mark.slow
 def test_search_on_a_spark_cluster_requires_a_shared_folder(
     standalone: StandaloneCluster, tmp_path: Path
 ) -> None:

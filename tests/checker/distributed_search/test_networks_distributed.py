@@ -22,6 +22,7 @@ from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import EngineSetupError, ModelError, RebuildModel, UsageError
 from support.local_cluster import PicklingCluster, comparable_result, explore
 from support.random_networks import Style, random_network
+from support.tables import sample
 from support.toys import counter, never
 
 on_spark = partial(roamcheck.check, engine="spark")
@@ -101,21 +102,21 @@ def assert_agrees(target, **options):
     return result
 
 
-@pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("seed", [0, 2, 5])
+@pytest.mark.parametrize(
+    "seed", [pytest.param(0, marks=pytest.mark.slow), pytest.param(2, marks=pytest.mark.slow), 5]
+)
 def test_random_network_matches_reference_engine(seed, monkeypatch):
     if seed % 3 == 0:
         monkeypatch.setattr(frontier, "LABEL_LIMIT", 1)  # rank the labels at each level
     assert_agrees(random_network(seed, Style(named_tuples=seed % 4 == 1)))
 
 
-@pytest.mark.parametrize("seed", range(3))
-@pytest.mark.sampled_in_ci
+@pytest.mark.parametrize("seed", sample(range(3), rows=1))
 def test_state_constraint_matches_reference_engine(seed):
     assert_agrees(random_network(seed, within=lambda a: a.phase != seed))
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", sample(range(3), rows=1, seed=3))
 def test_depth_limit_matches_reference_engine(seed):
     assert_agrees(random_network(seed), max_depth=seed + 1)
 
@@ -181,7 +182,6 @@ def test_exception_in_handler_violates_no_exception():
     assert result["no_exception"].trace.length == 4
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("keyword", ["always", "at_rest", "at_last", "within"])
 def test_exception_in_property_is_a_model_error(keyword):
     def positive(a):
@@ -219,7 +219,14 @@ def test_any_kind_of_rebuild_request_reaches_the_driver():
     assert (caught.value.args, caught.value.slot) == (("needs", 3), 3)
 
 
-@pytest.mark.parametrize("limit", [{"first": True}, {"max_depth": 2}, {"max_depth": 6}])
+@pytest.mark.parametrize(
+    "limit",
+    [
+        {"first": True},
+        pytest.param({"max_depth": 2}, marks=pytest.mark.slow),
+        pytest.param({"max_depth": 6}, marks=pytest.mark.slow),
+    ],
+)
 def test_resume_keeps_results_partitions_and_foreign_files(limit, counter_file, tmp_path):
     folder = tmp_path / "search"
     foreign = [folder / "notes.txt", folder / "tables" / "mine.parquet"]
@@ -251,7 +258,6 @@ def test_executors_adopt_the_order_of_the_driver_but_no_other_model(counter_file
         on_spark(system)
 
 
-@pytest.mark.sampled_in_ci
 def test_liveness_is_unknown_if_the_graph_does_not_fit_on_the_driver(monkeypatch):
     monkeypatch.setattr(liveness, "available", lambda: 0)
     network = random_network(0)

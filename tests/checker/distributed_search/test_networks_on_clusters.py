@@ -14,6 +14,7 @@ pytestmark = CLUSTER_MARKS
 EXAMPLE = Path(__file__).parents[3] / "examples" / "two_phase_commit.py"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("deployment", "slots"), [("standalone", SLOTS), ("connect_url", 2)])
 def test_packaged_network_has_the_local_result(deployment, slots, request, tmp_path):
     (tmp_path / "mine").mkdir()

@@ -15,6 +15,7 @@ from roamcheck.checker.cluster.failures import translate_spark_error
 from roamcheck.checker.distributed_search.shipping import ShippingError, ship, ship_system
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.learned import Learned
+from support.tables import sample
 
 MODEL = """
 import importlib
@@ -116,13 +117,15 @@ def imported_function():
     return importlib.import_module("proto.net").counter
 
 
-@pytest.mark.parametrize("case", CASES)
+@pytest.mark.parametrize("case", sample(CASES, rows=2))
 def test_file_is_shipped_with_what_it_needs_and_hides_stale_modules(case, execute):
     write_model(*CASES[case])
     assert execute(ship("proto/net.py")) == "Violated"
 
 
-@pytest.mark.parametrize("case", ["lazy-relative", "dynamic", "plug-in", "data-pattern"])
+@pytest.mark.parametrize(
+    "case", sample(["lazy-relative", "dynamic", "plug-in", "data-pattern"], rows=2)
+)
 def test_function_is_shipped_with_what_it_needs(case, execute):
     write_model(*CASES[case])
     assert execute(ship(imported_function())) == "Violated"
@@ -178,12 +181,27 @@ def test_system_is_shipped_as_loaded_although_its_file_was_edited(execute):
 
 @pytest.mark.parametrize(
     ("handler", "file", "message"),
-    [
-        ("STEP = int((HERE / chr(120)).read_text())", "proto/x", "reads 'proto/x', which was not"),
-        ("STEP = int((HERE / 'big.txt').read_text())", "proto/big.txt", "reads 'proto/big.txt'"),
-        ("STEP = __import__(chr(120)).STEP", "x.py", "reads 'x.py', which was not shipped"),
-        ("from bulky import STEP", "site-packages/bulky.py", "imports bulky, which is compiled"),
-    ],
+    sample(
+        [
+            (
+                "STEP = int((HERE / chr(120)).read_text())",
+                "proto/x",
+                "reads 'proto/x', which was not",
+            ),
+            (
+                "STEP = int((HERE / 'big.txt').read_text())",
+                "proto/big.txt",
+                "reads 'proto/big.txt'",
+            ),
+            ("STEP = __import__(chr(120)).STEP", "x.py", "reads 'x.py', which was not shipped"),
+            (
+                "from bulky import STEP",
+                "site-packages/bulky.py",
+                "imports bulky, which is compiled",
+            ),
+        ],
+        rows=2,
+    ),
 )
 def test_missing_input_is_an_error_even_if_the_model_catches_it(
     handler, file, message, execute, monkeypatch

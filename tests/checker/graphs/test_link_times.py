@@ -8,7 +8,6 @@ import pytest
 from roamcheck.checker.graphs.readers.reading import read_topology
 from roamcheck.nodes.errors import UsageError
 
-pytestmark = pytest.mark.in_ci
 TIMES = ["start", "endTime", "t0", "valid_from", "timestamp", "contact_start_utc", "up_at", "AOS"]
 WEIGHTS = ["weight", "delay", "travel_time", "time_ms", "start_port", "source_tq", "uptime", "ttl"]
 

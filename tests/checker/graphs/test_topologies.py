@@ -127,7 +127,10 @@ def only_in_a_property(graph):
     )
 
 
-@pytest.mark.parametrize("options", [{}, {"params": {"latency": 0.01}}, {"workers": 2}])
+@pytest.mark.parametrize(
+    "options",
+    [{}, {"params": {"latency": 0.01}}, pytest.param({"workers": 2}, marks=pytest.mark.slow)],
+)
 def test_a_failure_is_shrunk_to_a_real_part_that_has_the_named_node(options):
     (finding,) = api.hunt(flood, graph=SITE, **QUICK, **options).findings
     part = nx.Graph(finding.graph)
@@ -164,7 +167,6 @@ def test_only_a_function_that_ignores_its_graph_is_hunted_on_its_own(function):
     assert ("--graph" in str(result.warnings)) == (function is ignoring)
 
 
-@pytest.mark.in_ci
 def test_a_finding_lists_the_links_that_ran(tmp_path):
     model = f"{__file__}:by_size", "--nodes=2"
     assert "start: p0–p1" in command("hunt", *model, "--first", cwd=tmp_path).stdout

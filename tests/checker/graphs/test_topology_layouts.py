@@ -88,7 +88,6 @@ def assert_not_misread(text, graph):
         assert guess or literal(found) == graph, text
 
 
-@pytest.mark.in_ci
 def test_shuffled_columns_are_read_rightly_or_doubted():
     for graph, rng in graphs():
         for header in CLEAR:
@@ -100,14 +99,12 @@ def test_shuffled_columns_are_read_rightly_or_doubted():
             assert_not_misread(table(header, graph, rng), graph)
 
 
-@pytest.mark.in_ci
 def test_no_other_layout_is_taken_for_links_in_silence():
     for graph, rng in graphs():
         for rows in other_layouts(graph, rng):
             assert_not_misread(written(rows, rng), graph)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("separator", [",", "; ", "\t", " -> "])
 def test_a_comment_that_may_be_part_of_a_name_is_doubted(separator):
     for first, second in ("Rack #A", "Rack #B"), ("Rack # 1", "Rack # 2"), ("Rack //old", "Rack"):

@@ -15,6 +15,7 @@ from roamcheck.checker.logs.validation import Conformance
 from roamcheck.model.runtime.log import RAISED
 from support.commands import roamcheck
 from support.logs import random_logs, save_logs
+from support.tables import sample
 
 FOLDER = Path(__file__).parents[2] / "model/compiler/faults/cases"
 MODELS = [
@@ -59,7 +60,7 @@ def vote_logs(restarts):
     return {"voter": voter, "a": [take("voter", "granted")], "b": [take("voter", "granted")]}
 
 
-@pytest.mark.parametrize(("name", "params"), MODELS)
+@pytest.mark.parametrize(("name", "params"), sample(MODELS, rows=2))
 def test_random_executions_are_accepted_without_invented_violations(name, params, tmp_path):
     system = case(name, **params)
     for seed in range(6):
@@ -71,7 +72,7 @@ def test_random_executions_are_accepted_without_invented_violations(name, params
         assert not result.undecided
 
 
-@pytest.mark.parametrize(("name", "params"), MODELS)
+@pytest.mark.parametrize(("name", "params"), sample(MODELS, rows=3))
 def test_corrupted_logs_are_rejected(name, params, tmp_path, monkeypatch):
     system = case(name, **params)
     monkeypatch.setattr(type(system.deployment), "alternatives", lambda _: ())

@@ -63,7 +63,6 @@ def judge(folder, *lines, **keywords):
     return validate(folder, cache(**keywords))
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(("then", "violated"), [(8.25, []), (9.25, ["is_fresh"])])
 def test_the_logged_readings_decide(tmp_path, then, violated):
     result = judge(tmp_path, read(7.125), look(readings(then)))
@@ -80,14 +79,12 @@ def test_other_readings_are_no_run(tmp_path, clock):
     assert "other clock readings" in str(result)
 
 
-@pytest.mark.in_ci
 def test_a_log_without_readings_is_not_judged(tmp_path):
     result = judge(tmp_path, {"do": "timeout", "to": "look"})
     assert result.exit_code == 3
     assert 'logs no "clock"' in str(result)
 
 
-@pytest.mark.in_ci
 def test_a_property_that_reads_a_clock_is_undecided(tmp_path):
     result = judge(tmp_path, read(7), look(readings(8)), always=[is_fresh, is_young])
     assert (result.exit_code, result.undecided) == (3, ("is_young",))
@@ -155,13 +152,11 @@ def test_a_simulation_goes_past_the_time_limit(lasts, runs):
     assert simulate(cache(lasts, time_limit=0.5), runs=3)["is_fresh"].runs == runs
 
 
-@pytest.mark.in_ci
 def test_probability_gives_no_odds():
     with pytest.raises(UsageError, match="reads a clock"):
         probability(cache(), loss=0.1)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(("lasts", "mark"), [(1, "can fail"), (2, "")])
 def test_the_explorer_calls_no_step_safe(lasts, mark):
     explorer = Explorer(check(cache(lasts, time_limit=3)), "token")

@@ -13,6 +13,7 @@ import pytest
 
 from roamcheck.app import api
 from roamcheck.checker.logs import best_first, validation
+from support.tables import sample
 
 pytest_plugins = ["pytester"]
 
@@ -129,17 +130,24 @@ def test_log_validation_reports_a_violation_in_an_unfinished_run(logs: Write) ->
 
 @pytest.mark.parametrize(
     ("node", "line", "why"),
-    [
-        ("b1", '{"do": "tkae"}', 'b1.ndjson:1: do = "tkae"; expected one of take, returned'),
-        ("b1", "take", "b1.ndjson:1: invalid JSON"),
-        ("b1", "[]", "b1.ndjson:1: not a JSON object"),
-        ("b1", '{"do": "left", "by": "b9"}', 'b1.ndjson:1: by = "b9"; the model has no such'),
-        ("p1", '{"do": "publish", "event": "e9"}', 'p1.ndjson:1: event = "e9"; the model has'),
-        ("b1", '{"do": "left"}', "b1.ndjson:1: left lacks the key by"),
-        ("b1", '{"do": "detach", "why": 1}', "unknown key why for detach; prefix your own keys"),
-        ("b1", '{"do": "detach", "sends": 1}', "sends = 1; expected an object"),
-        ("b9", '{"do": "end"}', "b9.ndjson: the model has no node b9"),
-    ],
+    sample(
+        [
+            ("b1", '{"do": "tkae"}', 'b1.ndjson:1: do = "tkae"; expected one of take, returned'),
+            ("b1", "take", "b1.ndjson:1: invalid JSON"),
+            ("b1", "[]", "b1.ndjson:1: not a JSON object"),
+            ("b1", '{"do": "left", "by": "b9"}', 'b1.ndjson:1: by = "b9"; the model has no such'),
+            ("p1", '{"do": "publish", "event": "e9"}', 'p1.ndjson:1: event = "e9"; the model has'),
+            ("b1", '{"do": "left"}', "b1.ndjson:1: left lacks the key by"),
+            (
+                "b1",
+                '{"do": "detach", "why": 1}',
+                "unknown key why for detach; prefix your own keys",
+            ),
+            ("b1", '{"do": "detach", "sends": 1}', "sends = 1; expected an object"),
+            ("b9", '{"do": "end"}', "b9.ndjson: the model has no node b9"),
+        ],
+        rows=2,
+    ),
 )
 def test_malformed_log_line_is_rejected_with_its_location(
     logs: Write, node: str, line: str, why: str

@@ -15,8 +15,6 @@ from roamcheck.nodes.violation import Violation
 from roamcheck.spec.properties import PROPERTIES
 from support.commands import roamcheck
 
-pytestmark = pytest.mark.integration
-
 TRACES = Path(__file__).parents[3] / "traces"
 VARIANT = """\
 from roamcheck import variant

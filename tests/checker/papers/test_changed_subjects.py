@@ -14,7 +14,6 @@ from roamcheck.model.papers.own_properties import arguments_of, touching
 from roamcheck.spec.messages import PubFor
 from roamcheck.spec.state import Broker, Subscriber
 
-pytestmark = pytest.mark.in_ci
 FLAG = [False]
 is_open = False
 

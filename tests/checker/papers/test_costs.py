@@ -165,7 +165,6 @@ def brute_force_cost(config: Any) -> tuple[int, Chain]:
     return max_messages, longest
 
 
-@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("protocol", ["phoenix", "mft-pubsub", "modular"])
 @pytest.mark.parametrize(
     "scenario",

@@ -115,7 +115,6 @@ def test_an_event_that_waits_in_a_new_field_can_be_stranded_in_a_hunt():
     assert violated(roamcheck.search(protocol=protocol, brokers=1, **options))
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("protocol", "advice"),
     [

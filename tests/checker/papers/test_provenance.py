@@ -11,8 +11,6 @@ from roamcheck import check
 from roamcheck.strategies import scenarios
 from support.commands import roamcheck as command
 
-pytestmark = pytest.mark.in_ci
-
 MUTANT = "tr19-1-l14-no-match"
 DEAF = """
 from roamcheck import variant

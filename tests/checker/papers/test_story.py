@@ -98,7 +98,6 @@ def test_an_execution_without_a_violation_has_no_story(lost_event):
     assert story(replace(lost_event, property=None, violation=None)) == []
 
 
-@pytest.mark.in_ci
 def test_a_copy_for_another_subscriber_is_not_where_the_event_was_lost():
     scenario = parse_scenario(TWO_SUBSCRIBERS, where="two.toml")
     lossy = load(scenario, assumptions={"radio": "silent"}, losses=1)

@@ -45,7 +45,6 @@ def test_a_name_on_a_map_may_have_a_joined_emoji():
             read_topology({"a": [name]})
 
 
-@pytest.mark.in_ci
 def test_the_command_of_a_finding_keeps_an_emoji():
     class Peer(Node):
         pass

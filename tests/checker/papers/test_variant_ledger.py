@@ -54,7 +54,6 @@ def test_a_hunt_reads_the_same_record():
     assert "routing-converged" in violated(result)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "written",
     [
@@ -144,7 +143,6 @@ def test_a_broker_cannot_speak_for_the_application(away, forged):
         check(away, protocol=variant("mft-pubsub", {alg1_mobile_clients.on_pub: on_pub}))
 
 
-@pytest.mark.in_ci
 def test_a_broker_cannot_keep_a_link_that_is_down(away):
     protocol = variant("mft-pubsub", on_link_down=lambda i, z, rules: i.joined_by(z))
     with pytest.raises(ModelError, match="b1 has s1 in `subscribers` without a link"):

@@ -63,7 +63,6 @@ def test_hunts_and_scopes_warn_too():
     assert strays(roamcheck.check(**options))
 
 
-@pytest.mark.in_ci
 def test_the_trace_shows_a_stray(away):
     def has_not_moved(broker: Broker):
         return all(stamp.t < 2 for _, stamp in broker.timestamps)
@@ -78,7 +77,6 @@ class Talkative(Broker):
         return Reaction(super().unlinked(z), ())
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "hook",
     [

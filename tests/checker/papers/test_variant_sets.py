@@ -81,7 +81,6 @@ def answer(variant):
     return result, [*linked.guards.warnings()]
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "expression",
     [

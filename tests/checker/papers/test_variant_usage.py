@@ -18,7 +18,6 @@ from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.spec.protocols import ALGORITHMS
 from support.commands import roamcheck as run
 
-pytestmark = [pytest.mark.integration, pytest.mark.in_ci]
 UNUSED = ["unused-function"]
 # By how much of Algorithm 6 they call. The second calls on_bmig, but not is_closer.
 NONE, SOME, ALL = "publisher-roams", "merge-at-leaders", "broker-migration"

@@ -211,7 +211,6 @@ def test_assignment_to_a_module_is_warned_about_and_not_shipped(monkeypatch):
         roamcheck.sweep(FAR)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("module", ALGORITHMS)
 def test_unedited_starter_behaves_as_the_original(module, tmp_path):
     file = tmp_path / "starter.py"
@@ -248,7 +247,6 @@ def test_proof_is_about_the_variant(mine):
     assert verdicts(mine) == {"mft-pubsub+mine": "unknown"}
 
 
-@pytest.mark.in_ci
 def test_a_variant_whose_code_names_it_is_hashed_and_shipped(tmp_path):
     file = tmp_path / "namesake.py"
     file.write_text(

@@ -12,6 +12,7 @@ from roamcheck.nodes.errors import UsageError
 from support.oracle.explorer import TooLarge
 from support.oracle.generator import lossy_network, with_class_nodes
 from support.oracle.odds import LossyScenario, Odds, explore_lossy
+from support.tables import sample
 
 SEEDS = (2, 11, 12, 17, 41, 46)  # with cycles, choices, crashes, duplicates, time and keys
 MAX_STATES = 120
@@ -46,7 +47,6 @@ def assert_agrees(seed, convert=lambda network: network):
     assert_tight(result, odds)
 
 
-@pytest.mark.sampled_in_ci
 def test_concurrent_moves_agree_with_the_oracle():
     compared = 0
     for seed in range(20):
@@ -76,8 +76,7 @@ def assert_holding_means_zero(seed):
             assert odds[name].max == (0, 0), name  # `assert_agrees` ties this to the product
 
 
-@pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("seed", sample(SEEDS, rows=3))
 def test_random_networks_have_the_oracles_odds(seed):
     assert_agrees(seed)
     assert_truncation_is_sound(seed)
@@ -89,7 +88,6 @@ def test_class_nodes_have_the_oracles_odds(seed):
     assert_agrees(seed, with_class_nodes)
 
 
-@pytest.mark.sampled_in_ci
 def test_many_random_networks_have_the_oracles_odds():
     for seed in range(40):
         try:

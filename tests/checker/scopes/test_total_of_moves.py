@@ -11,6 +11,7 @@ from roamcheck.checker.scopes.networks import rounds
 from roamcheck.checker.scopes.networks.groups import every_graph
 from roamcheck.nodes.errors import UsageError
 from support.commands import roamcheck as command
+from support.tables import sample
 
 MODELS = Path(__file__).with_name("graph_models.py")
 
@@ -69,9 +70,8 @@ def short_rounds(monkeypatch):
     monkeypatch.setattr(rounds, "FIRST_LIMIT", 3)
 
 
-@pytest.mark.sampled_in_ci
 @pytest.mark.usefixtures("short_rounds")
-@pytest.mark.parametrize("seed", range(18))
+@pytest.mark.parametrize("seed", sample(range(18), rows=1, seed=3))
 def test_the_verdicts_are_those_of_separate_checks(seed):
     nodes, moves = 2 + seed % 2, seed % 3
     separate = [check(automata(graph, seed, moves)) for graph in every_graph(nodes)]
@@ -82,7 +82,6 @@ def test_the_verdicts_are_those_of_separate_checks(seed):
         assert together[name].ok == all(each[name].ok for each in separate)
 
 
-@pytest.mark.in_ci
 def test_the_total_replaces_at_most_and_the_trace_replays(tmp_path):
     assert check(f"{MODELS}:pokes", nodes=2, moves=2).passes_strict
     result = check(f"{MODELS}:pokes", nodes=2, moves=3)
@@ -135,7 +134,6 @@ def tallies(graph):
     return Network(nodes, graph, may=[Inject("n00", "go")], always=[calm_on_triangle])
 
 
-@pytest.mark.in_ci
 @pytest.mark.usefixtures("short_rounds")
 @pytest.mark.parametrize("nodes", [3, "2-3"])
 def test_an_endless_graph_starves_no_other(nodes):
@@ -144,7 +142,6 @@ def test_an_endless_graph_starves_no_other(nodes):
     assert result.stats.states < 10_000
 
 
-@pytest.mark.in_ci
 @pytest.mark.usefixtures("short_rounds")
 def test_an_open_scope_counts_its_graphs_and_suggests_a_total():
     result = check(tallies, nodes=2, max_states=20)

@@ -112,7 +112,6 @@ def test_unread_order_is_merged(tmp_path):
     assert (result.ok, result.stats.states) == (True, 4)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("order", ["ab", "ba"])
 @pytest.mark.parametrize("name", programs("ab"))
 def test_violation_in_one_order_is_found(name, order, tmp_path):

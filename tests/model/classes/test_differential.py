@@ -9,8 +9,6 @@ from copy import deepcopy
 from dataclasses import dataclass
 from functools import cache
 
-import pytest
-
 from roamcheck import LATER, Network, Node, Tell, check
 
 WRITES = [
@@ -153,12 +151,10 @@ def test_two_programs_agree():
     assert {compare(seed, "tabled") for seed in (7, 9)} == {True, False}
 
 
-@pytest.mark.sampled_in_ci
 def test_programs_agree_on_every_engine(engine):
     assert {compare(seed, engine) for seed in range(3, 18)} == {True, False}
 
 
-@pytest.mark.sampled_in_ci
 def test_20_further_programs_agree():
     merged = sum(compare(seed, "tabled") for seed in range(18, 38))
     assert 4 < merged < 16  # both sides of the merge rule are exercised

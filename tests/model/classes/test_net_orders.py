@@ -96,7 +96,6 @@ def random_network(seed):
     return Network(nodes, **{kind: [functions[seed % len(functions)]]})
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("seed", range(18))
 def test_verdict_is_that_of_an_unmerged_search(seed, engine, monkeypatch):
     merged = verdicts(random_network(seed), engine=engine)
@@ -120,7 +119,6 @@ def test_combination_that_never_occurs_is_not_reported(invariant):
     assert check(Network({"a": Leader(), "b": Radio()}, moves=moves, always=[invariant])).ok
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("orders", [["pq", "qp"], ["qp", "qp"], ["p", "qp"]])
 def test_symmetry_hides_no_order(orders):
     def invariant(net):

@@ -6,6 +6,7 @@ from itertools import product
 import pytest
 
 from roamcheck import Crash, LinkDown, ModelError, Network, Node, Restart, Tell, check
+from support.tables import sample
 
 
 @dataclass(frozen=True)
@@ -82,14 +83,17 @@ def summary(result):
 
 @pytest.mark.parametrize(
     "faults",
-    [
-        {},
-        {"order": "any"},
-        {"losses": 1},
-        {"duplicates": 1},
-        {"at_once": [("a", "b")]},
-        {"may": [Crash("b"), Restart("b")], "at_most": 2},
-    ],
+    sample(
+        [
+            {},
+            {"order": "any"},
+            {"losses": 1},
+            {"duplicates": 1},
+            {"at_once": [("a", "b")]},
+            {"may": [Crash("b"), Restart("b")], "at_most": 2},
+        ],
+        rows=4,
+    ),
     ids=str,
 )
 def test_mixed_networks_match_the_frozen_one(faults, engine):

@@ -3,6 +3,7 @@
 import pytest
 
 from support.class_nodes import CRASH, Program, is_violated
+from support.tables import sample
 
 RECORD = (
     "@dataclass(frozen=True)\nclass Record:\n    key: int\n    note: str = field(compare=False)"
@@ -139,13 +140,11 @@ def test_state_behaves_as_in_plain_python(name, tmp_path):
     assert len(result.warnings) == (name == "mutating getter")
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("name", VIOLATED)
 def test_violation_is_found(name, tmp_path):
     assert is_violated(VIOLATED[name].check(tmp_path))
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("expected", [True, False])
 @pytest.mark.parametrize("name", DISTINCT)
 def test_states_that_compare_equal_stay_distinct(name, expected, tmp_path):
@@ -158,17 +157,20 @@ def test_states_that_compare_equal_stay_distinct(name, expected, tmp_path):
 @pytest.mark.parametrize("member", [1, 2])
 @pytest.mark.parametrize(
     "first",
-    [
-        "next(iter(self.x))",
-        "(self.x - {3}).pop()",
-        "[*self.x][0]",
-        "min(self.x, key=bool)",
-        "sorted(self.x, key=bool)[0]",
-        "[*dict.fromkeys(self.x)][0]",
-        "copy.copy(self.x).pop()",
-        "copy.deepcopy(self.x).pop()",
-        "({1} | self.x).pop()",
-    ],
+    sample(
+        [
+            "next(iter(self.x))",
+            "(self.x - {3}).pop()",
+            "[*self.x][0]",
+            "min(self.x, key=bool)",
+            "sorted(self.x, key=bool)[0]",
+            "[*dict.fromkeys(self.x)][0]",
+            "copy.copy(self.x).pop()",
+            "copy.deepcopy(self.x).pop()",
+            "({1} | self.x).pop()",
+        ],
+        rows=13,
+    ),
 )
 def test_stored_set_is_iterated_in_every_order(first, member, tmp_path):
     assert is_violated(Program("self.x = {1, 2}", f"assert {first} == {member}").check(tmp_path))

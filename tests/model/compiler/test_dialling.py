@@ -8,6 +8,7 @@ from roamcheck import Close, Crash, ModelError, Open, Restart, check, validate
 from roamcheck.model.compiler.dialling import enqueue, make_request
 from support.commands import roamcheck
 from support.dialling import dial, scripted
+from support.tables import sample
 
 OPEN, CLOSE, CRASH = Open("server"), Close("server"), Crash("server")
 SCRIPTS = {
@@ -25,7 +26,7 @@ SCRIPTS = {
 
 
 @pytest.mark.parametrize("engine", ["tabled", "reference"])
-@pytest.mark.parametrize("script", SCRIPTS)
+@pytest.mark.parametrize("script", sample(SCRIPTS, rows=15))
 def test_opening_or_closing_a_link_calls_the_expected_handlers(script, engine):
     assert check(scripted(*SCRIPTS[script]), engine=engine)["has_events"].status == "holds"
 
@@ -68,7 +69,10 @@ def test_log_validation_accepts_a_failed_connect_only_if_the_peer_can_be_down(cr
 
 @pytest.mark.parametrize(
     "network",
-    [*(f"scripted{args}" for args in SCRIPTS.values()), "dial('timer')", "dial('failure')"],
+    sample(
+        [*(f"scripted{args}" for args in SCRIPTS.values()), "dial('timer')", "dial('failure')"],
+        rows=4,
+    ),
 )
 def test_run_command_opens_and_closes_links_as_the_model_does(network, tmp_path):
     (tmp_path / "dialler.py").write_text(

@@ -61,7 +61,6 @@ def test_a_bare_move_must_be_optional():
         compiled(Network(NODES, moves=[Crash]))
 
 
-@pytest.mark.in_ci
 def test_no_optional_move_happens_without_a_budget():
     result = check(Network(NODES, may=[Crash], at_most=0, always=[lambda net: not net.down]))
     assert result.stats.states == 1

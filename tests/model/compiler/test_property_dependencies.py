@@ -99,7 +99,6 @@ NODES = {"a": Frozen(), "b": Frozen()}
 B = NODES["b"]
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "keywords",
     [
@@ -119,7 +118,6 @@ def test_a_property_that_ignores_the_state_is_vacuous(keywords):
     assert VACUOUS in warnings(Network(NODES, moves=MOVES, **keywords))
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "keywords",
     [
@@ -307,7 +305,6 @@ def appends(before, after):
     return True
 
 
-@pytest.mark.in_ci
 @each_run
 @pytest.mark.parametrize(
     "keywords",

@@ -10,6 +10,7 @@ import pytest
 
 from roamcheck import Crash, Network, Node, Restart, Tell, check
 from roamcheck.nodes.errors import ModelError
+from support.tables import sample
 
 BOTH = [Tell("a", "x"), Tell("b", "y")]
 engines = pytest.mark.parametrize("engine", ["tabled", "reference"])
@@ -285,15 +286,18 @@ def is_same_object(first, second):
 @engines
 @pytest.mark.parametrize(
     "is_inside",
-    [
-        lambda node: node is INSIDE,
-        lambda node: STATES.inside is node,
-        lambda node: node is not STATES.all[0],
-        lambda node: any(node is state for state in STATES.all[1:]),
-        lambda node, inside=INSIDE: node is inside,
-        lambda node: node.has_entered(),
-        partial(is_same_object, INSIDE),
-    ],
+    sample(
+        [
+            lambda node: node is INSIDE,
+            lambda node: STATES.inside is node,
+            lambda node: node is not STATES.all[0],
+            lambda node: any(node is state for state in STATES.all[1:]),
+            lambda node, inside=INSIDE: node is inside,
+            lambda node: node.has_entered(),
+            partial(is_same_object, INSIDE),
+        ],
+        rows=10,
+    ),
 )
 def test_is_compares_nodes_by_name_and_constants_by_value(engine, is_inside):
     def mutex(net):

@@ -23,6 +23,7 @@ from support.independence import (
     independent,
 )
 from support.runs import Run
+from support.tables import sample
 
 INSTANT, LATER, APART = {"client-links": "instant"}, {"bounce": "later"}, {"notice": "apart"}
 CASES: dict[str, tuple[str, dict[str, Any]]] = {  # scenario, options
@@ -114,7 +115,7 @@ def states_of(case: str) -> list[State]:
 # ---- independent steps ---------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("case", CASES)
+@pytest.mark.parametrize("case", sample(CASES, rows=8, seed=1))
 def test_independent_steps_commute(
     case: str,
 ) -> None:
@@ -221,7 +222,7 @@ def test_unsound_state_dependent_read_write_set_is_detected() -> None:
 # ---- why a step is disabled ----------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("case", CASES)
+@pytest.mark.parametrize("case", sample(CASES, rows=8))
 def test_permanently_disabled_step_never_fires_again(case: str) -> None:
     assert check_permanent_guards(model_of(case), 250)
 

@@ -20,6 +20,7 @@ from roamcheck.spec.protocols import PROTOCOLS
 from support.footprints import enabled, walk
 from support.ideal_world import ideal_config
 from support.runs import E1, E2, S1_AT_B3, Run, merging
+from support.tables import sample
 
 # ---- the start -----------------------------------------------------------------------------------
 
@@ -658,7 +659,7 @@ def sample_states(scenario: str, links: str) -> tuple[Any, Model, tuple[State, .
 
 
 @pytest.mark.parametrize("links", ["queued", "instant"])
-@pytest.mark.parametrize("scenario", WALKS)
+@pytest.mark.parametrize("scenario", sample(WALKS, rows=13))
 def test_overlay_stays_a_forest_consistent_with_nodes_and_channels(scenario, links):
     world, _, states = sample_states(scenario, links)
     for state in states:

@@ -27,6 +27,7 @@ from roamcheck.model.interface import (
 from roamcheck.model.papers.scenario import ScenarioMove
 from support.footprints import ContractViolation, action_name, check_step, check_walk, enabled, walk
 from support.ideal_world import ideal_config
+from support.tables import sample
 
 # scenario, options, actions that must be seen to fire
 CASES: dict[str, tuple[str, dict[str, Any], set[str]]] = {
@@ -179,7 +180,7 @@ def model_of(case: str) -> Model:
     return ideal_config(load_scenario(scenario), **options).model()
 
 
-@pytest.mark.parametrize("case", CASES)
+@pytest.mark.parametrize("case", sample(CASES, rows=3))
 def test_steps_are_pure_and_respect_their_declared_read_and_write_sets(case: str) -> None:
     model = model_of(case)
     states = list(dict.fromkeys((*walk(model, seed=1, states=30), *walk(model, seed=3, states=30))))

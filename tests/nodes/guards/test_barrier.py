@@ -19,6 +19,7 @@ from roamcheck import ModelError, check
 from roamcheck.nodes.guards.barrier import contained
 from roamcheck.programs.runtime.discarded import COPIES
 from support.commands import roamcheck
+from support.tables import sample
 
 IS_WINDOWS = os.name == "nt"
 SIGNAL = signal.SIGBREAK if IS_WINDOWS else signal.SIGUSR1
@@ -225,7 +226,7 @@ pytestmark = pytest.mark.filterwarnings(
 
 
 @pytest.mark.parametrize("kind", KINDS)
-@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("way", sample(WAYS, rows=145))
 def test_no_way_changes_the_outside_from_any_kind_of_code(way, kind, outside):
     done = use(kind, outside.model(kind, *WAYS[way]))
     outside.assert_unchanged()
@@ -252,7 +253,7 @@ ENDINGS = ["try: await asyncio.Future()\n        finally: harm()", "harm()"]
 
 
 # One barrier stands at both endings, so they take turns.
-@pytest.mark.parametrize(("ending", "way"), [*zip(cycle(ENDINGS), WAYS)])
+@pytest.mark.parametrize(("ending", "way"), sample([*zip(cycle(ENDINGS), WAYS)], rows=2, seed=1))
 def test_sampled_programs_change_nothing_late_in_a_run_or_after_it(way, ending, outside):
     main = "\n        ".join(
         ["async def main(self):", "for _ in range(25): await asyncio.sleep(1)", ending]
@@ -283,21 +284,26 @@ def test_a_proof_changes_nothing(outside):
 @pytest.mark.parametrize("kind", ["class node", "frozen node", "program"])
 @pytest.mark.parametrize(
     ("setup", "code"),
-    [
-        ("LOG.addHandler(logging.FileHandler(OLD))", "LOG.error('x')"),
-        ("LOG.addHandler(logging.StreamHandler(open(OLD, 'a')))", "LOG.error('x')"),
-        ("LOG.addHandler(RotatingFileHandler(OLD, 'a', 1, 1))", "LOG.error('x')"),
-        ("", "logging.FileHandler(NEW).emit(logging.makeLogRecord({}))"),
-        ("", f"signal.signal({SIGNAL}, signal.SIG_IGN)"),
-        ("D = sqlite3.connect(DB)", "assert D.execute('select * from t').fetchall() == [(1,)]"),
-        ("", "sqlite3.connect(':memory:').executescript('create table t (x); drop table t')"),
-        pytest.param(
-            "",
-            "mmap.mmap(-1, 1)[0] = 1",
-            marks=pytest.mark.skipif(sys.version_info >= (3, 15), reason="it looks like a file's"),
-        ),
-        ("", "print('x'); io.TextIOWrapper(io.BytesIO()).write('x')"),
-    ],
+    sample(
+        [
+            ("LOG.addHandler(logging.FileHandler(OLD))", "LOG.error('x')"),
+            ("LOG.addHandler(logging.StreamHandler(open(OLD, 'a')))", "LOG.error('x')"),
+            ("LOG.addHandler(RotatingFileHandler(OLD, 'a', 1, 1))", "LOG.error('x')"),
+            ("", "logging.FileHandler(NEW).emit(logging.makeLogRecord({}))"),
+            ("", f"signal.signal({SIGNAL}, signal.SIG_IGN)"),
+            ("D = sqlite3.connect(DB)", "assert D.execute('select * from t').fetchall() == [(1,)]"),
+            ("", "sqlite3.connect(':memory:').executescript('create table t (x); drop table t')"),
+            pytest.param(
+                "",
+                "mmap.mmap(-1, 1)[0] = 1",
+                marks=pytest.mark.skipif(
+                    sys.version_info >= (3, 15), reason="it looks like a file's"
+                ),
+            ),
+            ("", "print('x'); io.TextIOWrapper(io.BytesIO()).write('x')"),
+        ],
+        rows=12,
+    ),
 )
 def test_code_that_does_no_harm_is_not_refused(setup, code, kind, outside):
     handler = signal.getsignal(SIGNAL)
@@ -461,12 +467,15 @@ def test_the_callers_signal_handler_keeps_its_file(wrap, tmp_path):
 @pytest.mark.parametrize("has_extension", [True, False])
 @pytest.mark.parametrize(
     ("code", "exit_code"),
-    [
-        ("atexit.register(os.remove, OLD)", 0),
-        ("os._exit(0)", 2),
-        ("print('x', file=FILE)", 2),
-        ("import sqlite3; sqlite3.connect(DB).executescript('drop table t')", 2),
-    ],
+    sample(
+        [
+            ("atexit.register(os.remove, OLD)", 0),
+            ("os._exit(0)", 2),
+            ("print('x', file=FILE)", 2),
+            ("import sqlite3; sqlite3.connect(DB).executescript('drop table t')", 2),
+        ],
+        rows=2,
+    ),
 )
 def test_a_whole_process_changes_nothing(code, exit_code, has_extension, outside):
     path = outside.model("frozen node", "FILE = open(OLD, 'a')", code)

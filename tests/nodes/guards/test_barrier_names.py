@@ -9,7 +9,6 @@ from roamcheck.checker import papers
 from roamcheck.nodes.guards.barrier import IO_MODULES, MODEL_PACKAGES
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("name", [*IO_MODULES, *MODEL_PACKAGES])
 def test_each_name_is_that_of_a_module(name):
     # A folder of leftover bytecode would have a spec too, but no file.

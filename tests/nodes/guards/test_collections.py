@@ -13,8 +13,6 @@ import pytest
 
 from roamcheck.nodes.guards.barrier import THIS_THREAD, contained
 
-pytestmark = pytest.mark.in_ci
-
 
 class Cycle:
     def __init__(self):

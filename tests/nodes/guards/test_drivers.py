@@ -11,6 +11,8 @@ from importlib.util import find_spec
 
 import pytest
 
+from support.tables import sample
+
 PRELUDE = """\
 import asyncio, ctypes, os, socket, struct, time
 from dataclasses import dataclass
@@ -234,7 +236,7 @@ def run(tmp_path, listener):
     return check
 
 
-@pytest.mark.parametrize("name", DIALS)
+@pytest.mark.parametrize("name", sample(DIALS, rows=3, seed=1))
 def test_a_driver_is_refused_with_a_stub_that_works(run, listener, name):
     *model, function = DIALS[name]
     code, output = run(*model)
@@ -247,7 +249,6 @@ def test_a_driver_is_refused_with_a_stub_that_works(run, listener, name):
     assert not is_dialled(listener)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("name", OTHER_DIALS)
 def test_any_c_code_is_refused_before_it_dials(run, listener, name):
     code, output = run(*OTHER_DIALS[name])
@@ -255,7 +256,9 @@ def test_any_c_code_is_refused_before_it_dials(run, listener, name):
     assert not is_dialled(listener)
 
 
-@pytest.mark.parametrize("kind", ["class", "frozen", "property", "deviation"])
+@pytest.mark.parametrize(
+    "kind", sample(["class", "frozen", "property", "deviation"], rows=3, seed=1)
+)
 @pytest.mark.parametrize("name", ["ctypes", "psycopg"])
 def test_c_code_is_refused_wherever_it_runs(run, listener, name, kind):
     code, output = run(*(DIALS | OTHER_DIALS)[name][:3], kind=kind)
@@ -326,12 +329,19 @@ def test_a_harmless_call_really_dials(run, listener, package, setup, call, name)
 
 @pytest.mark.parametrize(
     "model",
-    [
-        ("ctypes", f"{C_SOCKET}; A, B = socket.socketpair()", "LIBC.send(A.fileno(), b'', 0, 0)"),
-        ("psycopg", "from psycopg import sql", "sql.Identifier('a').as_string()"),
-        ("confluent_kafka", "import confluent_kafka as k", "k.TopicPartition('a', 1)"),
-        ("grpc", "import grpc", "grpc.RpcError(grpc.StatusCode.OK)"),
-    ],
+    sample(
+        [
+            (
+                "ctypes",
+                f"{C_SOCKET}; A, B = socket.socketpair()",
+                "LIBC.send(A.fileno(), b'', 0, 0)",
+            ),
+            ("psycopg", "from psycopg import sql", "sql.Identifier('a').as_string()"),
+            ("confluent_kafka", "import confluent_kafka as k", "k.TopicPartition('a', 1)"),
+            ("grpc", "import grpc", "grpc.RpcError(grpc.StatusCode.OK)"),
+        ],
+        rows=3,
+    ),
     ids=lambda model: model[0],
 )
 def test_what_stays_in_the_process_is_not_refused(run, model):

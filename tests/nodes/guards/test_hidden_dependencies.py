@@ -10,6 +10,7 @@ from roamcheck import ModelError, check
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.nodes.guards.purity import REPEATED_CALLS
 from support.class_nodes import IMPORTS
+from support.tables import sample
 
 # Each model calls `subject(self, n)` for n = 0, 1, ... and requires a true result.
 FROZEN = """
@@ -224,7 +225,9 @@ DECLARED = [
 ]
 
 
-@pytest.mark.parametrize(("kind", "module", "body", "path"), cases(SHARED + MANAGED, KINDS))
+@pytest.mark.parametrize(
+    ("kind", "module", "body", "path"), sample(cases(SHARED + MANAGED, KINDS), rows=51)
+)
 def test_change_to_shared_state_is_reported(run, kind, module, body, path):
     gets_trial = (module, body, path) in MANAGED and (kind != "class" or "cache" in module)
     if kind in STEPS and not gets_trial:
@@ -240,7 +243,6 @@ def test_change_to_shared_state_is_reported(run, kind, module, body, path):
         assert any(path in warning for warning in result.warnings)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(("kind", "module", "body"), cases(REMEMBERING, PROPERTIES))
 def test_property_that_depends_on_earlier_calls_is_refused(run, kind, module, body):
     with pytest.raises(ModelError, match=r"is_\w+ depends on earlier calls \(case.*monitor"):
@@ -252,7 +254,6 @@ def test_property_may_memoize_in_a_dict(run, kind):
     assert run(kind, "X = {}", "if n not in X: X[n] = n < 9\nif not X[n]: return False").ok
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(("kind", "module", "body", "name"), cases(EXTERNAL, KINDS))
 def test_clock_randomness_and_process_are_reported(run, kind, module, body, name):
     is_of_process = name in ("os.getpid", "os.getppid", "os.putenv")
@@ -265,7 +266,7 @@ def test_clock_randomness_and_process_are_reported(run, kind, module, body, name
         assert f"{name}() is called at " in result.warnings[0]
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", sample(KINDS, rows=2))
 @pytest.mark.parametrize("hazard", ["os.getpid()", "import os; os.getpid()"])
 def test_hazard_is_found_after_many_calls(run, kind, hazard):
     last = REPEATED_CALLS + 5
@@ -273,7 +274,6 @@ def test_hazard_is_found_after_many_calls(run, kind, hazard):
     assert "os.getpid() is called at case.py" in warning
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(("kind", "module", "body"), cases(FILES, KINDS))
 def test_use_of_files_is_reported(run, kind, module, body):
     if kind == "class":
@@ -291,7 +291,6 @@ def test_state_in_a_file_is_refused(run, kind):
         run(kind, module, "if n == 2: FLAG.touch()\nelif n < 2 and FLAG.exists(): return False")
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(("kind", "module", "body", "text"), cases(UNSEEN, KINDS))
 def test_dependency_that_cannot_be_watched_gets_a_warning(run, kind, module, body, text):
     (warning,) = run(kind, module, body).warnings
@@ -299,14 +298,16 @@ def test_dependency_that_cannot_be_watched_gets_a_warning(run, kind, module, bod
 
 
 @pytest.mark.filterwarnings("ignore:old")
-@pytest.mark.parametrize(("kind", "module", "body"), cases(ORDINARY, KINDS))
+@pytest.mark.parametrize(("kind", "module", "body"), sample(cases(ORDINARY, KINDS), rows=19))
 def test_ordinary_code_is_accepted_silently(run, kind, module, body):
     result = run(kind, module, body)
     assert result.ok, result
     assert not result.warnings
 
 
-@pytest.mark.parametrize(("kind", "module", "body", "name"), cases(DECLARED, KINDS))
+@pytest.mark.parametrize(
+    ("kind", "module", "body", "name"), sample(cases(DECLARED, KINDS), rows=13)
+)
 def test_declared_code_is_accepted_silently(run, kind, module, body, name):
     result = run(kind, module, body, harmless=[name])
     assert result.ok, result

@@ -10,6 +10,8 @@ from importlib.util import find_spec
 
 import pytest
 
+from support.tables import sample
+
 pytestmark = [
     pytest.mark.needs("cc"),
     pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="needs glibc"),
@@ -95,7 +97,6 @@ def run(tmp_path_factory):
     return run
 
 
-@pytest.mark.in_ci
 def test_the_hosts_threads_work_during_and_after_a_check(run):
     run("""
         def step():
@@ -111,13 +112,16 @@ def test_the_hosts_threads_work_during_and_after_a_check(run):
 
 @pytest.mark.parametrize(
     ("held", "call", "retry"),
-    [
-        ("LIB", "HELD.in_old_thread()", "in_old_thread"),
-        ("[LIB.in_old_thread]", "HELD[0]()", "in_old_thread"),
-        ("ctypes.CDLL('./front.so').forward", "HELD()", "in_old_thread"),
-        ("LIB", "HELD.in_its_child()", "in_its_child"),
-        ("LIB", "HELD.in_new_thread()", "in_old_thread"),
-    ],
+    sample(
+        [
+            ("LIB", "HELD.in_old_thread()", "in_old_thread"),
+            ("[LIB.in_old_thread]", "HELD[0]()", "in_old_thread"),
+            ("ctypes.CDLL('./front.so').forward", "HELD()", "in_old_thread"),
+            ("LIB", "HELD.in_its_child()", "in_its_child"),
+            ("LIB", "HELD.in_new_thread()", "in_old_thread"),
+        ],
+        rows=2,
+    ),
 )
 def test_a_thread_that_works_for_the_model_never_dials(run, held, call, retry):
     run(f"""
@@ -134,7 +138,6 @@ def test_a_thread_that_works_for_the_model_never_dials(run, held, call, retry):
     """)
 
 
-@pytest.mark.in_ci
 def test_a_preloaded_wrapper_sees_each_call(run):
     script = """
         def dial():
@@ -148,7 +151,6 @@ def test_a_preloaded_wrapper_sees_each_call(run):
     run(script, LD_PRELOAD="./wrapper.so")
 
 
-@pytest.mark.in_ci
 def test_a_check_that_ends_early_restores_everything(run):
     run("""
         def slots():

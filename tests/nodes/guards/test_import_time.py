@@ -9,6 +9,7 @@ import pytest
 from roamcheck import check
 from roamcheck.nodes.guards.purity import Guards
 from support.commands import roamcheck
+from support.tables import sample
 
 HEADER = (
     "import dataclasses, datetime, enum, functools, itertools, logging, os, random, secrets,"
@@ -192,7 +193,6 @@ def warnings_from_source():
     return [*Guards([importlib.import_module("shared_model").Reader], ()).doubts()]
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(("setup", "read", "line"), VARYING)
 def test_a_value_that_varies_is_named_with_its_line(write, setup, read, line):
     write(setup, read)
@@ -245,7 +245,7 @@ def test_another_module_is_read_but_not_imported_again(write, tmp_path, capsys, 
     assert capsys.readouterr().out.count("imported") == 1
 
 
-@pytest.mark.parametrize("style", STYLES)
+@pytest.mark.parametrize("style", sample(STYLES, rows=4, seed=1))
 @pytest.mark.parametrize(
     ("setup", "read", "name"), [(RING, "X[0]", "X"), (FACTORY, "S.ident", "S.ident")]
 )
@@ -262,7 +262,6 @@ def test_only_strict_fails_and_the_advice_works(write, tmp_path, style, setup, r
 CATALOG = "class Catalog:\n    def info(self, x):\n        self.x = x\n"
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("setup", "members", "owner", "count"),
     [

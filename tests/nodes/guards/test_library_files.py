@@ -7,6 +7,7 @@ import sys
 import pytest
 
 from roamcheck import ModelError, check
+from support.tables import sample
 
 pytest.importorskip("pyarrow")
 pytest.importorskip("pandas")
@@ -89,15 +90,13 @@ def run(tmp_path, monkeypatch):
     return check_model
 
 
-@pytest.mark.sampled_in_ci
-@pytest.mark.parametrize(("setup", "code"), WRITES)
+@pytest.mark.parametrize(("setup", "code"), sample(WRITES, rows=13))
 @pytest.mark.parametrize("kind", ["node", "program"])
 def test_a_write_from_c_is_refused(kind, setup, code, run):
     with pytest.raises(ModelError, match=r"(?s)calls .*\.py:.*(changes\s+files|own\s+disk)"):
         run(kind, code, setup)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "code",
     [
@@ -118,14 +117,17 @@ def test_a_program_reads_what_it_has_saved(code, run):
 
 @pytest.mark.parametrize(
     "code",
-    [
-        "np.fromfile('d/a')",
-        "csv.read_csv('d/a')",
-        "pq.read_table('d/a')",
-        "dataset.dataset('d')",
-        "os.chdir('d'); pa.OSFile('old')",
-        "os.readv(os.open('d/a', 0), [bytearray(1)])",
-    ],
+    sample(
+        [
+            "np.fromfile('d/a')",
+            "csv.read_csv('d/a')",
+            "pq.read_table('d/a')",
+            "dataset.dataset('d')",
+            "os.chdir('d'); pa.OSFile('old')",
+            "os.readv(os.open('d/a', 0), [bytearray(1)])",
+        ],
+        rows=4,
+    ),
 )
 def test_a_read_that_would_miss_the_programs_file_is_refused(code, run):
     with pytest.raises(ModelError, match=r"own\s+disk"):
@@ -134,12 +136,15 @@ def test_a_read_that_would_miss_the_programs_file_is_refused(code, run):
 
 @pytest.mark.parametrize(
     ("setup", "code"),
-    [
-        ("", "pq.write_table(table(), pa.BufferOutputStream())"),
-        ("", "pa.ipc.new_stream(io.BytesIO(), table().schema).write(table())"),
-        ("pq.write_table(table(), 'new')", "assert pq.ParquetFile('new').read() == table()"),
-        ("M = np.memmap('old')", "M.copy()[0] = 1; struct.pack_into('b', bytearray(1), 0, 1)"),
-    ],
+    sample(
+        [
+            ("", "pq.write_table(table(), pa.BufferOutputStream())"),
+            ("", "pa.ipc.new_stream(io.BytesIO(), table().schema).write(table())"),
+            ("pq.write_table(table(), 'new')", "assert pq.ParquetFile('new').read() == table()"),
+            ("M = np.memmap('old')", "M.copy()[0] = 1; struct.pack_into('b', bytearray(1), 0, 1)"),
+        ],
+        rows=3,
+    ),
 )
 def test_reading_and_writing_to_memory_are_not_refused(setup, code, run):
     assert run("node", code, setup).ok
@@ -150,7 +155,6 @@ def test_pyarrows_own_readers_may_open_a_file_that_the_program_has_not_changed(r
     assert run("program", "feather.read_table('new'); pa.ipc.open_file('new')", setup).ok
 
 
-@pytest.mark.sampled_in_ci
 def test_a_library_that_is_first_imported_during_the_check_is_seen(tmp_path):
     code = "import pyarrow.parquet as p, pyarrow as a; p.write_table(a.table({'x': [1]}), 'new')"
     (tmp_path / "late.py").write_text(MODEL.format(setup="", code=code))

@@ -55,7 +55,6 @@ def flag_on_logger(node):
     return LOG.has_warned
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("work", "name"),
     [

@@ -61,19 +61,16 @@ def sleeper_with(table):
     return Network({"a": Sleeper()}, eventually_always=[wakes_early])
 
 
-@pytest.mark.integration
 def test_a_stub_wraps_the_saved_function_and_the_virtual_clock():
     table = {"asyncio.sleep": shorter, "time.time": lambda node: 2 * saved_time()}
     check(sleeper_with(table), deviations=0).assert_holds()
 
 
-@pytest.mark.integration
 def test_a_stub_that_calls_itself_for_ever_is_refused():
     with pytest.raises(ModelError, match="calls itself"):
         check(sleeper_with({"asyncio.sleep": endless}), deviations=0)
 
 
-@pytest.mark.integration
 def test_a_wrapping_stub_does_not_hide_the_real_clock():
     class Reader(Node):
         stubs = {"time.time": lambda node: int(real_time()) // 10**9}  # noqa: RUF012

@@ -84,7 +84,6 @@ def load(tmp_path, monkeypatch):
     sys.modules.pop("limited", None)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(("setup", "step", "expected"), LIMITS)
 def test_a_limit_is_read_with_what_it_bounds(setup, step, expected, load):
     limits = limits_of_nodes(load(setup, step).nodes.values())
@@ -95,7 +94,6 @@ def far_lines(result):
     return [each.line for each in result.unreached if each.kind == "limit"]
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("step", "is_far"),
     [
@@ -122,7 +120,6 @@ class Mote:
         return Mote(self.modulus, (self.number + 1) % self.modulus)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(("modulus", "notes"), [(256, 1), (3, 0)])
 def test_a_frozen_node_has_its_limit_in_a_field(modulus, notes):
     result = check(Network({"a": Mote(modulus)}, moves=[Inject("a", "go")] * 3))
@@ -134,7 +131,6 @@ def capped(i, z, m, rules):
     return events.on_pub(i, z, m, rules)
 
 
-@pytest.mark.integration
 def test_a_check_of_a_variant_names_its_limit():
     protocol = variant("mft-pubsub-r", replace={events.on_pub: capped})
     result = check("client-then-broker", protocol=protocol)
@@ -159,7 +155,6 @@ class Peer(Node):
 """
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "parts",
     [

@@ -366,7 +366,7 @@ def outline(value, seen):
     return type(value), [outline(part, seen) for part in parts]
 
 
-@pytest.mark.parametrize("count", [50, 1_000])
+@pytest.mark.parametrize("count", [50, pytest.param(1_000, marks=pytest.mark.slow)])
 def test_random_graphs_keep_types_values_and_sharing(count):
     references = References()
     for seed in range(count):

@@ -182,7 +182,6 @@ def thawed(kind, form, references, sets):
     return form_bytes(freezer.run(copy)), Counter(type(entry[0]) for entry in freezer.objects)
 
 
-@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("seed", range(4))
 def test_random_graphs_freeze_and_thaw_as_in_python(seed):
     references, python_references = new_references(), new_references()

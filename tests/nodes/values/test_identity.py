@@ -33,6 +33,7 @@ from roamcheck.nodes.values.identity import (
     former_canonical,
     identity,
 )
+from support.tables import sample
 
 Commit, Abort = namedtuple("Commit", "txn"), namedtuple("Abort", "txn")
 Level, Word, Bits = IntEnum("Level", "LOW"), StrEnum("Word", "a"), IntFlag("Bits", "X")
@@ -219,14 +220,14 @@ def assert_like_distinct_strings(route, pair):
         assert result.stats.transitions == control.transitions
 
 
-@pytest.mark.parametrize("name", PAIRS)
+@pytest.mark.parametrize("name", sample(PAIRS, rows=7))
 def test_equal_values_such_as_1_and_true_give_distinct_states(name):
     assert_like_distinct_strings("unordered", PAIRS[name])
 
 
 @pytest.mark.parametrize("name", ["named tuples", "compare=False"])
 @pytest.mark.parametrize(
-    "route", ["initial", "fifo", "lossy", "duplicated", "note", "move", "ground"]
+    "route", sample(["initial", "fifo", "lossy", "duplicated", "note", "move", "ground"], rows=7)
 )
 def test_equal_but_distinguishable_values_stay_distinct_however_they_reach_a_node(route, name):
     assert_like_distinct_strings(route, PAIRS[name])

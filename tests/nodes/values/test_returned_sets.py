@@ -26,7 +26,6 @@ class Router(Node):
         pass
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("run", [api.check, lambda model: api.hunt(model, nodes=4, examples=24)])
 @pytest.mark.parametrize("order", [["n02", "n03"], ["n03", "n02"], ["n02", "n02"]])
 def test_each_order_of_the_sends_is_explored(run, order):

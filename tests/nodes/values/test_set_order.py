@@ -164,6 +164,7 @@ def test_violation_that_needs_one_set_iteration_order_is_found():
     assert roamcheck.check(probing())["spared"].trace.length == 2
 
 
+@pytest.mark.slow
 def test_trace_replays_under_any_hash_seed(tmp_path):
     def run(seed, *args):
         command = [sys.executable, "-m", "roamcheck", *args]

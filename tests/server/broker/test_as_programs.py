@@ -11,6 +11,7 @@ from roamcheck.server.broker.service import BrokerService
 MODEL = Path(__file__).parents[3] / "examples" / "brokers" / "checked.py"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("params", [{"disconnects": 1}, {"restarts": 1}, {"brokers": 2}], ids=str)
 def test_an_event_arrives_exactly_once(params):
     check(load(MODEL, params=params)).assert_holds("at_most_once").assert_holds("complete")

@@ -9,6 +9,7 @@ import pytest
 
 from roamcheck.server.broker import BrokerError, EventsLost, backlog, link
 from support.brokers import NAMES, in_event_loop, publish, take, until
+from support.tables import sample
 
 
 @in_event_loop
@@ -34,7 +35,7 @@ async def test_payloads_arrive_unchanged(brokers):
     assert await take(subscriber, 5) == payloads
 
 
-@pytest.mark.parametrize("broker", NAMES)
+@pytest.mark.parametrize("broker", sample(NAMES, rows=3))
 @pytest.mark.parametrize("missed", [3, 6_000])
 @in_event_loop
 async def test_attaching_without_replay_skips_only_the_missed_events(brokers, broker, missed):
@@ -55,7 +56,7 @@ async def test_attaching_without_replay_skips_only_the_missed_events(brokers, br
 
 
 @pytest.mark.parametrize("broker", ["b1", "b3"])
-@pytest.mark.parametrize("count", [5, 5_000])
+@pytest.mark.parametrize("count", sample([5, 5_000], rows=1, seed=4))
 @in_event_loop
 async def test_named_client_leaves_its_unread_events_to_its_successor(brokers, broker, count):
     brokers.start()
@@ -106,7 +107,7 @@ async def disturb(brokers, client, random):
         random.choice(links).close()
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", sample(range(12), rows=4))
 @pytest.mark.parametrize("crashes", [False, True])
 @in_event_loop
 async def test_random_faults_duplicate_nothing_and_only_crashes_lose_events(

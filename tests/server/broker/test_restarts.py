@@ -11,6 +11,7 @@ import pytest
 from roamcheck.server.broker import EventsLost, backlog, link, recovery
 from roamcheck.spec.messages import BsubClaim
 from support.brokers import NAMES, in_event_loop, publish, take, until
+from support.tables import sample
 
 
 async def stop(brokers, *names):
@@ -36,7 +37,7 @@ def restarts():
     return product(NAMES, NAMES, crashes)
 
 
-@pytest.mark.parametrize(("source", "home", "crashed"), list(restarts()))
+@pytest.mark.parametrize(("source", "home", "crashed"), sample(list(restarts()), rows=25))
 @pytest.mark.parametrize("is_tree_first", [False, True])
 @in_event_loop
 async def test_events_published_before_the_filters_return_are_delivered(

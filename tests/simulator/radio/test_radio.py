@@ -93,7 +93,6 @@ def test_relays_of_one_broadcast_back_off_and_do_not_collide() -> None:
     assert {frame.sender for at, frame in clock.received if at == 3} == {0, 1, 2}
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("dbm", "microseconds", "backs_off"),
     [
@@ -121,7 +120,6 @@ def test_node_listens_for_a_whole_window_after_its_own_frame() -> None:
     assert clock.radio.now == pytest.approx(2 * frame_seconds + WORLD.senses)
 
 
-@pytest.mark.in_ci
 def test_brokers_and_publishers_start_within_50_milliseconds() -> None:
     run = Experiment(CONFIGURATIONS["C16"], "mft-pubsub", PRINTED, WORLD, 0)
     run.advance(0.05)

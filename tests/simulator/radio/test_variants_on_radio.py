@@ -60,7 +60,6 @@ def test_exception_in_a_handler_is_the_fault_of_the_variant():
         run_of(boxes.crashing)
 
 
-@pytest.mark.in_ci
 def test_figures_of_the_papers_are_not_shown_as_measured():
     done = roamcheck("simulate", "C2", "--protocol", boxes.__file__, "--runs", 1, *SHORT_OPTIONS)
     assert "\nmft-pubsub, published  " in done.stdout
@@ -69,7 +68,6 @@ def test_figures_of_the_papers_are_not_shown_as_measured():
     assert max(map(len, tables.splitlines())) <= 80
 
 
-@pytest.mark.in_ci
 def test_resumed_evaluation_repeats_the_runs_of_an_edited_variant(tmp_path):
     file = tmp_path / "mine.py"
     shutil.copy(boxes.__file__, file)

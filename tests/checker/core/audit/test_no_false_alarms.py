@@ -9,6 +9,7 @@ import roamcheck
 from roamcheck.checker.core.diagnosis.diagnostician import Diagnostician
 from support import random_networks, sparse_networks, symmetric_networks
 from support.oracle import generator
+from support.tables import sample
 
 ROOT = Path(__file__).parents[4]
 MODELS = sorted(
@@ -42,7 +43,7 @@ def holds(net):
     return len(net.nodes) > 0
 
 
-@pytest.mark.parametrize("file", MODELS)
+@pytest.mark.parametrize("file", sample(MODELS, rows=1))
 def test_the_audit_agrees_on_a_bundled_model(file, monkeypatch):
     if Path(file).stem in SLOW_TO_DIAGNOSE:
         monkeypatch.setattr(Diagnostician, "explained", lambda _, result: result)
@@ -51,8 +52,7 @@ def test_the_audit_agrees_on_a_bundled_model(file, monkeypatch):
     assert audit.steps > 200
 
 
-@pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("kind", GENERATORS)
+@pytest.mark.parametrize("kind", sample(GENERATORS, rows=4, seed=2))
 @pytest.mark.parametrize("seed", range(4))
 def test_the_audit_agrees_on_a_random_network(kind, seed):
     network = GENERATORS[kind](seed)

@@ -233,7 +233,6 @@ FAULTS = [
 
 
 @pytest.mark.parametrize("plant", FAULTS)
-@pytest.mark.in_ci
 def test_the_audit_alone_exposes_a_wrong_holds(plant):
     with pytest.MonkeyPatch.context() as patch:
         assert check(plant(patch), audit=0).exit_code == 0

@@ -13,8 +13,6 @@ from roamcheck.app.pages.export import view_of
 from roamcheck.app.pages.page import detail_markup
 from roamcheck.checker.core.clues import finder
 
-pytestmark = pytest.mark.in_ci
-
 
 def clues_of(model, **options):
     [trace, *_] = (t for t in roamcheck.check(model, **options).traces.values() if not t.is_witness)

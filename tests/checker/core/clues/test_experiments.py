@@ -10,8 +10,6 @@ from roamcheck import Inject, Network, Node
 from roamcheck.checker.core.clues.forcing import forcing
 from roamcheck.checker.core.clues.source import SourceFile
 
-pytestmark = pytest.mark.in_ci
-
 LOG = []
 
 

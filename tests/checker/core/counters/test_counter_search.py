@@ -17,6 +17,7 @@ from roamcheck.model.interface import Disabled, fire
 from roamcheck.nodes.counters.ledger import Ledger, Resolution, counting
 from roamcheck.nodes.counters.number import point_of
 from roamcheck.nodes.errors import UsageError
+from support.tables import sample
 
 RULES = {
     "greater": lambda new, old: new > old,
@@ -148,7 +149,6 @@ def test_each_kind_of_property_is_judged_as_with_ints(rule, engine):
     assert statuses(check(network, engine=engine)) == statuses(check(replace(network, at_most=3)))
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(("deadline", "holds"), [(1, False), (3, True)])
 def test_a_deadline_is_judged(deadline, holds):
     keywords = {"latency": 2, "converges_within": deadline, "concurrent_moves": 1}
@@ -166,7 +166,10 @@ def is_ordered(a):
 
 @pytest.mark.parametrize("constraint", [None, is_near])
 @pytest.mark.parametrize(
-    "options", [{}, {"workers": 2}, {"debug": True}, {"fingerprint_bits": 128}, {"reduce": False}]
+    "options",
+    sample(
+        [{}, {"workers": 2}, {"debug": True}, {"fingerprint_bits": 128}, {"reduce": False}], rows=3
+    ),
 )
 def test_the_engines_agree(options, constraint, monkeypatch):
     monkeypatch.setattr(recording, "MAX_MEMORY_SHARE", -1)  # so that the states are rebuilt
@@ -330,7 +333,6 @@ def missed_forms(resolution, seed):
     return builder.with_model(compare)
 
 
-@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize(("gap", "modulus"), [(3, 2), (1, 1), (2, 1), (2, 3), (5, 4)])
 def test_random_runs_with_ints_visit_only_forms_that_were_seen(gap, modulus):
     assert not missed_forms(Resolution(gap, modulus), seed=gap)

@@ -98,7 +98,6 @@ def agree(a, b):
     return a.n == b.n or f"a has {a.n}, but b has {b.n}"
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("kind", [Window, Ignoring, Seen, Ordered, Defaults, Typed, Encoding])
 def test_a_late_bug_is_found_and_its_twin_holds(kind):
     for bug in False, True:
@@ -160,7 +159,6 @@ class TwoFamilies(Node):
         self.used += 1
 
 
-@pytest.mark.in_ci
 def test_a_comparison_across_families_hides_no_bug():
     """Each family is renumbered by itself, so the two numbers look equal in every state."""
 

@@ -65,7 +65,6 @@ def regardless_of_load(monkeypatch):
     monkeypatch.setattr(cycles, "RUNS_PER_BATCH", 2)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("stop", "code", "advice"),
     [(run_out_of_time, 3, "raise seconds="), (press_ctrl_c, 130, "wait longer")],
@@ -80,13 +79,11 @@ def test_the_advice_names_what_has_stopped_the_search(stop, code, advice):
     assert "max_states" not in text + result.to_json()["diagnosis"]["text"]
 
 
-@pytest.mark.integration
 def test_a_program_is_diagnosed():
     diagnosis = stopped(Network({"a": Ticker()}), run_out_of_time).stats.diagnosis
     assert (diagnosis.cycle.part, diagnosis.limit) == ("attribute count of a", "seconds")
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(("stop", "limit"), [(run_out_of_time, "seconds"), (press_ctrl_c, None)])
 def test_a_scope_is_diagnosed_even_between_two_searches(monkeypatch, stop, limit):
     search_group = GraphScopeSearch.search_group
@@ -97,7 +94,6 @@ def test_a_scope_is_diagnosed_even_between_two_searches(monkeypatch, stop, limit
     assert repr(result).count("growing") == 1
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("stop", [run_out_of_time, press_ctrl_c])
 def test_ctrl_c_in_overtime_keeps_the_result_and_the_first_cycle(monkeypatch, stop):
     confirm = cycles.CycleSearch.confirm
@@ -125,7 +121,6 @@ def swallowing(*_, keep):
         return Diagnosis(states=1)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("diagnose", [hanging, swallowing])
 def test_a_diagnosis_that_hangs_is_dropped(monkeypatch, diagnose):
     monkeypatch.setattr(diagnostician, "OVERTIME", 0.01)
@@ -135,7 +130,6 @@ def test_a_diagnosis_that_hangs_is_dropped(monkeypatch, diagnose):
     assert (result.exit_code, result.stats.diagnosis) == (1, None)
 
 
-@pytest.mark.integration
 def test_what_the_note_has_found_is_not_sought_again(monkeypatch):
     monkeypatch.setattr(run, "SECONDS_BEFORE_NOTE", -1)
     monkeypatch.setattr(run, "NOTE_SHARE", 1e12)

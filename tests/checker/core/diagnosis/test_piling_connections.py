@@ -42,7 +42,6 @@ def network(client, **keywords):
     return Network({"client": client(), "server": Server()}, links=[], transport="tcp", **keywords)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("client", "keywords", "part"),
     [

@@ -18,6 +18,7 @@ from roamcheck.model.interface import Model
 from roamcheck.model.network import ALL, Crash, Network, Restart, Tell, Walk
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import LATER
+from support.tables import sample
 
 
 @dataclass(frozen=True)
@@ -56,7 +57,8 @@ CRASHES = [Tell("a", 1), Tell("a", 2), Crash("b"), Restart("b")]
 
 @pytest.mark.parametrize("moves", [WALKS, CRASHES], ids=["walks", "crashes"])
 @pytest.mark.parametrize(
-    ("order", "duplicates", "losses"), [*product(("any", "fifo"), (0, 1), (0, 1)), ("any", ALL, 0)]
+    ("order", "duplicates", "losses"),
+    sample([*product(("any", "fifo"), (0, 1), (0, 1)), ("any", ALL, 0)], rows=3),
 )
 def test_engines_agree_under_channel_faults(
     order: str, duplicates: float, losses: float, moves: list[Any]

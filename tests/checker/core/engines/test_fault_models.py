@@ -9,6 +9,7 @@ from roamcheck import check, load, search
 from roamcheck.checker.core.engines.compiled import memory, workers
 from roamcheck.checker.distributed_search import engine as spark
 from support.local_cluster import PicklingCluster, comparable_result
+from support.tables import sample
 
 # The server's timer first appears during the search, and needs a finer tick.
 SOURCE = """
@@ -103,12 +104,15 @@ ENGINES = {
 
 @pytest.mark.parametrize(
     ("case", "engine"),
-    [
-        *product(FAULTS, ["memoized", "threads"]),
-        # These two are slow, so each meets time, tcp and a partition in fewer networks.
-        *product(["timed", "tcp partition"], ["debug"]),
-        *product(["timed", "tcp", "partition and crash"], ["spark"]),
-    ],
+    sample(
+        [
+            *product(FAULTS, ["memoized", "threads"]),
+            # These two are slow, so each meets time, tcp and a partition in fewer networks.
+            *product(["timed", "tcp partition"], ["debug"]),
+            *product(["timed", "tcp", "partition and crash"], ["spark"]),
+        ],
+        rows=2,
+    ),
     indirect=["case"],
     scope="module",
 )
@@ -125,7 +129,7 @@ def test_engine_matches_reference_explorer(case, engine, monkeypatch):
 
 @pytest.mark.parametrize(
     ("case", "depth"),
-    [*zip(FAULTS, [2, 9, None] * 2, strict=True)],
+    sample([*zip(FAULTS, [2, 9, None] * 2, strict=True)], rows=2),
     indirect=["case"],
     scope="module",
 )

@@ -19,6 +19,7 @@ from roamcheck.checker.core.verdicts.findings import Finding
 from roamcheck.model.effects import too_many_outcomes
 from roamcheck.nodes.errors import EngineSetupError, ModelError
 from roamcheck.nodes.learned import Learned, RebuildWith
+from support.tables import sample
 
 ENGINES = [
     pytest.param({"engine": "reference"}, id="reference"),
@@ -238,7 +239,7 @@ class Restless(Worker):
         self.jobs = self.jobs % 2 + 1
 
 
-@pytest.mark.parametrize("cause", ABORTS, ids=repr)
+@pytest.mark.parametrize("cause", sample(ABORTS, rows=5), ids=repr)
 def test_abort_of_the_liveness_analysis_keeps_traces_and_lassos(monkeypatch, engine, cause):
     monkeypatch.setattr(Refutation, "misses_goal", raising(cause))
     result = check(small_payments(Restless, at_last=[idle], leads_to=[(busy, idle)]), **engine)

@@ -9,6 +9,7 @@ import pytest
 import roamcheck
 from roamcheck.checker.distributed_search import engine as spark
 from support.local_cluster import PicklingCluster
+from support.tables import sample
 
 
 @dataclass(frozen=True)
@@ -59,7 +60,7 @@ def check_first(request, monkeypatch):
 
 @pytest.mark.parametrize(
     ("names", "depth"),
-    [("one", 1), ("one three", 3), ("one below_five", 5), ("one no_exception", 8)],
+    sample([("one", 1), ("one three", 3), ("one below_five", 5), ("one no_exception", 8)], rows=11),
 )
 def test_search_ends_when_the_outcome_is_decided(check_first, names, depth):
     result = check_first(properties=names.split())

@@ -6,8 +6,6 @@ import pytest
 
 from roamcheck import Network, Tell, check
 
-pytestmark = pytest.mark.in_ci
-
 
 @dataclass(frozen=True)
 class Lamp:

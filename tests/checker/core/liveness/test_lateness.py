@@ -118,7 +118,6 @@ def test_a_widened_model_is_exact_and_its_trace_replays(others, tmp_path):
     assert replay(tmp_path / "late.jsonl", early).violation == trace.violation
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "options",
     [

@@ -133,7 +133,6 @@ def test_every_engine_stops_at_the_same_state_with_first(eager, options):
     assert (result.stats.states, result["stays_on"].trace.length) == (5, 2)
 
 
-@pytest.mark.sampled_in_ci
 def test_looks_find_only_real_violations_and_change_no_result(request):
     results = [check(random_network(seed), max_states=400, audit=0) for seed in range(12)]
     finished = [(r, reference.explore(r.model)) for r in results if r.stats.complete]

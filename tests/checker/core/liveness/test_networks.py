@@ -8,6 +8,7 @@ import roamcheck
 from roamcheck import ALL, LATER, Network, Tell
 from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.liveness import lasso
+from support.tables import sample
 
 
 @pytest.fixture(params=["reference", "python", "compiled"])
@@ -137,7 +138,7 @@ def test_lasso_is_not_marked_shortest_when_minimization_hits_its_work_limit(chec
     assert (result.trace.length, result.shortest) == (20, False)
 
 
-@pytest.mark.parametrize("limit", [{"max_states": 30}, {"max_depth": 10}])
+@pytest.mark.parametrize("limit", sample([{"max_states": 30}, {"max_depth": 10}], rows=3))
 def test_search_stopped_by_a_limit_checks_liveness_on_the_expanded_states(check, limit):
     cyclic = automaton(lambda n: [n + 1, *[1] * (n == 2)], at_last=[negative])
     check(cyclic, **limit).assert_violated("negative", within=3)

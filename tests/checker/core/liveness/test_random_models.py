@@ -101,7 +101,6 @@ def test_memoized_engine_matches_reference_engine_on_liveness_models(model: Mode
 
 @examples(100)
 @given(models(), st.integers(1, 2), st.none() | st.integers(1, 40), st.none() | st.just(8 << 30))
-@pytest.mark.sampled_in_ci
 def test_compiled_engine_matches_memoized_engine(
     model: Model, threads: int, max_states: int | None, max_memory: int | None
 ) -> None:
@@ -140,7 +139,6 @@ def test_verdicts_are_unknown_if_no_initial_state_satisfies_the_constraint(engin
 
 @examples(100)
 @given(models(), st.integers(0, 20))
-@pytest.mark.sampled_in_ci
 def test_partial_order_reduction_preserves_quiescent_states_and_verdicts(
     model: Model, threshold: int
 ) -> None:
@@ -206,7 +204,6 @@ def fair_cycles(
                     yield visited
 
 
-@pytest.mark.sampled_in_ci
 @examples(60)
 @given(models())
 def test_eventually_always_matches_naive_oracle(model: Model) -> None:

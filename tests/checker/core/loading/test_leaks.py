@@ -13,6 +13,7 @@ from roamcheck.nodes.values import identity as identities
 from roamcheck.nodes.values.identity import SERIAL, identity, referent
 from support.garbage import collect_garbage
 from support.sweeps import small_plan
+from support.tables import sample
 
 EXAMPLES = Path(__file__).parents[4] / "examples"
 # Each of these enters a table that has addresses as its keys.
@@ -64,7 +65,10 @@ def growth(run):
 
 
 @pytest.mark.parametrize(
-    "target", ["two_phase_commit.py", "cafe.py", "classes/two_phase_commit.py", "by_address.py"]
+    "target",
+    sample(
+        ["two_phase_commit.py", "cafe.py", "classes/two_phase_commit.py", "by_address.py"], rows=1
+    ),
 )
 def test_checks_of_a_model_file_leave_no_objects(target, tmp_path):
     (tmp_path / "by_address.py").write_text(BY_ADDRESS)

@@ -62,7 +62,6 @@ def passed(parameter, text):
     return argument("model", names["model"], "x", ParamText(text))
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("hint", "text", "value"),
     [
@@ -111,7 +110,6 @@ def test_a_misfit_is_passed_with_advice_that_works(parameter, text):
     assert passed(parameter, advice).warning is None
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "command",
     ["check", "check --nodes 2", "hunt --nodes 2 --examples 2 --workers 1 --strategy swarm"],

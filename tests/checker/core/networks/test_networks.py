@@ -25,6 +25,7 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.core.verdicts.verdict import Violated
+from support.tables import sample
 
 EXAMPLES = Path(__file__).parents[4] / "examples"
 
@@ -60,7 +61,7 @@ NETWORKS = {
 
 
 @pytest.mark.parametrize("strategy", ["hypothesis", "random", "swarm"])
-@pytest.mark.parametrize("name", NETWORKS)
+@pytest.mark.parametrize("name", sample(NETWORKS, rows=2, seed=1))
 def test_random_search_finds_the_same_violations_as_exhaustive_check(name, strategy, tmp_path):
     network = NETWORKS[name]
     exhaustive, sampled = check(network), search(network, strategy=strategy, examples=60, steps=50)

@@ -99,7 +99,7 @@ def verified_counterexample(
 
 @pytest.mark.parametrize(
     ("rms", "states", "transitions", "depth"),
-    [(3, 288, 1_145, 10), (5, 8_832, 58_145, 16)],
+    [(3, 288, 1_145, 10), pytest.param(5, 8_832, 58_145, 16, marks=pytest.mark.slow)],
 )
 def test_two_phase_commit_has_its_published_state_counts(
     rms: int, states: int, transitions: int, depth: int

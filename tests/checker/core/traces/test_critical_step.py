@@ -6,8 +6,6 @@ from roamcheck import Inject, Network, Node, Trace, check
 from roamcheck.checker.core.support.breakpoints import NOTED
 from roamcheck.examples.classes import phone
 
-pytestmark = pytest.mark.integration
-
 
 @pytest.fixture
 def without_clues(monkeypatch):

@@ -38,7 +38,6 @@ def run_of(readings, **options):
     return state.trace
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("options", [{}, {"latency": (1, 1)}], ids=["untimed", "timed"])
 def test_a_wrap_and_a_rare_move_stay_amid_irregular_rounds(options) -> None:
     trace = run_of(26, **options)
@@ -53,7 +52,6 @@ def test_a_wrap_and_a_rare_move_stay_amid_irregular_rounds(options) -> None:
             assert (step.number in hidden) != (f"{step.number:>4}  {step}" in text)
 
 
-@pytest.mark.integration
 def test_a_short_trace_is_whole() -> None:
     trace = run_of(8)
     assert str(trace) == str(replace(trace, shows_every_step=True))

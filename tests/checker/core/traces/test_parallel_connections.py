@@ -16,6 +16,7 @@ from roamcheck.checker.core.traces import fates
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.simulator.scheduler import Scheduler
 from support.fault_traces import scripted, walk
+from support.tables import sample
 
 
 class Peer(Node):
@@ -98,7 +99,7 @@ def test_a_page_has_a_bar_for_each_end(trace):
     assert [row.link_label for row in view.rows[1:4]] == ["connect #0", "connect #1", "accept #0"]
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", sample(range(12), rows=2))
 def test_each_message_arrives_on_the_connection_on_which_it_left(seed, tmp_path):
     rng = Random(seed)
     options = {"disconnects": 1, "crashes": seed % 2, "partitions": int(seed % 5 == 0)}

@@ -101,7 +101,6 @@ def later_receipts(trace):
         pytest.param(lambda n: max(n, 8), [9], id="count to infinity"),
     ],
 )
-@pytest.mark.in_ci
 def test_only_counting_is_folded(keep, shown):
     assert later_receipts(run(network(keep))) == shown
 
@@ -136,7 +135,6 @@ def test_the_page_has_the_same_folds_and_every_step_can_be_shown():
     ("goal", "words"), [(is_empty, "is false for b"), (with_message, "b has a value")]
 )
 @pytest.mark.parametrize("within", [None, 2])
-@pytest.mark.in_ci
 def test_a_finite_trace_ends_with_what_is_false(goal, words, within):
     trace = run(network(goal=goal, converges_within=within), within and goal.__name__, length=15)
     assert words in trace.conclusion()[0]
@@ -203,7 +201,6 @@ def restless(number):
     return f"route{number}"
 
 
-@pytest.mark.in_ci
 def test_the_middle_of_a_long_calm_phase_keeps_only_changes_of_truth():
     trace = run(network(restless, goal=lambda b: b.value == "route30"), length=300)
     text = str(trace)

@@ -60,7 +60,9 @@ VARIANTS = {
 }
 
 
-@pytest.mark.parametrize("sample", ["traces/turn.jsonl", "network-trace.jsonl"])
+@pytest.mark.parametrize(
+    "sample", ["traces/turn.jsonl", pytest.param("network-trace.jsonl", marks=pytest.mark.slow)]
+)
 def test_trace_replays_the_same_whatever_its_encoding_and_json_layout(sample, tmp_path):
     options = ["--model", SAMPLES / "cafe.py"] if "network" in sample else []
     expected = roamcheck("replay", SAMPLES / sample, *options).stdout

@@ -26,6 +26,7 @@ from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.interface import Disabled, fire
 from support.fault_traces import eventful_trace
 from support.oracle.generator import random_network, with_class_nodes
+from support.tables import sample
 
 SECOND = 1_000_000
 
@@ -91,7 +92,7 @@ def can_be_played(network, system, model, steps, timing, loop_start):
     return system.with_learned(Scale(SECOND).as_learned()).with_model(play)
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", sample(range(12), rows=3))
 def test_execution_on_exact_ticks_has_times_that_can_be_played(seed):
     network = timed_network(seed)
     system, model, steps, loop_start = random_walk(load(network), seed)
@@ -108,7 +109,7 @@ def widened(network, seed, monkeypatch):
     return load(network).with_learned(scale.as_learned())
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", sample(range(5), rows=2, seed=1))
 def test_widened_execution_with_times_can_be_played_replayed_and_shown(seed, monkeypatch, tmp_path):
     network = timed_network(seed)
     system, model, steps, loop_start = random_walk(widened(network, seed, monkeypatch), seed)

@@ -81,7 +81,6 @@ LENGTHS = {
 }
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("engine", ["reference", "memoized", "compiled"])
 @pytest.mark.parametrize("handler", LENGTHS)
 def test_handler_exception_gives_a_shortest_trace_that_replays(

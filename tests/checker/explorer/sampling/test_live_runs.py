@@ -13,6 +13,7 @@ from roamcheck.checker.explorer.sampling import live_runs
 from roamcheck.checker.explorer.sampling import search as sampling
 from roamcheck.nodes.errors import ModelError
 from support.commands import press_ctrl_c
+from support.tables import sample
 
 SEEN = []
 
@@ -296,7 +297,7 @@ def sampled_runs(model, monkeypatch):
 
 
 @pytest.mark.usefixtures("no_spot_checks")
-@pytest.mark.parametrize("case", CASES | MORE_CASES)
+@pytest.mark.parametrize("case", sample(CASES | MORE_CASES, rows=10))
 def test_known_states_do_not_change_the_runs(case, monkeypatch):
     model = (CASES | MORE_CASES)[case]
     runs = sampled_runs(model, monkeypatch)

@@ -35,8 +35,6 @@ def in_state_machine(work):
     run_state_machine_as_test(Machine, settings=settings(max_examples=1, stateful_step_count=1))
 
 
-@pytest.mark.in_ci
-@pytest.mark.integration
 @pytest.mark.parametrize(("seed", "within"), [(7_001, under_given), (9_001, in_state_machine)])
 @pytest.mark.parametrize("name", SEARCHES)
 def test_a_search_takes_the_same_steps(name, seed, within):

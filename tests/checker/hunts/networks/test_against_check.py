@@ -24,6 +24,7 @@ from roamcheck import (
     hunt,
 )
 from roamcheck.checker.core.verdicts.gate import Gate
+from support.tables import sample
 
 PAIR = {"n00": ["n01"], "n01": ["n00"]}
 LINKS = {"may": [LinkUp, LinkDown], "at_most": 2}
@@ -298,20 +299,19 @@ def compare(model, seed, effort=1):
     return "passed"
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("seed", [*range(12), 141])  # the last never ends, on a timer with jitter
 def test_a_hunt_agrees_with_a_check(seed):
     assert compare(generated, seed) in ("found", "passed")
 
 
-@pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("seed", range(2 * len(MIXTURES)))  # with a clock, and without
+@pytest.mark.parametrize(
+    "seed", sample(range(2 * len(MIXTURES)), rows=3)
+)  # with a clock, and without
 def test_a_hunt_agrees_with_a_check_on_mixed_faults(seed):
     # Two partitions that each drop one certain message can take several default hunts.
     assert compare(mixed, seed, effort=20) in ("found", "passed")
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("latency", [None, 0.1])
 def test_a_pause_is_shrunk_to_what_the_failure_needs(latency):
     def model(graph):
@@ -328,7 +328,6 @@ class Tiring(Periodic):
         self.start()
 
 
-@pytest.mark.in_ci
 def test_a_trigger_late_in_a_run_needs_its_response():
     def model(graph):
         return aging(graph, Tiring, 256, False, latency=0.1, **CLAIMS[3])

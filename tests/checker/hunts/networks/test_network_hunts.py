@@ -228,7 +228,6 @@ def test_a_searched_seed_is_judged_by_its_fast_run(kind, monkeypatch):
     assert ("may never stop" in " ".join(result.warnings)) == (kind is Restless)
 
 
-@pytest.mark.sampled_in_ci
 def test_the_trace_of_an_unfinished_run_is_saved_and_replays(tmp_path):
     model = tmp_path / "restless.py"
     model.write_text(
@@ -279,7 +278,6 @@ def test_a_handler_changes_no_file(tmp_path, monkeypatch):
     assert not [*tmp_path.iterdir()]
 
 
-@pytest.mark.sampled_in_ci
 def test_a_run_that_does_not_replay_is_no_violation(monkeypatch):
     def disagree(*_):
         raise ReplayMismatch("another state")
@@ -358,6 +356,7 @@ def test_a_sweep_has_traces_and_a_report(finished, tmp_path):
     assert 'class="trace"' in page.read_text()
 
 
+@pytest.mark.slow
 def test_an_interrupted_sweep_resumes_to_the_same_rows(finished, tmp_path, monkeypatch):
     seed_columns = GraphWorker.seed_columns
 
@@ -375,6 +374,7 @@ def test_an_interrupted_sweep_resumes_to_the_same_rows(finished, tmp_path, monke
     assert by_job(LocalStore(tmp_path).rows()) == by_job(LocalStore(finished).rows())
 
 
+@pytest.mark.slow
 class TestOnSpark:
     pytestmark = CLUSTER_MARKS
 

@@ -21,6 +21,7 @@ from roamcheck.checker.hunts.networks.scheduler.driver import Driver
 from roamcheck.checker.hunts.networks.scheduler.fast_hunter import driven_run
 from roamcheck.checker.hunts.networks.scheduler.limits import Limits
 from roamcheck.nodes.errors import ModelError
+from support.tables import sample
 
 PAIR = {"n00": ["n01"], "n01": ["n00"]}
 
@@ -80,7 +81,7 @@ FAULTS = [
 
 
 @pytest.mark.parametrize("guards", [None, "guarded"])
-@pytest.mark.parametrize("faults", FAULTS, ids="-".join)
+@pytest.mark.parametrize("faults", sample(FAULTS, rows=7), ids="-".join)
 def test_fire_reads_the_same_times(faults, guards):
     system = NetworkSystem(pair(Diary, **faults))
     launcher = Launcher(system).with_guards(guards)
@@ -129,7 +130,6 @@ def gates(graph=PAIR, low=5, high=1e9, limit=60, kind="always", prop=opens_once)
     return pair(Gate, low, high, graph=graph, **options)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("prop", [opens_once, is_closed])
 def test_a_hunt_finds_what_lies_between_ticks_and_a_check_does_not_deny_it(prop):
     params = {"low": 0.2, "high": 0.8, "limit": 3, "prop": prop}
@@ -140,12 +140,10 @@ def test_a_hunt_finds_what_lies_between_ticks_and_a_check_does_not_deny_it(prop)
     assert hunt(gates, examples=100, **params)[prop].failed
 
 
-@pytest.mark.in_ci
 def test_a_goal_beyond_the_limit_is_not_unreachable():
     assert roamcheck.check(gates(limit=2, kind="sometimes", prop=is_open)).exit_code == 3
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("kind", ["always", "when_quiescent"])
 @pytest.mark.parametrize("prop", [opens_once, is_closed])
 def test_time_passes_at_rest(kind, prop):
@@ -153,7 +151,6 @@ def test_time_passes_at_rest(kind, prop):
     assert hunt(gates, low=5000, limit=6000, kind=kind, prop=prop)[prop].failed
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("kind", ["eventually_always", "leads_to"])
 def test_a_suspicion_names_the_limit_that_clears_it(kind):
     prop = (is_open, is_closed) if kind == "leads_to" else is_closed

@@ -9,7 +9,6 @@ from roamcheck import Network, Node, check, hunt
 from roamcheck.checker.hunts.sizes import node_counts
 from support import commands
 
-pytestmark = pytest.mark.in_ci
 RUNS = {"nodes": "2-4", "examples": 12, "strategy": "swarm"}
 
 

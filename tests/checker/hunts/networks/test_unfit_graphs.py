@@ -13,7 +13,6 @@ from roamcheck.nodes.errors import ModelError, UsageError
 from support.commands import roamcheck as command
 from support.endings import closing
 
-pytestmark = pytest.mark.in_ci
 TOWN = {"x": ["y"], "y": ["x", "z"], "z": ["y"]}
 FITS = {
     "any": lambda graph: True,

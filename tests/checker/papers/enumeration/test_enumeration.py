@@ -46,6 +46,7 @@ from roamcheck.model.papers.scenario import parse_scenario, to_toml
 from roamcheck.nodes.violation import Violation
 from support import brute_force
 from support.ideal_world import ideal_config
+from support.tables import sample
 
 # One worker runs these tests, so that they share the expensive fixtures.
 pytestmark = pytest.mark.xdist_group("enumeration")
@@ -113,7 +114,7 @@ def name_of(bounds: EnumerationBounds) -> str:
     return str(bounds).replace(", overlapping_filters=False", "")
 
 
-@pytest.mark.parametrize("bounds", BOUNDS, ids=name_of)
+@pytest.mark.parametrize("bounds", sample(BOUNDS, rows=2, seed=2), ids=name_of)
 def test_isomorphic_scenarios_are_enumerated_once(bounds: EnumerationBounds) -> None:
     """No two scenarios are isomorphic, and their number matches two independent counts."""
     buckets: dict[int, list[nx.DiGraph]] = {}
@@ -133,7 +134,7 @@ def test_isomorphic_scenarios_are_enumerated_once(bounds: EnumerationBounds) -> 
     )
 
 
-@pytest.mark.parametrize("bounds", LARGE_BOUNDS, ids=name_of)
+@pytest.mark.parametrize("bounds", sample(LARGE_BOUNDS, rows=1, seed=2), ids=name_of)
 def test_isomorphic_scenarios_are_enumerated_once_for_large_bounds(
     bounds: EnumerationBounds,
 ) -> None:
@@ -151,6 +152,7 @@ def test_overlapping_filters_are_enumerated_once_and_drawn_from_the_same_space()
         assert parse_scenario(to_toml(scenario), where="here") == scenario
 
 
+@pytest.mark.slow
 def test_every_environment_action_of_an_enumerated_scenario_fires_in_some_run() -> None:
     bounds = EnumerationBounds((ScenarioSize(4, 2, moves=2),), ALL_KINDS)
     for c in islice(enumerate_scenarios(bounds), 0, 2000, 100):
@@ -160,18 +162,23 @@ def test_every_environment_action_of_an_enumerated_scenario_fires_in_some_run() 
 
 @pytest.mark.parametrize(
     "bounds",
-    [
-        EnumerationBounds((ScenarioSize(2, moves=2),), ALL_KINDS, ordered=False),
-        EnumerationBounds((ScenarioSize(3, 2),), ALL_KINDS),
-        EnumerationBounds((ScenarioSize(2, moves=2),), (CLIENT_MOVE, *SUBSCRIBER_KINDS)),
-        EnumerationBounds((ScenarioSize(2, moves=2),), (PUBLISHER_MOVE, VOLATILE, MIGRATE)),
-        EnumerationBounds((ScenarioSize(3, moves=2),), (LINK_DOWN, MIGRATE, MERGE), ordered=False),
-        EnumerationBounds(
-            (ScenarioSize(3, moves=3, events=0, publishers=0),),
-            (LINK_DOWN, MERGE, MIGRATE, VOLATILE),
-            ordered=False,
-        ),
-    ],
+    sample(
+        [
+            EnumerationBounds((ScenarioSize(2, moves=2),), ALL_KINDS, ordered=False),
+            EnumerationBounds((ScenarioSize(3, 2),), ALL_KINDS),
+            EnumerationBounds((ScenarioSize(2, moves=2),), (CLIENT_MOVE, *SUBSCRIBER_KINDS)),
+            EnumerationBounds((ScenarioSize(2, moves=2),), (PUBLISHER_MOVE, VOLATILE, MIGRATE)),
+            EnumerationBounds(
+                (ScenarioSize(3, moves=2),), (LINK_DOWN, MIGRATE, MERGE), ordered=False
+            ),
+            EnumerationBounds(
+                (ScenarioSize(3, moves=3, events=0, publishers=0),),
+                (LINK_DOWN, MERGE, MIGRATE, VOLATILE),
+                ordered=False,
+            ),
+        ],
+        rows=3,
+    ),
     ids=name_of,
 )
 def test_scenario_feasibility_check_matches_full_exploration(bounds: EnumerationBounds) -> None:
@@ -320,7 +327,7 @@ def samples(migrations: list[Candidate]) -> list[Candidate]:
     return [*migrations[::9], *islice(merges, 0, 90, 9), *others]
 
 
-@pytest.mark.parametrize("phrase", PHRASE_ORACLES)
+@pytest.mark.parametrize("phrase", sample(PHRASE_ORACLES, rows=8, seed=2))
 def test_where_filter_on_scenarios_matches_an_equivalent_python_predicate(
     phrase: str, samples: list[Candidate]
 ) -> None:

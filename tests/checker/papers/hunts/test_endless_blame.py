@@ -9,7 +9,6 @@ from roamcheck.checker.papers.hunts.findings import ScenarioHunter
 from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.papers.hunts.system import load_hunt
 
-pytestmark = [pytest.mark.integration, pytest.mark.in_ci]
 LARGE = {"brokers": "2-32", "regressions": True}
 
 VARIANTS = """

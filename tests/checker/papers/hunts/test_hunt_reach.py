@@ -44,7 +44,7 @@ MOVES = {
 SETUPS = {"join": LATE, "migrate": APART, "merge": APART}
 SILENT = {"assumptions": {"radio": "silent"}}
 ACKNOWLEDGED = {"reading": {"acknowledged-links": "on"}}
-MANY_SEEDS = pytest.mark.unfit_for_ci("the rarest transitions take a minute in all")
+MANY_SEEDS = pytest.mark.slow  # the rarest transitions take a minute in all
 
 
 def hunter_of(protocol=REPAIRED, **options):
@@ -121,13 +121,11 @@ def test_every_kind_of_move_and_fault_has_a_probe():
     assert {*ACTIONS} - {"link-up"} == {"publish", "lose", "repeat", *MOVES}
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("kind", MOVES)
 def test_a_loss_can_come_anywhere_after_the_last_move(kind):
     assert_every_transition_is_drawn(SETUPS.get(kind, TREE), [kind], losses=1, **SILENT)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "faults",
     [{"losses": 2, **SILENT}, {"repeats": 2}, {"losses": 1, "repeats": 1, **SILENT}],
@@ -155,12 +153,10 @@ def test_two_moves_and_a_loss_can_overlap_in_any_way(protocol, setup, kinds):
     )
 
 
-@pytest.mark.in_ci
 def test_two_moves_can_overlap_in_any_way():
     assert_every_transition_is_drawn(TREE, ["link-down", "merge"], moves=2)
 
 
-@pytest.mark.in_ci
 def test_most_runs_lose_messages_and_many_after_their_last_move():
     hunter = hunter_of(brokers="2-8", **SILENT, **ACKNOWLEDGED)
     losses = Counter()
@@ -174,13 +170,11 @@ def test_most_runs_lose_messages_and_many_after_their_last_move():
     assert late >= 10
 
 
-@pytest.mark.in_ci
 def test_recovery_from_many_losses_is_not_taken_for_an_endless_run():
     hunter = hunter_of(brokers=3, moves=10, losses=1_000, **SILENT, **ACKNOWLEDGED)
     assert not any(hunter.run(seed).failures for seed in range(20))
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("options", "code"),
     [

@@ -76,7 +76,11 @@ def printed_commands(process):
     [
         pytest.param([SHORT_QUEUE], id="short queue"),
         pytest.param([CUT_TURN, "mftr_alg1_turns.on_turn", "i, z, m, rules"], id="cut turn"),
-        pytest.param([SKIP_GAP, "mftr_alg3_filters.on_change", "i, z, m, rules"], id="skip gap"),
+        pytest.param(
+            [SKIP_GAP, "mftr_alg3_filters.on_change", "i, z, m, rules"],
+            id="skip gap",
+            marks=pytest.mark.slow,
+        ),
     ],
 )
 def test_a_hunt_finds_a_faulty_variant_unaided(change):
@@ -107,7 +111,6 @@ def test_the_printed_commands_reproduce_the_failure(options, body, codes):
     assert {words[0]: command(*words).returncode for words in printed_commands(process)} == codes
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("options", "body", "base", "words"),
     [
@@ -137,7 +140,6 @@ def test_search_and_sweep_share_the_spellings_of_radio():
     assert json.loads(command(*sweep.split()).stdout)["hunts"][0]["radio"] == "silent:3"
 
 
-@pytest.mark.in_ci
 def test_a_run_counts_against_every_property_that_it_violates():
     process, record = hunt("--brokers 2-8 --examples 12 --seed 5 --tell all")
     counts = record["failing_runs"]
@@ -171,7 +173,6 @@ def test_an_endless_run_violates_both_liveness_properties():
     assert all(result[name].failed and result[name].trace.loop_start is not None for name in names)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("found", "implied"),
     [("delivered", "eventual-delivery"), ("no-routing-loop", "routing-converged")],

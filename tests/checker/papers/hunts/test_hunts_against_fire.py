@@ -21,6 +21,7 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import HEARTBEATS, READINGS, REPAIRED
+from support.tables import sample
 
 SEEDS = range(2)
 OTHER_MOVES = 25
@@ -134,7 +135,6 @@ def compare(seeds=SEEDS, brokers=range(2, 6), **options):
                 break
 
 
-@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize("world", WORLDS)
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_every_protocol_agrees(protocol, world):
@@ -159,7 +159,6 @@ def test_every_reading_agrees(protocol, name, value):
     compare(protocol=protocol, reading={name: value})
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("values", "protocol", "layers"),
     [
@@ -178,7 +177,6 @@ def test_all_assumptions_agree(values, protocol, layers):
     )
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "name", [name for name, info in PROPERTIES.items() if not info.only and not info.reading]
 )
@@ -195,7 +193,7 @@ def mutants_by_failure():
     return first
 
 
-@pytest.mark.parametrize("name", [*mutants_by_failure().values()])
+@pytest.mark.parametrize("name", sample([*mutants_by_failure().values()], rows=5))
 def test_each_kind_of_mutant_agrees(name):
     kill = MUTANTS[name].killed_by
     readings, *overrides = kill.readings.split()

@@ -13,8 +13,6 @@ from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.papers.hunts.system import load_hunt
 from support.commands import roamcheck as command
 
-pytestmark = [pytest.mark.integration, pytest.mark.in_ci]
-
 VARIANTS = """
 from dataclasses import dataclass
 

@@ -10,6 +10,7 @@ from roamcheck.spec.messages import Turn
 from roamcheck.spec.repaired import mftr_alg1_turns as turns
 from roamcheck.spec.repaired import mftr_alg3_filters as filters
 from roamcheck.spec.rules import Reaction
+from support.tables import sample
 
 
 def names_24_targets(e, y, targets):
@@ -54,7 +55,7 @@ def first_failure(options, brokers, seeds):
         return next((run.failure for run in map(hunter.run, range(seeds)) if run.failure), None)
 
 
-@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("fault", sample(FAULTS, rows=3))
 def test_only_a_hunt_of_large_networks_finds_the_fault(fault):
     options, violated = FAULTS[fault]
     options = {**options, "properties": [violated]}  # another one may fail first

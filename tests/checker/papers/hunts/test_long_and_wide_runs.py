@@ -44,7 +44,6 @@ def short_match(i, e, rules):
     return [s for s in i.known() if any(rules.matches(f, e) for f in i.filters(s)[:16])]
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("function", "slip", "seeds"),
     [
@@ -66,7 +65,6 @@ def halving_retain(i, e, s, z, y, rules):
     return events.retain(i, e, s, z, y, rules)
 
 
-@pytest.mark.in_ci
 def test_the_oldest_events_of_a_long_queue_stay_owed():
     slip = variant(REPAIR, name="slip", replace={events.retain: halving_retain})
     hunter = hunter_of(slip)
@@ -75,7 +73,6 @@ def test_the_oldest_events_of_a_long_queue_stay_owed():
     assert ["delivered" in names for names in failed] == [True] * 3
 
 
-@pytest.mark.in_ci
 def test_emptying_a_long_queue_is_no_livelock():
     setup = Setup({"b1": None, "b2": "b1"}, {"s1": Placement("b1", ("f1", "f2"))}, {"p1": "b1"})
     network = hunter_of().start(setup)

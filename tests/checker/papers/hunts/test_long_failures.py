@@ -67,7 +67,6 @@ def test_a_long_trace_shows_the_step_that_drops_the_event_and_is_saved_whole() -
     assert whole.stdout.count("p1: published") == 41
 
 
-@pytest.mark.integration
 def test_an_overflow_leads_to_its_line_and_its_step(tmp_path) -> None:
     events = [("publish", "p1", f"e{number}") for number in range(1, 42)]
     trace = finding_after("spill", [AWAY, *events, BACK], shrinks=False).trace

@@ -16,8 +16,6 @@ from roamcheck.checker.papers.hunts.runs import Placement, Setup
 from roamcheck.spec.messages import Entry, Pub, Timestamp
 from roamcheck.spec.properties import PROPERTIES
 
-pytestmark = pytest.mark.in_ci
-
 SETUP = Setup({"b1": None, "b2": "b1"}, {"s1": Placement("b1", ("f1",))}, {"p1": "b2"})
 ROUTE = Entry("f1", "b1", "s1")  # that of b2
 # The property, the node, and its new fields after each step. Only the last step is a violation.

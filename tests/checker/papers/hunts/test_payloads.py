@@ -54,7 +54,6 @@ def test_batches_carry_the_events_of_the_base_and_offers_and_receipts_none(links
     assert pair.variant["NAMES"][1] == 0
 
 
-@pytest.mark.in_ci
 def test_each_event_of_a_batch_takes_a_payload():
     world = DEFAULT_PARAMETERS
     assert message_size(Batch(("e1", "e2", "e3")), 3) == 3 * world.payload + world.overhead

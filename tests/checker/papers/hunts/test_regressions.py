@@ -119,7 +119,6 @@ def run(line):
     return process.returncode, json.loads(process.stdout)
 
 
-@pytest.mark.in_ci
 def test_a_schedule_that_the_base_survives_is_not_inherited():
     result = search(**LOST, seed=139, examples=1)
     [finding] = result.findings
@@ -149,7 +148,7 @@ def test_first_goes_on_to_the_first_regression():
     assert result.inherited_runs > 0
 
 
-@pytest.mark.parametrize("examples", [1, 300])
+@pytest.mark.parametrize("examples", [1, pytest.param(300, marks=pytest.mark.slow)])
 def test_renamed_and_added_messages_are_no_regression(examples):
     # In this seed, the base fails only if `Wrapped` stands for its MIG, and `Noise` for nothing.
     options = {"brokers": "2-32", "seed": 402, "examples": examples, "regressions": True}
@@ -158,7 +157,6 @@ def test_renamed_and_added_messages_are_no_regression(examples):
     assert result.inherited_runs == result.cut_short_runs > 0
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("variant", "name", "base"),
     [("demanding", "short_queues", "lacks"), ("crashing", "no_exception", "holds")],
@@ -169,7 +167,6 @@ def test_no_bug_of_the_base_excuses_an_own_property_or_an_exception(variant, nam
     assert (finding.name, finding.base, finding.blame) == (name, base, "own")
 
 
-@pytest.mark.in_ci
 def test_a_duplicate_of_the_base_does_not_excuse_a_loss():
     result = search(protocol="mine.py:deaf", **DOUBTFUL, first=True)
     assert [(each.name, each.blame) for each in result.findings] == [("delivered", "own")]
@@ -185,7 +182,6 @@ def test_a_mutant_is_compared_with_the_unchanged_protocol():
     assert [finding.blame for finding in result.findings] == ["own"]
 
 
-@pytest.mark.in_ci
 def test_a_scenario_with_too_many_schedules_is_still_a_regression(monkeypatch):
     monkeypatch.setattr(confirmation, "MAX_STATES", 2)
     result = search(**LOST, seed=4, examples=1, regressions=True)
@@ -215,7 +211,6 @@ def test_the_gate_fails_unless_the_base_fails_too(
         getattr(answer, assertion)()
 
 
-@pytest.mark.in_ci
 def test_a_variants_saved_scenario_does_not_pass_in_silence_without_it():
     _, record = run(
         "hunt --protocol mine.py:dropping --brokers 2-8 --property delivered --seed 4 --examples 1"
@@ -242,7 +237,6 @@ def test_the_gate_passes_an_inherited_failure(roamcheck):
 
 
 @pytest.mark.skipif(not native.is_built(), reason="the ladder needs the extension")
-@pytest.mark.sampled_in_ci
 def test_the_ladder_is_left_out_if_the_base_fails_in_it():
     result = search(protocol="mine.py:same", brokers="1-2", seconds=4, regressions=True)
     assert (result.exit_code, result.findings) == (3, ())
@@ -260,7 +254,6 @@ def test_the_rows_of_a_sweep_say_whose_fault_a_finding_is():
     ("variant", "code", "blames"),
     [("dropping", 1, {"own"}), ("dropping", 3, {"undecided"}), ("same", 3, set())],
 )
-@pytest.mark.integration
 def test_a_sweep_shrinks_only_regressions(request, variant, code, blames):
     if "undecided" in blames:
         request.getfixturevalue("undecided_base")

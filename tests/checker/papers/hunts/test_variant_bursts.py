@@ -12,8 +12,6 @@ from roamcheck.checker.papers.hunts.system import load_hunt
 from roamcheck.checker.sweeps.stores.parquet import read_rows
 from support.commands import roamcheck as command
 
-pytestmark = pytest.mark.integration
-
 VARIANTS = """
 from dataclasses import dataclass, replace
 
@@ -95,13 +93,11 @@ def bursts_of(hunt, seeds=100):
         yield run
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("slip", ["targets", "table", "exact", "moves", "links"])
 def test_a_burst_finds_a_slip_at_a_limit(slip):
     assert any(run.failures for run in bursts_of(hunt_of(f"{slip}(24, True)"), seeds=200))
 
 
-@pytest.mark.in_ci
 def test_a_correct_variant_survives_each_pattern():
     assert not any(run.failures for run in bursts_of(hunt_of("links(6, False)")))
 

@@ -31,6 +31,7 @@ from roamcheck.spec.repaired.arrow import arrow
 from roamcheck.spec.repaired.state import HOST, JOINER, ArrowBroker
 from support import naive
 from support.ideal_world import ideal_config
+from support.tables import sample
 
 PRINTED = NAMED_SETS["printed"].with_values(PROTOCOLS["mft-pubsub-r"].printed())
 S1 = SubscriberId("s1")
@@ -51,7 +52,6 @@ def two_neighbours(monkeypatch):
     link_states.cache_clear()
 
 
-@pytest.mark.in_ci
 @pytest.mark.usefixtures("two_neighbours")
 @pytest.mark.parametrize(
     ("mutant", "reaction", "conjunct"),
@@ -79,13 +79,16 @@ def test_mutant_breaks_the_expected_conjunct_of_the_next_hop_invariant(mutant, r
 @pytest.mark.usefixtures("two_neighbours")
 @pytest.mark.parametrize(
     "mutant",
-    [
-        "mftr-1-l5-not-turned",
-        "mftr-1-l6-to-sender",
-        "mftr-1-l13-never",
-        "mftr-3-l43-never",
-        "mftr-3-l38-claims",
-    ],
+    sample(
+        [
+            "mftr-1-l5-not-turned",
+            "mftr-1-l6-to-sender",
+            "mftr-1-l13-never",
+            "mftr-3-l43-never",
+            "mftr-3-l38-claims",
+        ],
+        rows=3,
+    ),
 )
 def test_induction_proof_of_the_next_hop_invariant_fails_for_a_mutant(mutant):
     assert induction_failures(mutant)
@@ -93,14 +96,18 @@ def test_induction_proof_of_the_next_hop_invariant_fails_for_a_mutant(mutant):
 
 @pytest.mark.parametrize(
     "name",
-    [
-        "free-star",
-        "merge-reroot",
-        "figure-1b-concurrent",
-        "subscribe-from-scratch",
-        "free-cut-and-merge",
-        "crash-volatile",
-    ],
+    sample(
+        [
+            "free-star",
+            "merge-reroot",
+            "figure-1b-concurrent",
+            "subscribe-from-scratch",
+            "free-cut-and-merge",
+            "crash-volatile",
+        ],
+        rows=3,
+        seed=3,
+    ),
 )
 def test_reachable_states_satisfy_the_strengthened_next_hop_invariant(name):
     config = ideal_config(load_scenario(name), protocol="mft-pubsub-r")
@@ -160,6 +167,7 @@ def test_prover_and_model_checker_agree_on_the_next_hop_invariant():
         assert conjunct != ARROW or violation is not None
 
 
+@pytest.mark.slow
 def test_prove_command_reports_verdict_and_strengthening_of_the_next_hop_invariant():
     process = subprocess.run(
         [

@@ -241,7 +241,7 @@ def test_forwarded_subscription_is_a_counterexample_to_induction_for_unique_next
     assert not any(held)
 
 
-@pytest.mark.parametrize("bounded", [False, True])
+@pytest.mark.parametrize("bounded", [pytest.param(False, marks=pytest.mark.slow), True])
 def test_client_messages_preserve_well_formed_and_timestamp_invariants(bounded):
     properties = (TIMESTAMP_BOUND,) if bounded else (WELL_FORMED, MONOTONE)
     result = induct(
@@ -259,7 +259,6 @@ def test_client_messages_preserve_well_formed_and_timestamp_invariants(bounded):
     assert result.queries > 0
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("mutant", "steps", "name", "violates_property"),
     [
@@ -286,9 +285,9 @@ def test_a_mutant_that_breaks_a_local_property_has_a_counterexample(
 @pytest.mark.parametrize(
     ("name", "mutant"),
     [
-        (MONOTONE, "tr19-4-l1-always"),
+        pytest.param(MONOTONE, "tr19-4-l1-always", marks=pytest.mark.slow),
         (TIMESTAMP_BOUND, "tr19-4-l2-stamp-ahead"),
-        (WELL_FORMED, "tr19-4-l3-always"),
+        pytest.param(WELL_FORMED, "tr19-4-l3-always", marks=pytest.mark.slow),
     ],
 )
 def test_prover_finds_a_reachable_violation_in_a_mutant(name, mutant):
@@ -320,7 +319,6 @@ def test_proof_timeout_keeps_the_counterexamples_found_so_far(monkeypatch):
     assert proof.paths
 
 
-@pytest.mark.sampled_in_ci
 def test_symbolic_and_concrete_violations_agree():
     u = restricted_to(universe("mft-pubsub", "amended", bounded=True), "deliver(s1, b1)")
     local, oracle = u.local_steps[0], Oracle()
@@ -358,6 +356,7 @@ def test_prove_command_prints_a_verdict_table_and_the_scope_of_the_proof():
     assert "names no subscriber" in process.stdout or "name no subscriber" in process.stdout
 
 
+@pytest.mark.slow
 def test_prove_prints_counterexample_to_induction_and_witness():
     process = roamcheck("prove", "modular-2016", "--property", "one-next-hop")
     assert process.returncode == 1, process.stderr

@@ -49,6 +49,7 @@ def write_variant(tmp_path, targets):
     return str(path)
 
 
+@pytest.mark.slow
 def test_every_theorem_is_proved_and_printed_with_its_assumptions(tmp_path, monkeypatch):
     monkeypatch.setattr(arrow_links, "induct", lambda *_, **__: None)  # it has tests of its own
     monkeypatch.setattr(step_check, "MAX_NEIGHBOURS", 2)  # which also run this in full
@@ -75,7 +76,6 @@ def test_a_variant_that_behaves_like_the_original_is_only_checked(tmp_path, sear
     assert record["unbounded"]["single_steps"]["passed"]
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("change", "told"),
     [

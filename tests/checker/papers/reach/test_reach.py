@@ -22,6 +22,7 @@ from roamcheck.checker.papers.trace_format import loads
 from roamcheck.model.interface import Disabled, fire
 from support.ideal_world import ideal_config
 from support.recordings import replay_parsed
+from support.tables import sample
 
 
 def load_config(scenario: str) -> ScenarioConfig:
@@ -65,7 +66,7 @@ CASES = [
 ]
 
 
-@pytest.mark.parametrize(("scenario", "text"), CASES)
+@pytest.mark.parametrize(("scenario", "text"), sample(CASES, rows=7))
 def test_z3_guided_reachability_verdict_matches_bfs(scenario: str, text: str) -> None:
     config = load_config(scenario)
     result, distance = reach(config, text), goal_distance(config, text)

@@ -18,6 +18,7 @@ from roamcheck.spec.repaired import mftr_alg3_filters as filters
 from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.rules import Reaction
 from roamcheck.spec.state import Subscriber
+from support.tables import sample
 
 REPAIR = "mft-pubsub-r"
 
@@ -45,7 +46,6 @@ def searched(without=(), max_states=None, **keywords):
     return scope_search.latest
 
 
-@pytest.mark.in_ci
 def test_the_default_bound_has_a_whole_hand_over_during_a_publication():
     def always_queue(i, y, m, rules):
         return Reaction(i.enqueued(m.event, y))
@@ -91,7 +91,6 @@ def with_sessions(next_count, drops):
     )
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(("drops", "exit_code"), [(2, 1), (None, 0)])
 def test_the_publisher_stays_if_its_departure_changes_a_broker(drops, exit_code):
     result = with_sessions(lambda count: min(count + 1, 2), drops)
@@ -113,7 +112,6 @@ def test_the_publisher_stays_if_a_handler_asks_for_it():
     assert close(1, 1, ["publisher-move", "client-move"], handlers={Mig: on_mig}).exit_code == 1
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "keywords",
     [
@@ -131,12 +129,15 @@ def test_no_bundled_broker_can_tell_a_visit(keywords):
 
 @pytest.mark.parametrize(
     ("ignores", "exit_code"),
-    [
-        (lambda i, m: m.previous == i.me, 1),
-        (lambda i, m: m.previous not in ("b1", "b2"), 0),
-        (lambda i, m: int(m.previous[1:]) > 2, 0),
-        (lambda i, m: m.previous == i.me and m.t == 1000, 3),
-    ],
+    sample(
+        [
+            (lambda i, m: m.previous == i.me, 1),
+            (lambda i, m: m.previous not in ("b1", "b2"), 0),
+            (lambda i, m: int(m.previous[1:]) > 2, 0),
+            (lambda i, m: m.previous == i.me and m.t == 1000, 3),
+        ],
+        rows=2,
+    ),
 )
 def test_a_variant_may_read_the_former_broker(ignores, exit_code):
     def on_mig(i, s, m, rules):

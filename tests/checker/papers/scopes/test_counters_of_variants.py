@@ -4,6 +4,7 @@ import pytest
 
 import roamcheck
 from roamcheck.checker.papers.normal.form import Reduction
+from support.tables import sample
 
 # The broker drops an event if `drops` is true.
 VARIANT = """
@@ -55,14 +56,20 @@ def close(tmp_path):
 
 @pytest.mark.parametrize(
     ("design", "drops"),
-    [
-        (COUNTS, "False"),
-        (LAGS, "i.old > i.n"),
-        ({**COUNTS, "on_pub": "n=i.n + 2"}, "i.n % 2"),
-        ({"fields": "n: tuple = ()", "on_pub": "n=(max(i.n, default=counter(0)) + 1,)"}, "False"),
-        (SEEN, "m.event in i.seen or not {m.event} - i.seen"),
-        (LAST, "('s1', -1) in i.last"),
-    ],
+    sample(
+        [
+            (COUNTS, "False"),
+            (LAGS, "i.old > i.n"),
+            ({**COUNTS, "on_pub": "n=i.n + 2"}, "i.n % 2"),
+            (
+                {"fields": "n: tuple = ()", "on_pub": "n=(max(i.n, default=counter(0)) + 1,)"},
+                "False",
+            ),
+            (SEEN, "m.event in i.seen or not {m.event} - i.seen"),
+            (LAST, "('s1', -1) in i.last"),
+        ],
+        rows=3,
+    ),
 )
 def test_a_declared_variant_closes(close, design, drops):
     assert close(**design, drops=drops).passes_strict
@@ -70,15 +77,18 @@ def test_a_declared_variant_closes(close, design, drops):
 
 @pytest.mark.parametrize(
     ("design", "drops"),
-    [
-        (COUNTS, "i.n == 6"),
-        (COUNTS, "i.n in {4}"),
-        (COUNTS, "i.n % 4 == 3"),
-        (COUNTS, "i.n * i.n == 16"),
-        (COUNTS, "type(i.n) is int and i.n > 3"),
-        (LAGS, "i.old and i.n - i.old > 2"),
-        (LAST, "('s1', 5) in i.last"),
-    ],
+    sample(
+        [
+            (COUNTS, "i.n == 6"),
+            (COUNTS, "i.n in {4}"),
+            (COUNTS, "i.n % 4 == 3"),
+            (COUNTS, "i.n * i.n == 16"),
+            (COUNTS, "type(i.n) is int and i.n > 3"),
+            (LAGS, "i.old and i.n - i.old > 2"),
+            (LAST, "('s1', 5) in i.last"),
+        ],
+        rows=2,
+    ),
 )
 def test_a_bug_that_needs_large_numbers_has_a_trace(close, design, drops):
     assert close(**design, drops=drops, max_states=2_000)["delivered"].failed
@@ -90,7 +100,6 @@ def test_a_bug_beyond_any_resolution_names_its_line(close):
     assert "mine.py:17 compares a counter" in result.scopes[0].refuted[Reduction.COUNTERS]
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("drops", ["len(i.seen) > 99", "'e700' in i.seen", "i.seen & {'e700'}"])
 def test_a_set_of_events_may_only_be_asked_for_one_in_play(close, drops):
     assert not close(**SEEN, drops=drops).passes_strict

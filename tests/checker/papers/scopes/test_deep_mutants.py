@@ -13,7 +13,6 @@ SCOPES = {  # a scope of two brokers that shows each mutant
 }
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("name", SCOPES)
 def test_two_brokers_violate_the_same_property_as_the_mutants_scenario(name):
     result = roamcheck.check(

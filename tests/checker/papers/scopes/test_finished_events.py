@@ -13,8 +13,6 @@ from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.papers.normal.form import READS_RECORDS, EventRules, Marks
 from roamcheck.spec.state import Publisher, Subscriber
 
-pytestmark = pytest.mark.in_ci
-
 SUBSCRIBER = Subscriber("s1", "b1", True, ("f1",), sent=1, asked=("f1",), owed=(), received=())
 # The property, the published events, and the subscriber's records that violate it.
 VIOLATIONS = [

@@ -136,7 +136,6 @@ def test_frame_numbers_may_only_be_subtracted_and_compared():
     assert "compares 500 with a frame number" in result.scopes[0].refuted[Reduction.FRAMES]
 
 
-@pytest.mark.in_ci
 def test_a_fault_of_the_frames_is_found_by_a_loss():
     def receive(line, frame):
         line = replace(line, expected=max(line.expected, frame.number))
@@ -148,7 +147,7 @@ def test_a_fault_of_the_frames_is_found_by_a_loss():
     assert any(isinstance(step.message, Ack) for step in result.findings[0].trace.steps)
 
 
-@pytest.mark.parametrize("name", ["b1", "b2"])
+@pytest.mark.parametrize("name", ["b1", pytest.param("b2", marks=pytest.mark.slow)])
 def test_a_fault_at_one_broker_is_found_whatever_its_name(name):
     protocol = cleared_if(lambda i, z: i.me == name)
     result = roamcheck.check(protocol=protocol, brokers=2, kinds=["client-move", "link-down"])
@@ -186,7 +185,6 @@ def drops_other_events(i, z, m, rules):
     return on_pub_of_publisher(i, z, m, rules) if m.event == "e1" else Reaction(i)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "replaced", [{clients.on_filters: counts_events}, {on_pub_of_publisher: drops_other_events}]
 )

@@ -21,6 +21,7 @@ from roamcheck.spec.repaired.frames import Line
 from roamcheck.spec.repaired.mftr_alg2_events import on_pub_of_publisher
 from roamcheck.spec.rules import Reaction
 from roamcheck.spec.state import Broker, Publisher, Send, Subscriber
+from support.tables import sample
 
 REPAIR = {"protocol": "mft-pubsub-r"}
 FRAMES = {**REPAIR, "reading": {"acknowledged-links": "on"}, "assumptions": {"radio": "silent"}}
@@ -41,13 +42,16 @@ def all_states(search):
 
 @pytest.mark.parametrize(
     ("keywords", "states", "rest_states"),
-    [
-        ({"brokers": 1}, 485, 57),
-        ({"brokers": 2}, 27_374, 427),
-        ({"brokers": 2, "pending": 2}, 48_299, 428),
-        ({"brokers": 3}, 1_378_477, 3_305),
-        ({"brokers": 3, "concurrent_moves": 1}, 64_802, 2_483),
-    ],
+    sample(
+        [
+            ({"brokers": 1}, 485, 57),
+            ({"brokers": 2}, 27_374, 427),
+            ({"brokers": 2, "pending": 2}, 48_299, 428),
+            ({"brokers": 3}, 1_378_477, 3_305),
+            ({"brokers": 3, "concurrent_moves": 1}, 64_802, 2_483),
+        ],
+        rows=1,
+    ),
 )
 def test_the_numbers_of_states(keywords, states, rest_states):
     """A move that is never enabled would shrink the search, and change nothing else."""
@@ -72,7 +76,6 @@ def with_normal_steps(model, form):
     return replace(model, steps=tuple(map(normal, model.steps)), properties=())
 
 
-@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize(
     "keywords",
     [
@@ -111,7 +114,6 @@ FAULTS_OF_RECORDS = {
 }
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("name", FAULTS_OF_RECORDS)
 def test_the_normal_form_erases_no_violation(name):
     """The step that violates a property may also finish its event."""
@@ -265,16 +267,19 @@ def random_move(network, rng, brokers, event):
     return rng.choice(moves)
 
 
-@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize(
     "keywords",
-    [
-        {**REPAIR, "brokers": 1},
-        {**REPAIR, "brokers": 2},
-        {**REPAIR, "brokers": 2, "world": "ideal", "concurrent_moves": 1},
-        {**FRAMES, "brokers": 1},
-        {**FRAMES, "brokers": 2, "concurrent_moves": 1},
-    ],
+    sample(
+        [
+            {**REPAIR, "brokers": 1},
+            {**REPAIR, "brokers": 2},
+            {**REPAIR, "brokers": 2, "world": "ideal", "concurrent_moves": 1},
+            {**FRAMES, "brokers": 1},
+            {**FRAMES, "brokers": 2, "concurrent_moves": 1},
+        ],
+        rows=1,
+        seed=1,
+    ),
 )
 def test_runs_with_real_numbers_visit_only_known_normal_forms(keywords):
     model, search, result = searched(reduce=False, **keywords)
@@ -317,12 +322,15 @@ def test_runs_with_real_numbers_visit_only_known_normal_forms(keywords):
 
 @pytest.mark.parametrize(
     "keywords",
-    [
-        {**REPAIR, "mutant": "mftr-3-l35-not-turned"},
-        {**REPAIR, "mutant": "mftr-3-l38-claims"},
-        {**FRAMES, "mutant": "mftr-3-l38-claims"},
-        {"protocol": "mft-pubsub", "filters": 2},
-    ],
+    sample(
+        [
+            {**REPAIR, "mutant": "mftr-3-l35-not-turned"},
+            {**REPAIR, "mutant": "mftr-3-l38-claims"},
+            {**FRAMES, "mutant": "mftr-3-l38-claims"},
+            {"protocol": "mft-pubsub", "filters": 2},
+        ],
+        rows=1,
+    ),
 )
 def test_a_view_decides_its_predicate(keywords):
     model, search, _ = searched(brokers=2, max_states=6_000, **keywords)

@@ -74,7 +74,7 @@ def nothing_received_at_rest(subscriber: Subscriber):
 @pytest.mark.parametrize(
     ("options", "reduction"),
     [
-        ({"always": [few_messages]}, Reduction.RANKS),
+        pytest.param({"always": [few_messages]}, Reduction.RANKS, marks=pytest.mark.slow),
         ({"when_quiescent": [nothing_received_at_rest]}, Reduction.EVENTS),
     ],
 )

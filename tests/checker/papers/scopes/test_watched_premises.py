@@ -80,7 +80,6 @@ def test_a_use_without_a_witness_only_warns(close, limit, exit_code):
     assert (result.exit_code, result.passes_strict) == (exit_code, False)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "statement",
     [
@@ -105,7 +104,6 @@ def test_a_use_of_finished_events_is_seen(close, statement):
     assert "`received`" in why_refuted(close(ON_EVENT.format(statement)), Reduction.EVENTS)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "expression",
     [
@@ -129,7 +127,6 @@ def test_a_use_of_a_name_is_seen(close, expression):
     assert "the name" in why_refuted(close(ON_EVENT.format(f"x = {expression}")), Reduction.EVENTS)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "statement",
     [
@@ -174,7 +171,6 @@ def test_names_may_sort_events_but_not_select_one(close):
     assert "the order of the names" in why_refuted(result, Reduction.EVENTS)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "condition",
     [
@@ -199,7 +195,6 @@ def test_a_look_up_of_a_sequence_number_is_seen(close, condition):
     )
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "condition", ["t in {0}", "len({t, i.number(s), 0, 1}) > LIMIT", "{(s, t): 8}[s, t] != 8"]
 )
@@ -219,7 +214,6 @@ protocol = variant(BASE, replace={frames.receive: receive})
     assert "compares 800 with a frame number" in why_refuted(result, Reduction.FRAMES)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("condition", "reduction"),
     [

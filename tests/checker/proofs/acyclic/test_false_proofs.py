@@ -103,7 +103,6 @@ def prove(tmp_path, monkeypatch):
     return prove
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "parts",
     [
@@ -134,7 +133,6 @@ def test_the_induction_reaches_the_faulty_step(prove, parts):
     assert verdict.broken_step.reason in (RISES, NOT_LOWER)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("parts", "expected"),
     [
@@ -158,7 +156,6 @@ def test_what_differs_from_a_network_prevents_a_proof(prove, parts, expected):
     assert "harmless" not in obstacle.reason + obstacle.advice  # which prevents a proof too
 
 
-@pytest.mark.in_ci
 def test_an_exception_of_the_prover_deletes_no_step(prove, monkeypatch):
     fill = Forms.fill
 

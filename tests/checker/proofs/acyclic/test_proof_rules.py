@@ -19,8 +19,6 @@ from roamcheck.checker.proofs.acyclic.solver import Solver
 from roamcheck.checker.proofs.acyclic.symbols import Unfollowed
 from roamcheck.checker.proofs.acyclic.watching import SymbolWatch
 
-pytestmark = pytest.mark.in_ci
-
 MODEL = """
 from roamcheck import *
 

@@ -61,7 +61,6 @@ def write(tmp_path):
     return write
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("bug", "expected"),
     [
@@ -97,7 +96,6 @@ def test_a_right_proof_says_what_was_tried(write, parts):
     assert "tested no loop in" in closing(str(result)).text
 
 
-@pytest.mark.in_ci
 def test_the_hunt_runs_on_the_given_map(write, tmp_path, request):
     model = write("sender.startswith('mast')")
     (tmp_path / "site.txt").write_text("gw mast1\nmast1 mast2\n")
@@ -108,7 +106,6 @@ def test_the_hunt_runs_on_the_given_map(write, tmp_path, request):
         Checker(request.node)(model, graph="site.txt").proved()
 
 
-@pytest.mark.in_ci
 def test_an_exception_fails_only_strict_mode(write, request, monkeypatch):
     model = write("self.typo")
     block = closing(str(prove(model)))
@@ -130,7 +127,6 @@ def test_an_exception_without_a_run_comes_with_advice(write, monkeypatch):
     assert "if none can" in str(result)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(("bug", "code"), [("False", 0), ("self.typo", 3)])
 def test_only_an_exception_without_a_run_can_be_accepted(write, monkeypatch, request, bug, code):
     answer(monkeypatch, answer=PROVED, raising=("KeyError in receive",))

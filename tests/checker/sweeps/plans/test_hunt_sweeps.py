@@ -184,6 +184,7 @@ def test_api_refuses_keywords_that_do_not_apply(keywords, text):
         api.sweep(**keywords)
 
 
+@pytest.mark.slow
 class TestOnSpark:
     pytestmark = CLUSTER_MARKS
 

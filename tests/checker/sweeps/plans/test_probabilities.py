@@ -108,6 +108,7 @@ def test_the_function_refuses_bad_rates_and_sampling(options):
         api.sweep("repeating.py", **options)
 
 
+@pytest.mark.slow
 class TestOnSpark:
     pytestmark = CLUSTER_MARKS
 

@@ -4,6 +4,7 @@ import json
 import shlex
 from pathlib import Path
 
+import pytest
 from click.testing import CliRunner
 
 from roamcheck import replay
@@ -24,6 +25,7 @@ def test_a_violation_in_a_sweep_outranks_an_earlier_suspicion():
     assert verdict_cells({"searches": searches}) == {"p": "violated 3 (seed 1)"}
 
 
+@pytest.mark.slow
 def test_a_sweep_reports_violations_and_suspicions_of_programs(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     options = "--set limit=4,None --max-states 2 --seeds 2 --examples 1 --steps 20 --out out"

@@ -57,7 +57,6 @@ def as_json(*arguments):
     return done.returncode, json.loads(done.stdout)
 
 
-@pytest.mark.sampled_in_ci
 def test_each_row_is_the_check_of_its_scope():
     code, record = as_json(*SWEEP, REPAIR, "--pending=1", "--radio=reliable", "--radio=silent")
     assert (code, len(record["scopes"])) == (1, 8)  # a silent radio loses an event
@@ -81,7 +80,6 @@ def test_scope_at_the_limit_of_states_has_no_verdict():
     assert f"undecided in {SCOPES[1]}:" in done.stdout
 
 
-@pytest.mark.sampled_in_ci
 def test_failure_has_a_scenario_a_trace_and_a_picture():
     code, record = as_json(*SWEEP, "--protocol=mft-pubsub")
     assert (code, [row["status"] for row in record["scopes"]]) == (1, ["closed", "violated"])
@@ -157,7 +155,6 @@ def test_api_refuses_keywords_without_a_meaning(keywords):
 class TestOnSpark:
     pytestmark = CLUSTER_MARKS
 
-    @pytest.mark.sampled_in_ci
     def test_rows_are_those_without_spark_and_the_guards_work(self):
         Path("pure.py").write_text(VARIANT.format("pass"))
         Path("impure.py").write_text(VARIANT.format("calls.append(1)"))

@@ -57,7 +57,8 @@ def statuses(folder, *options):
 
 
 @pytest.mark.parametrize(
-    ("options", "passed"), [([], "holds"), (["--nodes", 2, "--seeds", 2], "sampled")]
+    ("options", "passed"),
+    [pytest.param([], "holds", marks=pytest.mark.slow), (["--nodes", 2, "--seeds", 2], "sampled")],
 )
 def test_each_model_has_a_row_and_each_failure_links_to_its_trace(folder, options, passed):
     arguments = "low.py", "high.py", "--set", "n=1,2", *options

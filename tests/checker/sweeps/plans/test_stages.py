@@ -115,14 +115,12 @@ def timed(out, *words):
     return done.returncode, [hunt["seeds"] for each in records for hunt in each.get("hunts", ())]
 
 
-@pytest.mark.in_ci
 def test_a_timed_hunt_passes_once_each_configuration_has_run(tmp_path, time_for):
     for more, code, runs in [(0, 3, [0, 0]), (1, 3, [1, 0]), (4, 0, [3, 2])]:
         time_for(more)
         assert timed(tmp_path, *HUNT, "--set=most=1,2") == (code, runs)
 
 
-@pytest.mark.in_ci
 def test_a_timed_hunt_that_is_killed_does_not_pass(tmp_path, time_for, monkeypatch):
     def kill(*_):
         raise KeyboardInterrupt
@@ -134,7 +132,6 @@ def test_a_timed_hunt_that_is_killed_does_not_pass(tmp_path, time_for, monkeypat
     assert roamcheck("report", tmp_path, "--strict").returncode == 3
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("words", "runs", "code", "says"),
     [
@@ -153,7 +150,6 @@ def test_a_stopped_sweep_counts_the_requested_seeds(tmp_path, time_for, words, r
     assert says in roamcheck("report", tmp_path).stdout
 
 
-@pytest.mark.in_ci
 def test_the_time_limit_ends_an_enumeration(tmp_path):
     words = "--enumerate", "--brokers=3", "--moves=2", "--seconds=0.2", "--master=none"
     done = roamcheck("sweep", *words, "--out", tmp_path / "d")
@@ -167,7 +163,6 @@ def test_failures_are_shrunk_after_the_deadline(tmp_path, time_for):
     assert len([*(tmp_path / "findings").iterdir()]) == 1
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("kind", [(), ("--loss=0",), ("--nodes=2", "--moves=0")])
 def test_exhaustive_jobs_that_are_left_are_undecided(tmp_path, time_for, kind):
     for more, code in [(0, 3), (1, 3), (1, 0)]:

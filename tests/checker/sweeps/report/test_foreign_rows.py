@@ -16,7 +16,6 @@ from roamcheck.checker.sweeps.stores.storage import RemoteStore
 from support.commands import roamcheck
 from support.sweeps import seeded_plan, sweep_into
 
-pytestmark = pytest.mark.integration
 MODEL = """
 from roamcheck import Network, Node, Program
 
@@ -105,7 +104,6 @@ def test_added_rows_are_refused_at_a_uri(tmp_path):
             require_own_rows(RemoteStore(store.location, session), store.manifest())
 
 
-@pytest.mark.in_ci
 def test_the_copy_of_a_sweep_that_was_resumed_at_a_uri_is_its_own(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("held.py").write_text(MODEL)

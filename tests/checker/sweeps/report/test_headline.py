@@ -1,7 +1,5 @@
 """A setting that passes must not hide one that fails."""
 
-import pytest
-
 from support.commands import roamcheck
 
 MODEL = """
@@ -29,7 +27,6 @@ def naps(graph={"a": ["b"], "b": ["a"]}, nap=1):
 """
 
 
-@pytest.mark.in_ci
 def test_a_missed_deadline_heads_the_page_without_a_warning(tmp_path):
     (tmp_path / "naps.py").write_text(MODEL)
     options = ("--nodes=2", "--set=nap=1,10", "--seeds=1", "--master=none", "--out=out")

@@ -97,6 +97,7 @@ def test_a_panel_marks_new_links_and_wrong_routes():
     assert "&lt;p&gt;" in markup
 
 
+@pytest.mark.slow
 def test_a_sweep_stores_all_that_the_comparison_needs(tmp_path):
     mine = tmp_path / "mine.py"
     mine.write_text(VARIANT)

@@ -46,11 +46,13 @@ def borrow_session(session, monkeypatch):
     monkeypatch.setattr("roamcheck.checker.cluster.session.active_session", lambda: session)
 
 
+@pytest.mark.slow
 @ONLY_CLASSIC
 def test_hunt_report_from_a_uri_matches_sqlite(root):
     assert report_json(f"{MOUNT}/hunt", master=None) == report_json(root / "hunt")
 
 
+@pytest.mark.slow
 @ONLY_CLASSIC
 def test_network_report_from_a_uri_matches_sqlite(root, tmp_path):
     options = ("--json=report.json", "--traces=roamcheck-traces", "--master=none")
@@ -66,16 +68,19 @@ def test_network_report_from_a_uri_matches_sqlite(root, tmp_path):
         assert (tmp_path / name).read_bytes() == (root / name).read_bytes()
 
 
+@pytest.mark.slow
 def test_scenario_report_matches_sqlite_and_leaves_views_alone(session, root):
     session.range(3).createOrReplaceTempView("jobs")
     assert report_json(f"{MOUNT}/scenarios", master=None) == report_json(root / "scenarios")
     assert session.table("jobs").columns == ["id"]
 
 
+@pytest.mark.slow
 def test_report_of_an_old_folder_at_a_uri_matches_sqlite(root):
     assert report_json(f"{MOUNT}/sweep", master=None) == report_json(root / "sweep")
 
 
+@pytest.mark.slow
 def test_report_rejects_a_bad_uri_in_one_line(root):
     folder = shutil.copytree(root / "out", root / "damaged", dirs_exist_ok=True)
     (folder / "jobs" / "cut.parquet").write_bytes(b"PAR1 and nothing else")
@@ -90,6 +95,7 @@ def test_report_rejects_a_bad_uri_in_one_line(root):
         assert result.returncode == 2
 
 
+@pytest.mark.slow
 def test_evaluation_at_a_uri_matches_one_process(root, tmp_path):
     command = ("evaluate", "C2", "--speeds=2", "--seeds=2", "--protocols=aodv", "--json=-")
     command += ("--set=publishes=5", "--set=lasts=10", "--out")

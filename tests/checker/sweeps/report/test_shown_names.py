@@ -7,8 +7,6 @@ import pytest
 
 from support.commands import roamcheck
 
-pytestmark = [pytest.mark.integration, pytest.mark.in_ci]
-
 MODEL = """
 from roamcheck import Inject, Network, Node
 class Echo(Node):

@@ -17,7 +17,6 @@ from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.nodes.notices import Code, Notice
 from support.commands import roamcheck
 
-pytestmark = pytest.mark.in_ci
 BROKERS = ["--protocol=mft-pubsub-r", "--brokers=2-3", "--moves=6"]
 
 

@@ -15,7 +15,6 @@ from support.commands import roamcheck
 from support.endings import closing, flat
 from support.reports import report_json
 
-pytestmark = pytest.mark.integration
 MODEL = """
 from roamcheck import Inject, Network, Node, Program
 
@@ -69,7 +68,6 @@ def sweep(words):
     return roamcheck("sweep", *words.split(), "--master=none", "--out=my results")
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("words", "word", "code"),
     [

@@ -71,7 +71,6 @@ def raising(error):
     return fail
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("words", "code", "label"),
     [
@@ -116,7 +115,6 @@ def test_json_and_page_say_what_was_accepted(options):
     assert f"Accepted warnings: {record['accepted'][0]}" in Path("page.html").read_text()
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("n", "error", "swept", "reported"),
     [(1, OSError, 3, 3), (9, SparkJobError, 1, 1), (9, KeyboardInterrupt, 130, 1)],
@@ -148,6 +146,7 @@ def test_python_points_out_an_unused_accept():
         require_pass(SweepVerdict(Gate.of(True, "vacuous"), {}), jobs=None)
 
 
+@pytest.mark.slow
 @pytest.mark.xdist_group("spark")
 def test_on_spark(tmp_path, monkeypatch):
     with sweep_session("local[1]") as spark:

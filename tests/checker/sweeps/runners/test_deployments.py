@@ -32,6 +32,7 @@ def session(request):
         yield started
 
 
+@pytest.mark.slow
 def test_sweep_without_a_folder_caches_the_rows_of_both_phases(session):
     frame = sweep(CAFE, params={"losses": [0, 1]}, max_states=30, seeds=[7], spark=session)
     rows = frame.collect()
@@ -39,6 +40,7 @@ def test_sweep_without_a_folder_caches_the_rows_of_both_phases(session):
     assert frame.collect() == rows, "the jobs are not run and timed again"
 
 
+@pytest.mark.slow
 def test_variant_reaches_executors_that_cannot_import_it(session, tmp_path):
     file = tmp_path / "mine.py"
     file.write_text(
@@ -57,6 +59,7 @@ def test_variant_reaches_executors_that_cannot_import_it(session, tmp_path):
     }
 
 
+@pytest.mark.slow
 def test_interrupt_cancels_running_tasks_and_keeps_finished_ones(session, tmp_path):
     def execute(job):
         while job.number:
@@ -80,12 +83,14 @@ def test_interrupt_cancels_running_tasks_and_keeps_finished_ones(session, tmp_pa
     assert [row["job"] for row in store.rows()] == ["a"]
 
 
+@pytest.mark.slow
 def test_several_waves_of_large_jobs_all_run(session):
     store = CachedStore(session, BOOKKEEPING)
     run_jobs(store, [Job(str(n), n, "x" * 2000) for n in range(5000)], lambda _: {})
     assert sorted(row["number"] for row in store.rows(["number"])) == [*range(5000)]
 
 
+@pytest.mark.slow
 def test_sweep_to_a_uri_of_the_clusters_file_system_resumes(session, tmp_path):
     session.conf.set("fs.viewfs.impl.disable.cache", "true")
     session.conf.set("fs.viewfs.mounttable.default.link./data", tmp_path.as_uri())

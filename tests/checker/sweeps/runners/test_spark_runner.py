@@ -55,7 +55,6 @@ def baseline(tmp_path_factory: pytest.TempPathFactory) -> LocalStore:
     return sweep_into(tmp_path_factory.mktemp("plain") / "out", small_plan(SCENARIO))
 
 
-@pytest.mark.in_ci
 def test_sweep_gives_the_same_results_on_spark_and_in_process(
     session: Any, baseline: LocalStore, tmp_path: Path
 ) -> None:
@@ -64,6 +63,7 @@ def test_sweep_gives_the_same_results_on_spark_and_in_process(
     )
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not Path("/proc/self/cmdline").exists(), reason="processes are found in /proc")
 def test_spark_python_workers_start_with_engine_preloaded(session: Any) -> None:
     def inspect_worker(_: Any) -> Iterator[tuple[str, bool, int]]:
@@ -81,6 +81,7 @@ def test_spark_python_workers_start_with_engine_preloaded(session: Any) -> None:
     ), result
 
 
+@pytest.mark.slow
 def test_failed_task_and_killed_python_worker_are_retried(session, baseline, tmp_path) -> None:
     plan = small_plan(SCENARIO)
 
@@ -99,6 +100,7 @@ def test_failed_task_and_killed_python_worker_are_retried(session, baseline, tmp
     assert len([*tmp_path.glob("failed-*")]) == 2
 
 
+@pytest.mark.slow
 def test_each_deadly_job_becomes_one_row_also_after_resuming(session, tmp_path) -> None:
     (tmp_path / "deadly.py").write_text(DEADLY)
     options = {"params": {"size": range(7)}, "out": tmp_path / "out", "spark": session}
@@ -107,12 +109,14 @@ def test_each_deadly_job_becomes_one_row_also_after_resuming(session, tmp_path) 
         assert outcomes(frame.collect()) == DEADLY_OUTCOMES
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("model", [programs.__file__, programs.echo], ids=["file", "function"])
 def test_sweep_of_programs(session, model, tmp_path) -> None:
     frame = sweep(model, params={"gives_up": [True, False]}, out=tmp_path / "out", spark=session)
     assert outcomes(frame.collect()) == ["violated", "holds"]
 
 
+@pytest.mark.slow
 def test_aborted_spark_job_keeps_its_finished_tasks_and_resumes(
     session, baseline, tmp_path
 ) -> None:
@@ -129,6 +133,7 @@ def test_aborted_spark_job_keeps_its_finished_tasks_and_resumes(
     assert stable_rows(sweep_into(tmp_path, plan, resume=True)) == stable_rows(baseline)
 
 
+@pytest.mark.slow
 def test_rows_are_fetched_if_an_executor_has_another_folder(
     session, baseline, tmp_path, monkeypatch
 ) -> None:
@@ -139,6 +144,7 @@ def test_rows_are_fetched_if_an_executor_has_another_folder(
     assert stable(row.asDict(True) for row in store.frame().collect()) == stable(baseline.rows())
 
 
+@pytest.mark.slow
 def test_spark_resumes_and_summarizes_a_large_sweep(session, tmp_path, monkeypatch) -> None:
     monkeypatch.setattr(local_store, "MAX_DRIVER_ROWS", 0)
     monkeypatch.setattr(local_store, "READING_SLOTS", 0)
@@ -154,6 +160,7 @@ def test_spark_resumes_and_summarizes_a_large_sweep(session, tmp_path, monkeypat
     assert results.count_outcomes(store) == results.count_outcomes(plain)
 
 
+@pytest.mark.slow
 def test_slow_job_stalls_no_other_and_the_callers_group_cancels_it(session, tmp_path) -> None:
     context = session.sparkContext
     plan = seeded_plan(range(8))
@@ -184,7 +191,7 @@ def test_slow_job_stalls_no_other_and_the_callers_group_cancels_it(session, tmp_
     assert [row["seed"] for row in stable_rows(tmp_path)["jobs"]] == [None, *range(1, 8)]
 
 
-@pytest.mark.integration
+@pytest.mark.slow
 def test_ctrl_c_keeps_the_row_of_a_job_that_is_shrinking(session, tmp_path) -> None:
     plan = seeded_plan(range(1))
     driver = os.getpid()
@@ -209,6 +216,7 @@ def test_ctrl_c_keeps_the_row_of_a_job_that_is_shrinking(session, tmp_path) -> N
     assert not (tmp_path / "jobs" / "_temporary").exists()
 
 
+@pytest.mark.slow
 def test_rows_that_spark_loses_are_an_error(session, tmp_path, monkeypatch) -> None:
     monkeypatch.setattr(LocalStore, "mark", lambda _: FolderMark(str(tmp_path), (0,)))
     monkeypatch.setattr(LocalStore, "add_file", lambda *_: None)
@@ -216,6 +224,7 @@ def test_rows_that_spark_loses_are_an_error(session, tmp_path, monkeypatch) -> N
         sweep_into(tmp_path, small_plan(SCENARIO), session)
 
 
+@pytest.mark.slow
 def test_plain_path_is_local_whatever_the_default_file_system(session, tmp_path) -> None:
     out = tmp_path / "a [1] {b} 100%20#?"
     session.conf.set("fs.defaultFS", "madeup:///")
@@ -227,6 +236,7 @@ def test_plain_path_is_local_whatever_the_default_file_system(session, tmp_path)
     assert [*tmp_path.iterdir()] == [out]
 
 
+@pytest.mark.slow
 def test_command_refuses_an_unsupported_scheme_and_keeps_the_session(session, tmp_path) -> None:
     result = roamcheck("sweep", "figure-1b", "--out", "madeup:///out", cwd=tmp_path)
     assert (result.returncode, result.stderr.count("\n")) == (2, 1)
@@ -235,6 +245,7 @@ def test_command_refuses_an_unsupported_scheme_and_keeps_the_session(session, tm
     assert session.range(3).count() == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("site_code", "message"),
     [
@@ -264,6 +275,7 @@ def test_spark_executor_version_mismatch_is_reported(
     assert not LocalStore(tmp_path / "out").files()
 
 
+@pytest.mark.slow
 def test_sweep_that_has_lost_its_executors_ends_and_can_be_resumed(
     session: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -34,7 +34,6 @@ def is_stopped_while_shrinking(driver):
         is_stopped(driver)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("may_fork", [True, False])
 @pytest.mark.parametrize(
     ("steps", "attempts"),

@@ -15,7 +15,12 @@ MODEL = str(FOLDER / "graphs.py")
 
 
 @pytest.mark.parametrize(
-    "kind", [(MODEL, "--nodes=2"), ("--brokers=2",), (MODEL, "--max-states=1", "--examples=1")]
+    "kind",
+    [
+        (MODEL, "--nodes=2"),
+        ("--brokers=2",),
+        pytest.param((MODEL, "--max-states=1", "--examples=1"), marks=pytest.mark.slow),
+    ],
 )
 def test_missing_seeds_and_another_hypothesis_are_reported(kind, tmp_path):
     def sweep():
@@ -39,6 +44,7 @@ def test_missing_seeds_and_another_hypothesis_are_reported(kind, tmp_path):
     assert "Hypothesis" not in sweep()
 
 
+@pytest.mark.slow
 @pytest.mark.xdist_group("spark-cluster")
 def test_an_executor_with_another_hypothesis_is_named_once(
     connect_url, tmp_path, monkeypatch, caplog

@@ -14,6 +14,7 @@ from support.fault_traces import walk
 from support.oracle.comparison import actual, expected
 from support.oracle.explorer import TooLarge, explore
 from support.oracle.generator import random_network, with_class_nodes
+from support.tables import sample
 
 ATOMIC = "a crash falls only between handlers (atomic_handlers=True)"
 TOGETHER = "both ends learn of a connection in one step (late_accepts=False)"
@@ -245,7 +246,12 @@ def pessimistic(seed):
 
 
 @pytest.mark.parametrize(
-    ("first", "options"), [(0, {}), (100, {"engine": "reference"}), (260, {"max_memory": 1 << 40})]
+    ("first", "options"),
+    [
+        (0, {}),
+        pytest.param(100, {"engine": "reference"}, marks=pytest.mark.slow),
+        pytest.param(260, {"max_memory": 1 << 40}, marks=pytest.mark.slow),
+    ],
 )
 def test_frozen_nodes_agree_with_the_oracle(first, options):
     count = 0
@@ -260,7 +266,7 @@ def test_frozen_nodes_agree_with_the_oracle(first, options):
     assert count >= 2
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", sample(range(8), rows=2, seed=2))
 def test_random_execution_replays_renders_and_accounts_for_its_messages(seed, tmp_path):
     network = with_class_nodes(pessimistic(seed)) if seed % 3 else pessimistic(seed)
     trace = walk(network, 12, lambda n, steps: Random(100 * seed + n).choice(steps))

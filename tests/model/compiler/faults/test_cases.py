@@ -14,6 +14,7 @@ import pytest
 
 from support.commands import roamcheck
 from support.oracle.explorer import explore
+from support.tables import sample
 
 FOLDER = Path(__file__).with_name("cases")
 CASES = json.loads((FOLDER / "cases.json").read_text())
@@ -36,7 +37,7 @@ def parse(text):
         return text
 
 
-@pytest.mark.parametrize("case", cases_with("exit"))
+@pytest.mark.parametrize("case", sample(cases_with("exit"), rows=11, seed=1))
 def test_check_gives_the_expected_result(case, tmp_path):
     form = ["--json", "-"] if "verdicts" in case else []
     done = roamcheck("check", FOLDER / case["file"], *case["args"], *form, cwd=tmp_path)
@@ -48,7 +49,7 @@ def test_check_gives_the_expected_result(case, tmp_path):
         assert [{name: prop["verdict"] for name, prop in properties.items()}] == case["verdicts"]
 
 
-@pytest.mark.parametrize("case", cases_with("oracle_states", MAX_ORACLE_STATES))
+@pytest.mark.parametrize("case", sample(cases_with("oracle_states", MAX_ORACLE_STATES), rows=10))
 def test_oracle_reproduces_the_verdicts_and_state_count(case):
     path, settings = FOLDER / case["file"], (arg.split("=") for arg in case["args"][1::2])
     build = runpy.run_path(str(path))[path.stem]

@@ -12,6 +12,7 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.search.reference import explore
 from roamcheck.nodes.learned import Learned
 from support.oracle.generator import pick
+from support.tables import sample
 
 ENGINES = pytest.mark.parametrize(
     "options",
@@ -399,7 +400,7 @@ def explicit_final_logs(applications):
     return finals
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", sample(range(12), rows=5))
 def test_final_states_equal_those_of_explicit_connections(seed):
     random = Random(seed)
     dials = random.choice([(1, 1), (1, 1), (2, 0)])

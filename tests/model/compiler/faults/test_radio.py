@@ -61,7 +61,6 @@ def motes(graph=PAIR, to="n01", **options):
     return Network({name: Mote(to) for name in graph}, graph, **options)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("outage", OUTAGES)
 @pytest.mark.parametrize("latency", [None, 1])
 @pytest.mark.parametrize("to", ["n01", IN_RANGE])
@@ -121,7 +120,6 @@ def way_back_is_open(net):
     return ("n02", "n00") not in getattr(net, "blocked", ())
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("options", [{}, {"engine": "reference"}, {"max_memory": 1 << 40}])
 def test_blocked_has_ordered_pairs_even_without_a_link(options):
     moves = [Partition("n00", ["n01", "n02"], one_way=True)]
@@ -132,7 +130,6 @@ def test_blocked_has_ordered_pairs_even_without_a_link(options):
         )
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("latency", [None, 1])
 def test_a_hunt_sees_what_is_blocked(latency):
     def family(graph):
@@ -141,7 +138,6 @@ def test_a_hunt_sees_what_is_blocked(latency):
     assert hunt(family, nodes=3, examples=20)["ends_are_joined"].status == "violated"
 
 
-@pytest.mark.in_ci
 def test_symmetry_renames_what_is_blocked():
     def few_are_blocked(net):
         return len(net.blocked) <= 4
@@ -153,7 +149,6 @@ def test_symmetry_renames_what_is_blocked():
     assert check(replace(reduced, always=[ends_are_joined]))["ends_are_joined"].status == "violated"
 
 
-@pytest.mark.in_ci
 def test_partial_order_keeps_a_brief_partition(monkeypatch):
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 2)
     monkeypatch.setattr(attempt, "estimate_gain", lambda *_: 100)

@@ -42,26 +42,25 @@ def test_small_networks_agree_with_the_oracle():
     assert count_agreeing(range(10, 20), max_states=60) >= 2
 
 
-@pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("first", [0, 50])
+@pytest.mark.parametrize("first", [0, pytest.param(50, marks=pytest.mark.slow)])
 def test_networks_agree_with_the_oracle(first):
     assert count_agreeing(range(first, first + BATCH), max_states=300) >= 3
 
 
 @pytest.mark.parametrize(
-    "options", [{"engine": "reference"}, {"max_memory": 1 << 40}], ids=["reference", "compiled"]
+    "options",
+    [{"engine": "reference"}, pytest.param({"max_memory": 1 << 40}, marks=pytest.mark.slow)],
+    ids=["reference", "compiled"],
 )
-@pytest.mark.sampled_in_ci
 def test_other_engines_agree_with_the_oracle(options):
     assert count_agreeing(range(1_000, 1_030), max_states=150, **options) >= 5
 
 
 @pytest.mark.parametrize(
     ("first", "options"),
-    [(0, {}), (120, {"max_memory": 1 << 40})],
+    [(0, {}), pytest.param(120, {"max_memory": 1 << 40}, marks=pytest.mark.slow)],
     ids=["memoized", "compiled"],
 )
-@pytest.mark.sampled_in_ci
 def test_keyed_budgets_agree_with_the_oracle(first, options):
     assert count_agreeing(range(first, first + 25), 200, keyed_network, **options) >= 5
 
@@ -69,38 +68,44 @@ def test_keyed_budgets_agree_with_the_oracle(first, options):
 @pytest.mark.parametrize(
     ("first", "options"),
     [
-        pytest.param(20, {}, id="memoized"),
-        pytest.param(40, {"engine": "reference"}, id="reference"),
+        pytest.param(20, {}, id="memoized", marks=pytest.mark.slow),
+        pytest.param(40, {"engine": "reference"}, id="reference", marks=pytest.mark.slow),
         pytest.param(60, {"max_memory": 1 << 40}, id="compiled"),
     ],
 )
-@pytest.mark.sampled_in_ci
 def test_parallel_connections_agree_with_the_oracle(first, options):
     assert count_agreeing(range(first, first + 20), 150, parallel_network, **options) >= 2
 
 
 @pytest.mark.parametrize(
     ("seeds", "options"),
-    [(range(40), {}), (range(80, 105), {"max_memory": 1 << 40})],
+    [
+        pytest.param(range(40), {}, marks=pytest.mark.slow),
+        (range(80, 105), {"max_memory": 1 << 40}),
+    ],
     ids=["memoized", "compiled"],
 )
-@pytest.mark.sampled_in_ci
 def test_concurrent_moves_agree_with_the_oracle(seeds, options):
     assert count_agreeing(seeds, 150, restless_network, **options) >= 5
 
 
 @pytest.mark.parametrize(
     ("first", "options"),
-    [(0, {}), (10, {"engine": "reference"}), (20, {"max_memory": 1 << 40})],
+    [
+        (0, {}),
+        pytest.param(10, {"engine": "reference"}, marks=pytest.mark.slow),
+        pytest.param(20, {"max_memory": 1 << 40}, marks=pytest.mark.slow),
+    ],
     ids=["memoized", "reference", "compiled"],
 )
-@pytest.mark.sampled_in_ci
 def test_missing_acknowledgements_agree_with_the_oracle(first, options):
     assert count_agreeing(range(first, first + 8), 100, radio_network, **options) >= 2
 
 
-@pytest.mark.parametrize(("generate", "count"), [(random_network, 100), (radio_network, 40)])
-@pytest.mark.sampled_in_ci
+@pytest.mark.parametrize(
+    ("generate", "count"),
+    [pytest.param(random_network, 100, marks=pytest.mark.slow), (radio_network, 40)],
+)
 def test_reduction_keeps_the_safety_verdicts(monkeypatch, generate, count):
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 2)
     monkeypatch.setattr(attempt, "estimate_gain", lambda *_: 100)

@@ -213,7 +213,6 @@ def test_sampling_and_simulation_apply_the_bound():
     assert not simulated["one_at_once"].runs
 
 
-@pytest.mark.sampled_in_ci
 def test_spark_counts_the_same_states(monkeypatch):
     monkeypatch.setattr(spark, "open_cluster", lambda _: nullcontext(PicklingCluster(2)))
     monkeypatch.setattr(

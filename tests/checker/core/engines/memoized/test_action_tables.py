@@ -17,6 +17,7 @@ from roamcheck.model.effects import step_groups
 from roamcheck.model.interface import NO_HINTS
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.learned import Learned
+from support.tables import sample
 
 MEMOIZING = [auto.explore, compiled.explore]
 
@@ -73,17 +74,20 @@ def summary(explore, **options):
 
 @pytest.mark.parametrize(
     "options",
-    [
-        {"losses": ALL},
-        {"order": "any", "losses": 1},
-        {"order": "any", "duplicates": ALL},
-        {"duplicates": 1, "early": 1},
-        {"transport": "tcp", "disconnects": 1},
-        {"latency": 1, "order": "any"},
-        {"capacity": 2},
-        {"raises_in": 1},
-        {"raises_in": 2, "order": "any"},
-    ],
+    sample(
+        [
+            {"losses": ALL},
+            {"order": "any", "losses": 1},
+            {"order": "any", "duplicates": ALL},
+            {"duplicates": 1, "early": 1},
+            {"transport": "tcp", "disconnects": 1},
+            {"latency": 1, "order": "any"},
+            {"capacity": 2},
+            {"raises_in": 1},
+            {"raises_in": 2, "order": "any"},
+        ],
+        rows=6,
+    ),
     ids=str,
 )
 def test_tables_kept_over_rebuilds_match_the_reference_explorer(options):

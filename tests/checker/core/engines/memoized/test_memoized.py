@@ -58,7 +58,6 @@ def test_memoized_engine_matches_reference_engine_on_toy_models(
     st.none() | st.integers(1, 40),
     st.none() | st.integers(0, 6),
 )
-@pytest.mark.sampled_in_ci
 def test_memoized_engine_matches_reference_engine_on_random_models(
     model: Model, threshold: int, first: bool, max_states: int | None, max_depth: int | None
 ) -> None:

@@ -14,6 +14,7 @@ from roamcheck.model.interface import Predicate
 from roamcheck.nodes.violation import Violation
 from support.class_nodes import Program
 from support.local_cluster import comparable_result
+from support.tables import sample
 
 ENGINES = [
     pytest.param({}, id="memoized"),
@@ -113,7 +114,7 @@ def reference_result(name):
 
 
 @pytest.mark.parametrize("options", ENGINES)
-@pytest.mark.parametrize("name", NETWORKS)
+@pytest.mark.parametrize("name", sample(NETWORKS, rows=1))
 def test_engine_matches_reference_explorer(name, options, monkeypatch):
     monkeypatch.setattr(memory, "BATCH_ROWS", 8)
     expected = reference_result(name)

@@ -10,8 +10,6 @@ import pytest
 
 from roamcheck import ModelError, Network, Tell, check
 
-pytestmark = pytest.mark.in_ci
-
 
 @dataclass(frozen=True)
 class Counter:

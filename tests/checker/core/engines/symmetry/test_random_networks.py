@@ -9,6 +9,7 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.model.interface import Disabled, fire
 from roamcheck.nodes.values.identity import identity
 from support.symmetric_networks import FEATURES, PLANTS, random_network
+from support.tables import sample
 
 SEEDS = range(len(FEATURES))
 
@@ -23,8 +24,7 @@ def counts(result):
     return result.stats.states, result.stats.transitions, result.stats.quiescent
 
 
-@pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("seed", sample(SEEDS, rows=2))
 def test_both_engines_keep_verdicts_and_trace_lengths(seed):
     network = random_network(seed)
     full, reduced = check(network, reduce=False), check(network)
@@ -36,7 +36,7 @@ def test_both_engines_keep_verdicts_and_trace_lengths(seed):
     assert not any("never happens" in text for text in {*reduced.warnings} - {*full.warnings})
 
 
-@pytest.mark.parametrize("seed", range(2 * len(FEATURES)))
+@pytest.mark.parametrize("seed", sample(range(2 * len(FEATURES)), rows=14))
 def test_built_in_steps_commute_with_every_generator(seed):
     def walk(model, compiler):
         def successors(state):
@@ -55,7 +55,7 @@ def test_built_in_steps_commute_with_every_generator(seed):
     system.builder().with_layout(walk)
 
 
-@pytest.mark.parametrize("plant", PLANTS)
+@pytest.mark.parametrize("plant", sample(PLANTS, rows=1, seed=10))
 def test_planted_asymmetry_is_refused_or_harmless(plant):
     refusals = []
     for seed in range(8):

@@ -62,8 +62,10 @@ def test_one_state_per_orbit_is_explored():
     ("path", "params", "states"),
     [
         ("examples/two_phase_commit.py", {"workers": 8}, 1_461),
-        ("examples/classes/two_phase_commit.py", {"workers": 8}, 1_461),
-        ("benchmarks/models/raft.py", {"terms": 3}, 104_963),
+        pytest.param(
+            "examples/classes/two_phase_commit.py", {"workers": 8}, 1_461, marks=pytest.mark.slow
+        ),
+        pytest.param("benchmarks/models/raft.py", {"terms": 3}, 104_963, marks=pytest.mark.slow),
     ],
 )
 def test_counts_match_other_checkers(path, params, states):

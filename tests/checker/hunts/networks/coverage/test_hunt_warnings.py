@@ -102,7 +102,6 @@ def hunt(case, **options):
     return api.hunt(model, params={"case": case}, **{"nodes": 2, "examples": 20} | options)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("case", "phrase"),
     [

@@ -44,6 +44,7 @@ from roamcheck.model.interface import Disabled, StepKind, fire
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.snapshot import is_snapshot, unpack
+from support.tables import sample
 
 ROOT = Path(__file__).parents[5]
 LINE = {"n00": ["n01"], "n01": ["n00", "n02"], "n02": ["n01"]}
@@ -288,13 +289,14 @@ def agree_with_fire(latency, *keys):
     return missing
 
 
-@pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("row", SINGLES, ids=str)
+@pytest.mark.parametrize("row", sample(SINGLES, rows=12), ids=str)
 def test_each_step_agrees_with_fire(row):
     assert not agree_with_fire(*row)
 
 
-@pytest.mark.parametrize("row", Random(0).sample([*filter(is_valid, PAIRS)], 12), ids=str)
+@pytest.mark.parametrize(
+    "row", sample(Random(0).sample([*filter(is_valid, PAIRS)], 12), rows=1), ids=str
+)
 def test_pairs_of_keywords_agree_with_fire(row):
     agree_with_fire(*row)
 
@@ -334,6 +336,7 @@ for kind in Spray, Unsorted:
 """
 
 
+@pytest.mark.slow
 def test_a_seed_gives_one_run_under_every_hash_seed(tmp_path):
     script = tmp_path / "runs.py"
     script.write_text(PRINT_RUNS)
@@ -421,7 +424,6 @@ def is_early(n00):
     return n00.hour < 2
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("kind", "options", "name", "is_lasso"),
     [
@@ -471,7 +473,6 @@ def test_a_trigger_that_is_answered_again_and_again_passes(latency):
         assert (run.failures, run.judged) == ((), {"is_one leads to is_zero"})
 
 
-@pytest.mark.in_ci
 def test_a_timeout_that_changes_only_a_duration_is_not_idle():
     class Slowing(Echo):
         def start(self):

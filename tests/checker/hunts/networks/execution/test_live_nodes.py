@@ -14,8 +14,6 @@ from roamcheck.checker.hunts.networks.graph_hunter import GraphHunter
 from roamcheck.checker.hunts.networks.system import load_network_hunt
 from roamcheck.nodes.errors import ModelError
 
-pytestmark = pytest.mark.in_ci
-
 
 class Greeter(Node):
     def __init__(self, is_fixed):

@@ -16,6 +16,7 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards import barrier
 from support.contract import FOLDER
 from support.garbage import collect_garbage
+from support.tables import sample
 
 
 class Peer(Node):
@@ -105,7 +106,7 @@ def retained(hunter):
 
 @pytest.mark.parametrize("is_guarded", [False, True])
 @pytest.mark.parametrize(
-    "style", ["partial", "closure", "cache", "dataclass", "frozen", "argument"]
+    "style", sample(["partial", "closure", "cache", "dataclass", "frozen", "argument"], rows=8)
 )
 def test_the_guards_retain_no_more_after_more_seeds(style, is_guarded):
     hunter = hunter_of(model, style=style, is_guarded=is_guarded)
@@ -134,7 +135,6 @@ def test_the_message_classes_of_earlier_graphs_do_not_pile_up(monkeypatch):
     assert code.classes.references.most_namesakes() <= 3
 
 
-@pytest.mark.in_ci
 def test_the_closure_of_a_later_graph_is_watched():
     is_impure = False
 

@@ -11,7 +11,6 @@ from roamcheck import ModelError, Network, Node, acyclic, hunt
 from roamcheck.checker.hunts.networks.graph_hunter import GraphHunter
 from roamcheck.checker.hunts.networks.monitors.loops import LoopWatch
 
-pytestmark = pytest.mark.in_ci
 SIZE = 20
 TICKS = 8
 

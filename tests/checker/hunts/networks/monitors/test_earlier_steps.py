@@ -7,8 +7,6 @@ from roamcheck.checker.hunts.networks import graph_hunter
 from roamcheck.checker.hunts.networks.counterexamples import shrinking
 from roamcheck.checker.hunts.networks.monitors.run_monitors import MAX_EXACT_NODES
 
-pytestmark = pytest.mark.in_ci
-
 
 class Relay(Node):
     """Passes a token round a ring, once."""
@@ -69,7 +67,6 @@ VIOLATED = {
 
 @pytest.mark.parametrize("size", [4, MAX_EXACT_NODES + 1])
 @pytest.mark.parametrize("properties", VIOLATED.values(), ids=VIOLATED)
-@pytest.mark.integration
 def test_one_run_finds_the_violation(properties, size, monkeypatch):
     monkeypatch.setattr(graph_hunter, "SEARCHED_SHARE", 0)  # only the monitors may find it
     monkeypatch.setattr(shrinking, "FINAL_BUDGET", 0)

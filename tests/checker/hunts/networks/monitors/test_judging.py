@@ -114,7 +114,6 @@ def assert_never_judged(result):
     assert "never judged" in str(result[name].verdict)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("kind", "keywords"),
     [
@@ -131,7 +130,6 @@ def test_a_property_that_no_run_judges_gets_a_caveat(kind, keywords):
     assert_never_judged(hunt(kind, keywords))
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("kind", "keywords"),
     [
@@ -170,7 +168,6 @@ def test_the_longest_runs_overflow_a_byte():
     assert hunt(Clock, keywords, steps=None, seed=SEEDS[MOST_ROUNDS]).exit_code == 1
 
 
-@pytest.mark.in_ci
 def test_a_late_relapse_is_found_and_shrunk():
     model = network_of(Dial, eventually_always=[small])
     result = api.search(model, nodes=6, examples=1, seed=SEEDS[MORE_ROUNDS], strategy="swarm")
@@ -196,7 +193,6 @@ class Doubter(Node):
         self.is_sure = True
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(("doubts", "passes"), [(10, True), (10**9, False)])
 def test_a_lapse_that_each_round_repairs_fails_a_strict_hunt(doubts, passes):
     def is_sure(node: Doubter):
@@ -227,7 +223,6 @@ def test_a_sweep_and_its_report_name_what_no_seed_has_judged(tmp_path):
     assert warning in " ".join(command("report", out).stdout.split())
 
 
-@pytest.mark.in_ci
 def test_shrinking_keeps_a_node_outside_the_graph():
     def roaming(graph):
         nodes = {name: Peer([]) for name in graph} | {"phone": Phone([])}
@@ -295,7 +290,6 @@ def test_a_step_property_sees_the_former_state_of_a_node_that_cannot_be_copied()
     assert hunt(Lazy, {"every_step": [never_counts]})["never_counts"].failed
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("kind", [Beacon, Clock])
 def test_a_step_property_is_asked_only_about_steps_that_change_a_node(kind):
     def refuses(before, after):

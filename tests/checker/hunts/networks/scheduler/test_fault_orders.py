@@ -9,8 +9,6 @@ from roamcheck import IN_RANGE, LinkDown, Network, Node, hunt, pubsub
 from roamcheck.checker.hunts.networks.scheduler.fast_hunter import FastHunter
 from roamcheck.checker.hunts.networks.system import hunt_of
 
-pytestmark = pytest.mark.in_ci
-
 FIRST = "n00"
 EXAMPLES = 3_000  # a hunt stops at its first failure, so a margin for other seeds costs nothing
 

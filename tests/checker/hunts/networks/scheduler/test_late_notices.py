@@ -60,7 +60,6 @@ def lock(graph, grace=6, beat=0, fault="disconnect"):
     return Network(nodes, graph, latency=0.01, always=[exclusive], **faults[fault])
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     "params", [{}, {"beat": 1}, {"fault": "tcp"}, {"fault": "move"}, {"grace": 45}], ids=str
 )

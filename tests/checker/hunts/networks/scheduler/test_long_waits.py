@@ -8,7 +8,6 @@ import roamcheck
 from roamcheck import IN_RANGE, Inject, Network, Node
 from roamcheck.checker.hunts.networks.runs import Shortfall
 
-pytestmark = pytest.mark.in_ci
 DAY = 86_400
 
 

@@ -32,10 +32,9 @@ IN_CI = (
 )
 
 
-@pytest.mark.sampled_in_ci
 @pytest.mark.parametrize(
     "name",
-    [pytest.param(name, marks=pytest.mark.in_ci if name in IN_CI else ()) for name in PROBES],
+    [pytest.param(name, marks=() if name in IN_CI else pytest.mark.slow) for name in PROBES],
 )
 def test_a_hunt_draws_exactly_the_histories_of_the_model(name):
     oracle = Oracle(PROBES[name])
@@ -57,7 +56,6 @@ def fault_classes():
                 yield value
 
 
-@pytest.mark.in_ci
 def test_each_fault_has_a_probe():
     networks = [probe.model(probe.graph) for probe in PROBES.values()]
     probed = {fault for network in networks for fault in used_faults(network, Learned())}

@@ -126,7 +126,7 @@ def test_a_hunt_passes_only_if_its_runs_rest(latency):
     assert "3 runs never came to rest after the last move" in " ".join(restless.warnings)
 
 
-@pytest.mark.parametrize("latency", [0, 1])
+@pytest.mark.parametrize("latency", [pytest.param(0, marks=pytest.mark.slow), 1])
 def test_a_hunt_shrinks_the_arguments(latency):
     (finding,) = hunt(hasty, nodes=6, examples=40, first=True, params={"latency": latency}).findings
     assert (finding.outcome.failed, len(finding.graph), finding.moves) == (True, 2, 2)

@@ -97,7 +97,6 @@ LOSSES = (
 )
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(
     ("conjunct", "step"), [*BUGS.items(), *(("at least one copy", step) for step in LOSSES)]
 )

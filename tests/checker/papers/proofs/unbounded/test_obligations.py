@@ -106,7 +106,6 @@ def step_without(line, name):
     return next(step for step in namespace["STEPS"] if step.name == name)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize(("line", "name", "conjunct"), BUGS.values(), ids=BUGS)
 def test_a_seeded_bug_has_a_counter_model_that_replays_in_plain_python(line, name, conjunct):
     step = step_without(line, name)

@@ -23,6 +23,7 @@ from roamcheck.spec.repaired import mftr_alg2_events as events
 from roamcheck.spec.repaired import mftr_alg4_links as links
 from roamcheck.spec.rules import Reaction
 from roamcheck.spec.state import Send
+from support.tables import sample
 
 # The mutants that pass, because they break none of the proved properties within the assumptions.
 HARMLESS = {
@@ -46,7 +47,6 @@ def check(*names, replacements=None, **options):
     return check_refinement(variant=variant, scenarios=chosen, **options)
 
 
-@pytest.mark.sampled_in_ci
 def test_the_repaired_protocol_passes_and_takes_every_abstract_step():
     result = check()
     assert result.passed
@@ -54,6 +54,7 @@ def test_the_repaired_protocol_passes_and_takes_every_abstract_step():
     assert set(result.exercised) == {step.name for step in STEPS}
 
 
+@pytest.mark.slow
 def test_the_repaired_protocol_passes_in_all_scenarios():
     result = check(full=True)
     assert result.passed
@@ -96,7 +97,12 @@ def test_a_wrong_step_is_reported_with_its_difference(mutant, difference):
 
 
 @pytest.mark.parametrize(
-    "mutant", [name for name, mutant in MUTANTS.items() if "mft-pubsub-r" in protocols_of(mutant)]
+    "mutant",
+    sample(
+        [name for name, mutant in MUTANTS.items() if "mft-pubsub-r" in protocols_of(mutant)],
+        rows=1,
+        seed=2,
+    ),
 )
 def test_only_harmless_mutants_pass_the_quick_check(mutant):
     assert (check(mutant=mutant).mismatch is None) == (mutant in PASSING)

@@ -7,8 +7,6 @@ from roamcheck.checker.papers.proofs.unbounded import step_check
 from roamcheck.checker.papers.proofs.unbounded.step_check import check_steps
 from roamcheck.spec.repaired import mftr_alg1_turns as turns
 
-pytestmark = pytest.mark.in_ci
-
 
 @pytest.fixture(autouse=True)
 def one_neighbour(monkeypatch):

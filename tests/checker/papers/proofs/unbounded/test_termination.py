@@ -166,7 +166,6 @@ def old_home_never_yields(state, i, z, t, turn=protocol.turn):
     turn(state, i, z, state.arrival[i] if state.next_hop[i] == SUBSCRIBER else t)
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("bug", [any_broker_sends_turn_back, old_home_never_yields])
 def test_a_turn_that_never_ends_is_refuted(bug, monkeypatch):
     state = far_move()

@@ -18,6 +18,7 @@ from roamcheck.checker.core.engines.compiled.storage.shard import (
 )
 from roamcheck.checker.core.engines.compiled.storage.visited import VisitedSet
 from roamcheck.native import extension as kernels
+from support.tables import sample
 
 LOW_32_BITS = np.uint64(0xFFFFFFFF)
 
@@ -47,7 +48,9 @@ def batches(seed: int, width: int, clustered: bool) -> list[tuple[Any, Any]]:
 @pytest.mark.parametrize("clustered", [False, True])
 @pytest.mark.parametrize("tasks", [1, 2])
 @pytest.mark.parametrize(
-    "spilled", [(), (0, 5), range(kernels.SHARDS)], ids=["resident", "partly spilled", "spilled"]
+    "spilled",
+    sample([(), (0, 5), range(kernels.SHARDS)], rows=7),
+    ids=["resident", "partly spilled", "spilled"],
 )
 def test_visited_set_numbers_new_states_in_order(
     width: int, clustered: bool, tasks: int, spilled: Any

@@ -16,6 +16,7 @@ from roamcheck.nodes.errors import RebuildModel
 from support.oracle import generator
 from support.random_networks import random_network
 from support.sparse_networks import sparse_network
+from support.tables import sample
 
 SAFETY_ONLY = {"latency": None, "capacity": ALL, "at_last": (), "leads_to": (), "rests": False}
 
@@ -166,7 +167,6 @@ RACES = {
 }
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("direction", [1, -1])
 @pytest.mark.parametrize("name", RACES)
 def test_goal_behind_a_race_is_reached(name, direction):
@@ -212,8 +212,7 @@ def test_faults_commute_only_if_they_share_no_key(budget, shared):
     assert shared or reduced.counts.states < unreduced.counts.states
 
 
-@pytest.mark.sampled_in_ci
-@pytest.mark.parametrize("family", FAMILIES)
+@pytest.mark.parametrize("family", sample(FAMILIES, rows=1, seed=6))
 def test_random_networks_keep_their_verdicts(family):
     results = [compare(FAMILIES[family](seed), 800) for seed in range(25)]
     states = [[result.counts.states for result in pair] for pair in results if pair]

@@ -1,0 +1,109 @@
+"""CI runs each folder once, samples tables alike, and skips nothing unless it is told to."""
+
+import re
+import subprocess
+from pathlib import Path
+from shutil import which
+
+import pytest
+
+from support.outside import INSTALLED_BY_CI
+from support.tables import draw, sample
+
+ROOT = Path(__file__).parents[2]
+CI_TOOLS = {
+    "bash": "bash",
+    **{name: name for name in ("chmod", "dirname", "mktemp", "rm")},
+    "make": "true",
+    "mosquitto": "true",
+    "spin": "true",
+}
+
+
+@pytest.mark.parametrize("seed", sample(range(6), rows=2))
+def test_the_rows_outside_a_sample_are_slow(seed, request):
+    rows = [row for row in request.session.items if row.name.startswith(request.node.originalname)]
+    if len(rows) == 1:
+        pytest.skip("a single row is its own sample")
+    assert bool(request.node.get_closest_marker("slow")) == (seed not in (1, 4))
+
+
+def test_a_new_row_displaces_at_most_one_row_of_a_sample():
+    names = [f"test[{number}]" for number in range(50)]
+    for size in range(5, 50):
+        assert len({*draw(names[:size], 5, 0)} - {*draw(names[: size + 1], 5, 0)}) <= 1
+
+
+def run_with_only(tools, command, folder, skip):
+    """Run `command` with a PATH that has only `tools`, which maps names to programs."""
+    for name, program in tools.items():
+        (folder / name).symlink_to(which(program))
+    environment = {"PATH": str(folder), "ROAMCHECK_SKIP": skip}
+    return subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True)
+
+
+@pytest.mark.needs("bash")
+@pytest.mark.parametrize(
+    ("skip", "missing"),
+    [("redis-server", ["chromium"]), ("chromium", ["redis-server"]), ("redis-server,chromium", [])],
+)
+def test_a_missing_program_fails_ci_unless_it_is_named(tmp_path, skip, missing):
+    done = run_with_only(CI_TOOLS, ["bash", ".ci/run"], tmp_path, skip)
+    assert re.findall(r"ROAMCHECK_SKIP=([\w-]+)", done.stderr) == missing
+    assert (done.returncode != 0) == bool(missing)
+
+
+@pytest.mark.needs("bash")
+@pytest.mark.parametrize(("user", "installer"), [(0, "apt-get"), (1001, "sudo")])
+def test_ci_installs_a_missing_program_as_root(tmp_path, user, installer):
+    scripts = {"id": f"echo {user}", installer: f'echo "$@" >> {tmp_path}/calls'}
+    for name, script in scripts.items():
+        (tmp_path / name).write_text(f"#!/bin/sh\n{script}\n")
+        (tmp_path / name).chmod(0o755)
+    run_with_only(CI_TOOLS, ["bash", ".ci/run"], tmp_path, skip="chromium")
+    assert re.search(r"install .* redis-server", (tmp_path / "calls").read_text())
+
+
+@pytest.mark.needs("bash", "make")
+@pytest.mark.parametrize(("skip", "fails"), [("chromium", True), ("chromium newest-python", False)])
+def test_missing_newest_python_fails_ci_unless_it_is_named(tmp_path, skip, fails):
+    tools = {name: name for name in ("bash", "make", "mkdir", "grep", "tail", "echo")}
+    done = run_with_only(tools, ["make", "check-newest", f"VENV={tmp_path}/venv"], tmp_path, skip)
+    assert (done.returncode != 0, "ROAMCHECK_SKIP=newest-python" in done.stderr) == (fails, fails)
+
+
+@pytest.mark.needs("bash")
+@pytest.mark.parametrize("program", INSTALLED_BY_CI)
+def test_ci_hides_its_programs_from_make_check_only(tmp_path, program):
+    (tmp_path / "make").write_text(f'#!/bin/sh\n{program}; echo "$1 $?"\n')
+    (tmp_path / "make").chmod(0o755)
+    tools = CI_TOOLS | dict.fromkeys(INSTALLED_BY_CI, "true")
+    del tools["make"]
+    done = run_with_only(tools, ["bash", ".ci/run"], tmp_path, skip="")
+    assert done.stdout.splitlines() == ["check 127", "check-rest 0"]
+
+
+def make_variable(name, *arguments):
+    command = ["make", "-s", "-f", "Makefile", "-f", "-", "show", *arguments]
+    rule = f"show:\n\t@echo $({name})\n"
+    return subprocess.check_output(command, cwd=ROOT, input=rule, text=True).split()
+
+
+def assert_each_file_is_in_one_of(folders):
+    for file in (ROOT / "tests").rglob("test_*.py"):
+        assert sum(file.is_relative_to(ROOT / folder) for folder in folders) == 1, file
+
+
+@pytest.mark.needs("make")
+def test_the_halves_of_ci_run_each_file_once():
+    assert_each_file_is_in_one_of(make_variable("CORE") + make_variable("FEATURES"))
+
+
+@pytest.mark.needs("make")
+def test_the_nightly_jobs_run_each_file_once():
+    workflow = "".join(path.read_text() for path in (ROOT / ".github/workflows").iterdir())
+    shards = re.search(r"shard: \[(.*)\]", workflow)[1].split(", ")
+    folders = []
+    for shard in shards:
+        folders += make_variable("SHARD_FOLDERS", f"SHARD={shard}/{len(shards)}")
+    assert_each_file_is_in_one_of(folders)

@@ -1,0 +1,46 @@
+"""Let CI run a fixed sample of a long table of seeds or cases."""
+
+from collections import defaultdict
+from hashlib import sha256
+
+
+class SampledTable(list):
+    def __init__(self, cases, rows, seed):
+        super().__init__(cases)
+        self.rows = rows
+        self.seed = seed
+
+
+def sample(cases, rows=3, seed=0):
+    """Return `cases` for `parametrize`, so that all but `rows` rows of the test are `slow`.
+
+    If the test has other parameters too, the rows are drawn from all their combinations. Another
+    `seed` draws other rows. Never sample properties, protocols or rules: each guards a verdict.
+    """
+    return SampledTable(cases, rows, seed)
+
+
+def draw(names, rows, seed):
+    """Return `rows` of the names. They are ranked by hash, so a new name displaces at most one."""
+    return sorted(names, key=lambda name: sha256(f"{seed} {name}".encode()).digest())[:rows]
+
+
+def mark_undrawn_rows(items):
+    """Mark as `slow` the rows that the sample of their table leaves out."""
+    tests = defaultdict(list)
+    for item in items:
+        tests[item.nodeid.partition("[")[0]].append(item)
+    for rows in tests.values():
+        table = sampled_table_of(rows[0])
+        if table is None:
+            continue
+        names = [row.name for row in rows if not row.get_closest_marker("slow")]
+        drawn = draw(names, table.rows, table.seed)
+        for row in rows:
+            if row.name not in drawn:
+                row.add_marker("slow")
+
+
+def sampled_table_of(item):
+    arguments = (each for mark in item.iter_markers("parametrize") for each in mark.args)
+    return next((each for each in arguments if isinstance(each, SampledTable)), None)

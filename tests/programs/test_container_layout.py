@@ -7,6 +7,8 @@ import pytest
 from roamcheck.nodes.errors import ModelError
 from roamcheck.programs.globals import containers
 
+pytestmark = pytest.mark.newest_python
+
 
 @pytest.mark.parametrize(
     ("right", "wrong"),

@@ -10,6 +10,8 @@ import pytest
 from roamcheck.programs.runtime.time.decisions import DecisionWatch
 from roamcheck.programs.runtime.time.tracing import tracing
 
+pytestmark = pytest.mark.newest_python
+
 
 class Scope:
     def returns(self):

@@ -11,6 +11,8 @@ from roamcheck import check
 from roamcheck.programs.runtime.discarded import COPIES, unobserved
 from support.one_program import OneProgram
 
+pytestmark = pytest.mark.newest_python
+
 EXAMPLES = Path(__file__).parents[2] / "examples"
 CLEANS_UP = """
 loop = asyncio.get_running_loop()

@@ -310,7 +310,8 @@ def test_a_late_import_registers_itself_in_all_programs(library, tmp_path):
             row("member", "class C:\n m = n\n @classmethod\n def get(cls): return cls.m\nitem = C"),
             row(
                 "dataclass",
-                "@dataclasses.dataclass\nclass C:\n m: int = n\n def get(s): return s.m\nitem = C()",
+                "@dataclasses.dataclass\nclass C:\n m: int = n\n"
+                " def get(s): return s.m\nitem = C()",
             ),
             row("namedtuple", "item = collections.namedtuple('C', 'get')(lambda m=n: m)"),
             row("enum", "class C(enum.Enum):\n A = n\n def get(s): return s.value\nitem = C.A"),

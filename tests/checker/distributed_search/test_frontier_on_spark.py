@@ -116,7 +116,6 @@ def test_spark_engine_retries_a_failed_task(event: str, session: Any, tmp_path: 
     assert marker.exists()
 
 
-@pytest.mark.slow
 def test_persistent_spark_task_failure_is_reported_in_one_line(session: Any) -> None:
     def fails() -> Model:
         raise OSError("a cable was pulled")
@@ -128,7 +127,6 @@ def test_persistent_spark_task_failure_is_reported_in_one_line(session: Any) -> 
     assert not result.complete
 
 
-@pytest.mark.slow
 def test_interrupted_spark_search_resumes_from_last_bfs_level(session: Any, tmp_path: Path) -> None:
     make_model, expected, sent = (
         factory_for("hunt-lost-control"),
@@ -217,7 +215,6 @@ def test_two_phase_commit_has_its_published_count_on_spark(session: Any) -> None
     assert comparable_result(result) == comparable_result(check(system, reduce=False))
 
 
-@pytest.mark.slow
 def test_folder_that_differs_on_the_executors_is_refused(
     session: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -226,7 +223,6 @@ def test_folder_that_differs_on_the_executors_is_refused(
         check("figure-1a", engine="spark", checkpoint="/proc/self/cwd/search")
 
 
-@pytest.mark.slow
 def test_pyspark_gateway_environment_variables_do_not_leak_to_subprocesses(session: Any) -> None:
     assert not {*GATEWAY_VARIABLES} & {*os.environ}
 

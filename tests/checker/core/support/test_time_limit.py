@@ -102,7 +102,6 @@ class Wavering(Counter):
             self.count += self.choose(range(40))
 
 
-@pytest.mark.in_ci
 @pytest.mark.parametrize("is_forced", [False, True])
 def test_a_limit_in_a_rebuild_keeps_the_counts_and_the_properties(monkeypatch, is_forced):
     learn = NetworkBuilder.learn

@@ -110,7 +110,7 @@ LARGE_BOUNDS = [
 
 
 def name_of(bounds: EnumerationBounds) -> str:
-    """Return the id under which costs.txt knows these bounds."""
+    """Return the id of the row for these bounds."""
     return str(bounds).replace(", overlapping_filters=False", "")
 
 

@@ -49,7 +49,6 @@ def write_variant(tmp_path, targets):
     return str(path)
 
 
-@pytest.mark.slow
 def test_every_theorem_is_proved_and_printed_with_its_assumptions(tmp_path, monkeypatch):
     monkeypatch.setattr(arrow_links, "induct", lambda *_, **__: None)  # it has tests of its own
     monkeypatch.setattr(step_check, "MAX_NEIGHBOURS", 2)  # which also run this in full

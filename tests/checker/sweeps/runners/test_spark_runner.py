@@ -81,7 +81,6 @@ def test_spark_python_workers_start_with_engine_preloaded(session: Any) -> None:
     ), result
 
 
-@pytest.mark.slow
 def test_failed_task_and_killed_python_worker_are_retried(session, baseline, tmp_path) -> None:
     plan = small_plan(SCENARIO)
 
@@ -116,7 +115,6 @@ def test_sweep_of_programs(session, model, tmp_path) -> None:
     assert outcomes(frame.collect()) == ["violated", "holds"]
 
 
-@pytest.mark.slow
 def test_aborted_spark_job_keeps_its_finished_tasks_and_resumes(
     session, baseline, tmp_path
 ) -> None:
@@ -160,7 +158,6 @@ def test_spark_resumes_and_summarizes_a_large_sweep(session, tmp_path, monkeypat
     assert results.count_outcomes(store) == results.count_outcomes(plain)
 
 
-@pytest.mark.slow
 def test_slow_job_stalls_no_other_and_the_callers_group_cancels_it(session, tmp_path) -> None:
     context = session.sparkContext
     plan = seeded_plan(range(8))
@@ -191,7 +188,6 @@ def test_slow_job_stalls_no_other_and_the_callers_group_cancels_it(session, tmp_
     assert [row["seed"] for row in stable_rows(tmp_path)["jobs"]] == [None, *range(1, 8)]
 
 
-@pytest.mark.slow
 def test_ctrl_c_keeps_the_row_of_a_job_that_is_shrinking(session, tmp_path) -> None:
     plan = seeded_plan(range(1))
     driver = os.getpid()
@@ -216,7 +212,6 @@ def test_ctrl_c_keeps_the_row_of_a_job_that_is_shrinking(session, tmp_path) -> N
     assert not (tmp_path / "jobs" / "_temporary").exists()
 
 
-@pytest.mark.slow
 def test_rows_that_spark_loses_are_an_error(session, tmp_path, monkeypatch) -> None:
     monkeypatch.setattr(LocalStore, "mark", lambda _: FolderMark(str(tmp_path), (0,)))
     monkeypatch.setattr(LocalStore, "add_file", lambda *_: None)
@@ -224,7 +219,6 @@ def test_rows_that_spark_loses_are_an_error(session, tmp_path, monkeypatch) -> N
         sweep_into(tmp_path, small_plan(SCENARIO), session)
 
 
-@pytest.mark.slow
 def test_plain_path_is_local_whatever_the_default_file_system(session, tmp_path) -> None:
     out = tmp_path / "a [1] {b} 100%20#?"
     session.conf.set("fs.defaultFS", "madeup:///")
@@ -236,7 +230,6 @@ def test_plain_path_is_local_whatever_the_default_file_system(session, tmp_path)
     assert [*tmp_path.iterdir()] == [out]
 
 
-@pytest.mark.slow
 def test_command_refuses_an_unsupported_scheme_and_keeps_the_session(session, tmp_path) -> None:
     result = roamcheck("sweep", "figure-1b", "--out", "madeup:///out", cwd=tmp_path)
     assert (result.returncode, result.stderr.count("\n")) == (2, 1)
@@ -275,7 +268,6 @@ def test_spark_executor_version_mismatch_is_reported(
     assert not LocalStore(tmp_path / "out").files()
 
 
-@pytest.mark.slow
 def test_sweep_that_has_lost_its_executors_ends_and_can_be_resumed(
     session: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

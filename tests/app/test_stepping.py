@@ -11,6 +11,7 @@ from roamcheck import (
     ModelError,
     Network,
     Node,
+    NotAtRest,
     Program,
     UsageError,
     check,
@@ -22,6 +23,7 @@ from roamcheck import (
 )
 from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
 from roamcheck.spec.repaired import mftr_alg2_events as alg2
+from roamcheck.spec.state import Broker, Subscriber
 
 CALLS = []
 FACES = 3
@@ -303,3 +305,98 @@ def test_settle_takes_the_move_after_which_events_are_owed():
     by_hand = attached.step(rest)
     assert by_hand == attached
     assert len(by_hand.trace.steps) == len(attached.trace.steps)
+
+
+# Neither the names nor the variant's classes say which nodes are brokers.
+TWO_TREES = {
+    "network": {"leaders": ["sun", "pole"], "links": [("sun", "sky")]},
+    "filters": {"f": {"heat": 1}},
+    "subscribers": {"bob": {"at": "sky", "filters": ["f"]}},
+    "publishers": {"bea": {"at": "sun"}},
+    "events": {"e1": {"from": "bea", "attributes": {"heat": 1}}},
+    "start": {"subscriptions": "settled"},
+    "free": {"publish": 1, "link-failures": 1},
+}
+
+
+@dataclass(frozen=True)
+class Relay(Broker):
+    count: int = 0
+
+
+@dataclass(frozen=True)
+class Reader(Subscriber):
+    count: int = 0
+
+
+@pytest.mark.parametrize("has_own_classes", [False, True])
+def test_a_scenario_has_brokers_subscribers_and_a_graph(has_own_classes):
+    own = variant("mft-pubsub", broker=Relay, subscriber=Reader)
+    first = start(TWO_TREES, protocol=own if has_own_classes else "mft-pubsub-r")
+    assert first.brokers == {name: first.nodes[name] for name in ("sun", "sky", "pole")}
+    assert first.subscribers == {"bob": first.nodes["bob"]}
+    assert dict(first.graph.degree) == {"sun": 1, "sky": 1, "pole": 0}
+    first.graph.clear()
+    cut = first.step(next(step for step in first.enabled if step.action == "link-down"))
+    assert (len(first.graph.edges), len(cut.graph.edges), len(cut.graph)) == (1, 0, 3)
+
+
+def test_the_graph_of_a_pubsub_model_has_only_brokers():
+    first = start(pubsub.bundled("mft-pubsub-r"))
+    assert sorted(first.brokers) == sorted(first.graph) == ["b1", "b2", "b3"]
+    assert len(first.graph.edges) == 2
+    assert [*first.subscribers] == ["s1"]
+
+
+def test_the_graph_of_another_network_has_all_nodes():
+    first = start(dice)
+    assert first.brokers == first.subscribers == {}
+    assert [*first.graph.edges] == [("a", "b")]
+
+
+def test_a_seed_chooses_the_schedule_of_settle():
+    first = start(dice)
+    ends = [first.settle(seed=seed) for seed in range(20)]
+    assert all(end.at_rest for end in ends)
+    assert ends == [first.settle(seed=seed) for seed in range(20)]
+    assert {end.nodes["b"].rolls[0][0][0] for end in ends} == {"x", "y"}
+    with pytest.raises(UsageError, match="seed must be an integer"):
+        first.settle(seed="1")
+
+
+class Mirror(Node):
+    def start(self):
+        self.send("b" if self.name == "a" else "a", 0)
+
+    def receive(self, sender, message):
+        self.send(sender, message)
+
+
+class Faulty(Mirror):
+    def receive(self, sender, message):
+        raise KeyError(message)
+
+
+@pytest.mark.parametrize("seed", [None, 0])
+def test_a_network_that_never_rests_is_told_from_one_that_raises(seed):
+    with pytest.raises(NotAtRest):
+        start(Network({"a": Mirror(), "b": Mirror()})).settle(limit=20, seed=seed)
+    with pytest.raises(AssertionError) as raised:
+        start(Network({"a": Mirror(), "b": Faulty()})).settle(limit=20, seed=seed)
+    assert not isinstance(raised.value, NotAtRest)
+
+
+def test_a_dict_is_a_scenario_whose_traces_replay(roamcheck, tmp_path):
+    roamcheck(TWO_TREES, protocol="mft-pubsub-r").holds("no-duplicate")
+    end = start(TWO_TREES).step("publish(bea, e1)").settle()
+    end.trace.save(tmp_path / "run.jsonl")
+    assert len(replay(tmp_path / "run.jsonl").steps) == len(end.trace.steps)
+
+
+@pytest.mark.parametrize(
+    ("change", "message"),
+    [({"fre": {}}, "fre"), ({"free": {"publish": {1}}}, "set"), ({"protocol": "mft"}, "mft")],
+)
+def test_a_wrong_dict_is_refused(change, message):
+    with pytest.raises(UsageError, match=message):
+        load(TWO_TREES | change)

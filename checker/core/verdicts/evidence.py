@@ -14,8 +14,10 @@ class Evidence(tuple[Any, ...]):
         return tuple, ()
 
 
-def assertion_error(message: str, *traces: Counterexample) -> AssertionError:
+def assertion_error(
+    message: str, *traces: Counterexample, kind: type[AssertionError] = AssertionError
+) -> AssertionError:
     """Return an error with `traces`, which the pytest plugin saves if it fails a test."""
-    error = AssertionError(message)
+    error = kind(message)
     error.roamcheck_traces = Evidence(traces)  # type: ignore[attr-defined]
     return error

@@ -1,0 +1,95 @@
+"""Where the published protocols are right, and where Hypothesis finds that they are not."""
+
+from random import Random
+
+import pytest
+from hypothesis import find, given
+from hypothesis import strategies as st
+
+from roamcheck import start
+from roamcheck.spec.messages import Bmig
+
+from . import oracle
+from .networks import PUBLISHED, examples, first_state, layouts, steps
+
+CALM, HASTY = True, False  # whether the network comes to rest after each move
+
+
+def scripts(kinds):
+    """Draw eight moves, each a kind and a choice among its steps. A move shrinks to no move."""
+    move = st.tuples(st.sampled_from([None, *kinds]), st.integers(0, 5))
+    return st.lists(move, min_size=8, max_size=8)
+
+
+def play(protocol, kinds, is_calm, layout, script):
+    """Return the state after the script, and the steps that it chose."""
+    allowed = (*kinds, "merge") if "partition" in kinds else tuple(kinds)  # the oracle merges
+    state, story = first_state(layout, protocol, allowed), []
+    for kind, choice in script:
+        offered = steps(state, kind) if kind else []
+        if offered:
+            story.append(offered[choice % len(offered)])
+            state = state.step(story[-1])
+            state = state.settle() if is_calm else state
+    return state, story
+
+
+def test_a_migration_takes_the_two_messages_of_figure_3():
+    children = (("s3", 1, 1), ("s6", 1, 2), ("s7", 1, 2))  # with sequence numbers and hop counts
+    others = (("s1", 1, 2), ("s2", 1, 3), ("s4", 1, 4), ("s5", 1, 4))
+    first = start("figure-1a", protocol=PUBLISHED, world="ideal")
+    moved = first.step("link-down(b3-b1, b3-loses)", "migrate(b3, b2, b3-joins)")
+    assert moved.in_flight == (("b3", "b2", Bmig(children, others, h=0)),)
+    forwarded = moved.step("deliver(b3, b2)")
+    assert forwarded.in_flight == (("b2", "b1", Bmig(children, (), h=1)),)
+    assert forwarded.step("deliver(b2, b1)").at_rest
+
+
+@pytest.mark.parametrize(
+    ("protocol", "kinds"),
+    [
+        ("phoenix", ["move_client", "publish"]),
+        ("modular", ["migrate", "change_filter", "publish"]),
+        (PUBLISHED, ["move_client", "publish"]),
+        (PUBLISHED, ["move_client", "change_filter"]),
+    ],
+)
+@examples(20)
+@given(layout=layouts(), data=st.data())
+def test_one_move_at_a_time_is_safe(protocol, kinds, layout, data):
+    state, story = play(protocol, kinds, CALM, layout, data.draw(scripts(kinds)))
+    assert not oracle.eventual_faults(state), story
+
+
+# Hypothesis is told only the fault to look for, and the kinds of move that it may use.
+FAILURES = {
+    "a client moves and returns": ("wrong route", ["move_client", "deliver"], HASTY),
+    "a client moves, then a broker": ("wrong route", ["move_client", "migrate"], CALM),
+    "a broker moves under an event": ("lost event", ["migrate", "publish", "deliver"], HASTY),
+    "the radio drops an event": ("lost event", ["publish", "deliver", "lose"], HASTY),
+    "a tree is cut and merged": ("stranded event", ["partition", "publish"], CALM),
+    "two filters match": ("duplicate", ["change_filter", "move_client", "publish"], CALM),
+}
+OUR_PROPERTY = {
+    "wrong route": "routing-converged",
+    "lost event": "delivered",
+    "stranded event": "delivered",
+    "duplicate": "no-duplicate",
+}
+
+
+@pytest.mark.parametrize("name", FAILURES)
+def test_hypothesis_finds_and_shrinks_a_failure(name):
+    fault, kinds, pace = FAILURES[name]
+
+    def fails(run):
+        state, _ = play(PUBLISHED, kinds, pace, *run)
+        return fault in oracle.eventual_faults(state)
+
+    runs = st.tuples(layouts("2-3", subscribers=1), scripts(kinds))
+    layout, script = find(runs, fails, settings=examples(3000), random=Random(0))
+    state, story = play(PUBLISHED, kinds, pace, layout, script)
+    print(f"\n{name}: {fault}", layout, *story, sep="\n    ")  # shown by pytest -s
+    for k, (kind, _) in enumerate(script):  # the run has shrunk until each move is needed
+        assert kind is None or not fails((layout, [*script[:k], (None, 0), *script[k + 1 :]]))
+    assert OUR_PROPERTY[fault] in oracle.healed(state).violated  # roamcheck agrees with the oracle

@@ -130,7 +130,6 @@ def test_the_curve_of_causes_ends_at_the_last_shrunk_seed(hunt):
     assert kinds.corners()[-1] == (1_000, len(published["failures"]))
 
 
-@pytest.mark.slow
 def test_a_variant_that_changes_nothing_breaks_nothing(tmp_path):
     body = "return alg6_bmig.is_closer(broker, subscriber, hops, listed_hops, rules)"
     text = roamcheck("report", variant_hunt(tmp_path, body), "-v").stdout
@@ -138,7 +137,6 @@ def test_a_variant_that_changes_nothing_breaks_nothing(tmp_path):
     assert "where mft-pubsub fails too" in text
 
 
-@pytest.mark.slow
 def test_what_a_variant_breaks_comes_first_and_needs_none_of_its_code(tmp_path):
     folder = variant_hunt(tmp_path, "raise ValueError('<b>')")
     hidden = (tmp_path / "sub/mine.py").rename(tmp_path / "hidden")

@@ -348,6 +348,10 @@ def test_the_graph_of_a_pubsub_model_has_only_brokers():
     assert [*first.subscribers] == ["s1"]
 
 
+def test_the_graph_of_an_overlay_without_clients_has_its_brokers():
+    assert [*start("forgetful-broker").graph.edges] == [("b1", "b2"), ("b2", "b3"), ("b3", "b4")]
+
+
 def test_the_graph_of_another_network_has_all_nodes():
     first = start(dice)
     assert first.brokers == first.subscribers == {}

@@ -1,7 +1,6 @@
 """Compare the CPU time of two roamcheck commands that explore the same states.
 
     python benchmarks/pairs.py [class-nodes] [probability]
-    python benchmarks/update_docs.py --only pair
 
 The two commands alternate, so that a change in machine load affects both.
 """
@@ -66,17 +65,16 @@ def time_command(template: str, model: Model) -> float:
     return round(run.cpu, 2)
 
 
-def measure(pair: Pair, model: Model, round_count: int) -> dict[str, object]:
+def measure(pair: Pair, model: Model, round_count: int) -> None:
     """Time both commands on a model, and print the median ratio."""
     templates = pair.commands.values()
     rounds = [[time_command(each, model) for each in templates] for _ in range(round_count)]
     ratio = median(second / first for first, second in rounds)
     print(f"{model.arguments}: {ratio:.2f} times the CPU time", flush=True)
-    return {"model": model.arguments, "states": model.states, "rounds": rounds}
 
 
 def main() -> None:
-    """Measure the named pairs, and write a result file for each."""
+    """Measure the named pairs."""
     parser = argparse.ArgumentParser(description="Compare the CPU time of two commands.")
     parser.add_argument("names", nargs="*", metavar="NAME", help=f"default: {' '.join(PAIRS)}")
     parser.add_argument("--rounds", type=harness.round_count, default=3, help="default: 3")
@@ -87,9 +85,8 @@ def main() -> None:
         harness.warm_up()
         for name in args.names or PAIRS:
             pair = PAIRS[name]
-            result = {**harness.conditions(), "commands": pair.commands}
-            result["models"] = [measure(pair, model, args.rounds) for model in pair.models]
-            harness.save_results(harness.RESULTS / f"{name}.json", result)
+            for model in pair.models:
+                measure(pair, model, args.rounds)
     except harness.BenchmarkError as error:
         sys.exit(f"error: {error}")
 

@@ -1,6 +1,6 @@
 """Compare the throughput of one broker with that of a plain JSON relay.
 
-    python benchmarks/relay.py [--keep]
+    python benchmarks/relay.py
 
 All forward lines from a publisher to a subscriber, in alternating runs. The relay only parses and
 rewrites each line, on asyncio streams. It and a scenario's `phoenix` broker get prepared lines, one
@@ -33,7 +33,6 @@ from roamcheck.server.broker import Client
 from roamcheck.server.processes import make_node, serve
 
 EVENTS, DISTINCT_EVENTS, ROUNDS = 20_000, 5_000, 7
-RESULTS = Path(__file__).parent / "results" / "relay.json"
 
 
 def broker(listener: socket.socket) -> None:
@@ -154,8 +153,6 @@ def main() -> None:
         "application_mib": asyncio.run(measure_memory()),
     }
     print(result)
-    if "--keep" in sys.argv:
-        RESULTS.write_text(json.dumps(result, indent=2) + "\n")
 
 
 if __name__ == "__main__":

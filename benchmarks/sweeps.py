@@ -1,7 +1,7 @@
 """Measure a sweep's throughput on Spark, and how the driver's memory grows with its size.
 
     python benchmarks/sweeps.py [--jobs N] [--rounds N] [--memory-jobs SMALL LARGE] [--keep]
-    python benchmarks/sweeps.py --only seeds [--seeds SMALL LARGE] [--keep]
+    python benchmarks/sweeps.py --only seeds [--seeds SMALL LARGE]
 
 Throughput: whole `roamcheck sweep` commands alternate, and each Spark run is compared with the mean
 of the single-process runs before and after it. Every job checks two-phase commit with five
@@ -12,7 +12,7 @@ Memory: the peak resident size of the driver's Python process and of its JVM, fo
 Seeds: the same for the random searches of a trivial model. Each sweep is killed when it has stored
 a third of them, resumed and reported on, and every seed must then be counted once.
 
---keep writes benchmarks/results/sweeps.json or sweep_seeds.json. Linux only.
+--keep writes benchmarks/results/sweeps.json, except with --only seeds. Linux only.
 """
 
 from __future__ import annotations
@@ -44,7 +44,6 @@ from roamcheck.checker.sweeps.stores.storage import LocalStore, open_store
 
 ROOT = Path(__file__).resolve().parent.parent
 RESULTS = ROOT / "benchmarks" / "results" / "sweeps.json"
-SEEDS = RESULTS.with_name("sweep_seeds.json")
 TYPICAL = """
 from two_phase_commit import two_phase_commit
 
@@ -245,9 +244,7 @@ def main() -> None:
     if args.only == "seeds":
         record["seeds"] = [measure_seeds(master, seeds) for seeds in args.seeds]
     print(json.dumps(record, indent=1))
-    if args.keep and args.only == "seeds":
-        SEEDS.write_text(json.dumps(record, indent=1) + "\n", encoding="utf-8")
-    elif args.keep:
+    if args.keep and args.only != "seeds":
         stored = json.loads(RESULTS.read_text(encoding="utf-8")) if args.only else {}
         kept = {part: stored[part] for part in ("throughput", "memory") if part in stored}
         RESULTS.write_text(json.dumps(kept | record, indent=1) + "\n", encoding="utf-8")

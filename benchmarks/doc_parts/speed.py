@@ -135,24 +135,28 @@ def published_rates() -> str:
     return tables(published_rows())[1]
 
 
-def published_memory() -> str:
-    """Return the table of peak memory."""
-    return tables(published_rows())[2]
+def peak_megabytes(row: Record | None, tool: str) -> str:
+    """Return the tool's peak memory in one case, or a dash if it was not measured."""
+    peak = median_of(row, tool, "megabytes") if row else None
+    return MISSING if peak is None else f"{peak:,.0f}"
 
 
 def case_table() -> str:
-    """Return each case's model and state counts."""
+    """Return each case's model, state counts and peak memory."""
     stored = published_rows()
+    tools = ("roamcheck", "spin", "naive")
     rows = []
     for name, case in CASES.items():
+        peaks = [peak_megabytes(stored.get(name), tool) for tool in tools]
         if isinstance(case, Sampling):
-            rows.append([name, f"`{case.model} {case.options}`", MISSING, MISSING])
+            rows.append([name, f"`{case.model} {case.options}`", MISSING, *peaks])
             continue
         command = " ".join(filter(None, [case.model, case.settings, case.options]))
         explored = median_of(stored[name], "roamcheck", "states") if name in stored else None
-        reduced = MISSING if explored in (None, case.states) else f"{explored:,.0f}"
-        rows.append([name, f"`{command}`", f"{case.states:,}", reduced])
-    return table(["case", "model and parameters", "states", "after reduction"], rows, 2)
+        reduced = "" if explored in (None, case.states) else f", reduced to {explored:,.0f}"
+        rows.append([name, f"`{command}`", f"{case.states:,}{reduced}", *peaks])
+    memory = [f"{TOOL_NAMES[tool]}, MB" for tool in tools]
+    return table(["case", "model and parameters", "states", *memory], rows, 2)
 
 
 def headlines() -> str:

@@ -84,7 +84,7 @@ TARGETS = {
     """,
     "model/papers/{build,budget,properties}.py": """
         model/papers/test_{bounds,disconnect_detection,environment,free_subscriptions}.py
-        model/papers/test_{heartbeats,move_costs,overlay_moves,worlds}.py
+        model/papers/test_{declarations,heartbeats,overlay_moves,worlds}.py
         spec/repaired/test_{lost_frames,mftr_layers}.py
     """,
 }

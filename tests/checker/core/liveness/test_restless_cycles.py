@@ -15,3 +15,8 @@ def test_only_a_state_on_the_cycle_refutes_it(false_in, lasso):
     model = replace(digraph([(0, 1), (1, 2), (2, 1)], prop), idle=undeclared_idle)
     path = explore(model).paths.get("p")
     assert (path and (path.steps, path.loop)) == lasso
+
+
+def test_a_cycle_through_the_initial_state_is_tolerated():
+    prop = never("p", 0, lambda _: False, PropertyKind.TERMINATION)
+    assert explore(replace(digraph([(0, 1), (1, 0)], prop), idle=undeclared_idle)).paths == {}

@@ -19,7 +19,9 @@ from roamcheck.checker.core.verdicts.verdict import (
     Unknown,
     Unreachable,
     Violated,
+    count_by_action,
     decide_verdicts,
+    is_outcome_decided,
     nontermination,
 )
 from roamcheck.model.interface import Property, PropertyKind, undeclared_idle
@@ -137,3 +139,25 @@ def test_vacuity_qualifies_only_what_a_complete_search_claims(kind, reported, ch
 
     model = digraph([], with_premise(kind, 0))
     assert explore_with_vacuity(report_for_all, model).verdicts == {"p": expected}
+
+
+def test_transitions_are_summed_by_action():
+    assert count_by_action(digraph([(0, 1), (1, 2)]), [2, 3]) == {"go": 5}
+
+
+@pytest.mark.parametrize(
+    ("kinds", "traced", "is_decided"),
+    [
+        ((), "", False),
+        ((INVARIANT, GOAL), "", False),
+        ((INVARIANT, GOAL), "a", True),
+        ((INVARIANT, GOAL), "b", False),
+        ((GOAL, GOAL), "b", False),
+        ((GOAL, GOAL), "ab", True),
+    ],
+)
+def test_one_violation_or_every_witness_decides_the_outcome(kinds, traced, is_decided):
+    model = digraph(
+        [], *(Property(name, kind, ()) for name, kind in zip("ab", kinds, strict=False))
+    )
+    assert is_outcome_decided(model, traced) is is_decided

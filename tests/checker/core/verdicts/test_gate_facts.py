@@ -4,7 +4,7 @@ import pytest
 
 from roamcheck.checker.core.support.facts import Fact
 from roamcheck.checker.core.verdicts.gate import Gate, short_warning
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, Effect, Notice
 
 VACUOUS = Notice(Code.VACUOUS, "p is never tested", "p")
 MISTAKE = Notice(Code.UNUSED_HANDLER, "on_ping never runs")
@@ -54,3 +54,17 @@ def test_a_warning_of_more_than_three_rows_loses_words_from_its_middle(count, dr
     whole = notice.shown.partition("\n")[0]
     gap = " ".join(words[n] for n in dropped)
     assert short_warning(notice) == (whole.replace(gap, "…") if gap else whole)
+
+
+def test_a_cut_keeps_the_words_on_both_sides_of_its_gap():
+    """With 31 words left, a third of them does not end between two words."""
+    words = [f"w{n:04}" for n in range(40)]
+    kept = short_warning(Notice(Code.VACUOUS, " ".join(["long" * 2, *words]))).split(" ")
+    assert kept == ["long" * 2, *words[:9], "…", *words[20:], "[vacuous]"]
+
+
+def test_no_advice_is_given_if_nothing_objects_or_nothing_would_help():
+    blocking = Notice(next(code for code in Code if code.effect is Effect.BLOCKS), "no verdict")
+    gate = Gate(is_strict=True)
+    assert gate.advice([]) == gate.advice([VACUOUS, blocking]) == []
+    assert len(gate.advice([VACUOUS])) == 2

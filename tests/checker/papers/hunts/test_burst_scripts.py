@@ -7,8 +7,10 @@ from random import Random
 import pytest
 
 from roamcheck.checker.hunts.bursts import Limit
+from roamcheck.checker.papers.hunts import bursts
 from roamcheck.checker.papers.hunts.bursts import (
     CROWD,
+    LONG_BURST,
     Burst,
     BurstDriver,
     Pattern,
@@ -98,3 +100,10 @@ def test_a_burst_gets_one_of_the_two_smallest_networks_that_suit_it():
         burst, setup = first_burst(hunt, turn * hunt.burst_period, Random(turn))
         sizes[burst.pattern.kinds == ("migrate",)].add(len(setup.parents))
     assert sizes == {True: {3, 4}, False: {2, 3}}
+
+
+@pytest.mark.parametrize(("length", "sizes"), [(LONG_BURST, {2, 3}), (LONG_BURST + 1, {2})])
+def test_a_long_burst_gets_the_smallest_network(monkeypatch, length, sizes):
+    monkeypatch.setattr(bursts, "draw_burst", lambda _, pattern, rng: Burst(pattern, length))
+    setups = (first_burst(hunter().hunt, 0, Random(seed))[1] for seed in range(20))
+    assert {len(setup.parents) for setup in setups} == sizes

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from roamcheck.checker.core.verdicts.verdict import Suspected
 from roamcheck.checker.papers.hunts import confirmation
 from roamcheck.model.interface import PropertyKind, StepKind
 from support.toys import Edge, counter, digraph, never
@@ -75,3 +76,22 @@ def test_only_a_fair_cycle_within_a_run_is_a_lasso(raised, expected):
     model = digraph(edges, fails_in(4, PropertyKind.RUN), raised=flags)
     lasso = confirmation.lasso_within(model, tuple, (0, *(1, 2) * 3), start=1)
     assert (lasso and (lasso.steps, lasso.loop)) == expected
+
+
+def test_a_longer_cycle_is_tried_after_an_unfair_one():
+    edges = [move(0, 1), Edge(1, 1, 1), Edge(1, 2, 2), Edge(2, 3, 1), Edge(3, 1, 1)]
+    raised = dict.fromkeys((1, 2, 3), frozenset({1, 2}))
+    model = digraph(edges, fails_in(4, PropertyKind.RUN), raised=raised)
+    lasso = confirmation.lasso_within(model, tuple, (0, 1, *(2, 3, 4) * 2), start=1)
+    assert (lasso.steps, lasso.loop) == ((0, 1, 2, 3, 4, 2), 3)
+
+
+def test_a_busy_run_without_a_cycle_is_only_suspected(monkeypatch):
+    monkeypatch.setattr(confirmation, "calm_start", lambda run: 1)
+    monkeypatch.setattr(confirmation, "cycle_keys", lambda world: [tuple])
+    model = digraph([move(0, 1), Edge(1, 2, 1), Edge(2, 3, 1)], fails_in(4, PropertyKind.RUN))
+    failure = SimpleNamespace(property="p", is_suspected=True)
+    verdict = confirmation.verdict_of(model, None, run_of(0, 1, 2), failure)
+    assert verdict == Suspected(
+        verdict.why, 0, (0, 1, 2), calm_start=1, calm_steps=2, calm_seconds=0
+    )

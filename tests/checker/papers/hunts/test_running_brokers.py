@@ -72,3 +72,18 @@ def test_a_property_of_the_whole_network_sees_every_node():
     network = after(protocol=variant("mft-pubsub", always=[has_four_nodes]))
     assert not network.failures
     assert [*network.monitor.net().nodes] == ["b1", "b2", "p1", "s1"]
+
+
+def test_a_failed_link_is_noticed_last():
+    network = after(("detach", "s1", ""), PUBLISH)
+    assert [action for action, _, _ in network.enabled] == ["notice", "deliver"]
+    network.settle()
+    assert [action for action, _, _ in network.steps[2:5]] == ["deliver", "deliver", "notice"]
+
+
+def test_a_run_that_is_cut_off_was_judged_up_to_its_last_rest():
+    network = after(PUBLISH, max_steps=5)
+    network.settle()
+    assert network.take(("publish", "p1", "e2"))
+    run = network.run()
+    assert (run.is_cut_off, run.length, run.judged[0]) == (True, 5, 4)

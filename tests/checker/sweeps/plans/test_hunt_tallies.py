@@ -146,3 +146,8 @@ def test_a_stored_hunt_is_judged_by_the_gate_of_hunts():
     manifest = {"asked": {"configurations": []}}
     store = SimpleNamespace(manifest=lambda: manifest, summarize=lambda *_: [])
     assert judge_hunts(store, Gate(is_strict=True)).gate == Gate(is_strict=True, is_hunt=True)
+
+
+def test_a_row_of_an_older_release_keeps_its_warnings():
+    evidence = tally_of([seed_row(0) | {"warnings": ["an old text"]}]).evidence[0]
+    assert (evidence.runs, evidence.warnings()) == (1, ["an old text"])

@@ -41,3 +41,9 @@ def test_a_seed_names_the_functions_of_a_variant_that_never_ran():
     plan = plan_delivery(Axes(protocols=(protocol,)), [0], range(1), SIZES | {"moves": 0})
     facts = RunFacts.from_text(plan.execute.seed_columns(0, seed=0)["gate_facts"])
     assert [each.subject for each in facts.unused] == [None, "is_closer"]
+
+
+@pytest.mark.parametrize(("readings", "named"), [(None, "printed"), ("amended", "amended")])
+def test_a_configuration_names_its_readings(readings, named):
+    plan = plan_delivery(Axes(readings=(readings,)), [0], range(1), SIZES)
+    assert [entry["readings"] for entry in plan.asked["configurations"]] == [named]

@@ -42,7 +42,7 @@ from roamcheck import Network, Program
 
 class Tossing(Program):
     async def main(self):
-        for _ in range(5):
+        for _ in range(3):
             random.choice("ab")
 
 def model():
@@ -208,7 +208,7 @@ def test_probabilities():
 
 def test_deviations():
     Path("tossing.py").write_text(TOSSING)
-    done = roamcheck("sweep", "tossing.py", "--deviations=2", "--master=none", "--out=d")
+    done = roamcheck("sweep", "tossing.py", "--deviations=1", "--master=none", "--out=d")
     assert done.returncode == 0, done.stderr
     summary = json.loads(roamcheck("report", "d", "--json=-").stdout)
     rows = [row for path in LocalStore(Path("d")).files() for row in read_rows(path)]

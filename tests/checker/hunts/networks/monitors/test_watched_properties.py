@@ -75,3 +75,31 @@ def test_a_property_that_asks_for_the_time_gets_it_from_then_on(monkeypatch):
     assert [prop.evaluate({}, (), None) for _ in range(2)] == [True, False]
     assert [each.args[0] for each in call.call_args_list] == [{}, {TIMES: "noon"}, {TIMES: "noon"}]
     assert prop.layout.learned == request.learned
+
+
+def test_a_property_of_two_nodes_is_asked_about_each_pair_of_different_nodes():
+    ranging = {"one": dict.fromkeys("ab"), "other": dict.fromkeys("ab")}
+    prop = Watched(ranging=ranging, evaluate=reading_links)
+    assert [chosen for chosen, _ in prop.results(None, None)] == [("a", "b"), ("b", "a")]
+
+
+@pytest.mark.parametrize(("name", "reads"), [("nodes", {"a", "b"}), ("links", {LINKS})])
+def test_net_notes_which_part_was_read(monkeypatch, name, reads):
+    monkeypatch.setattr(properties.LazyNet, "__getattr__", lambda *_: None)
+    net = object.__new__(properties.NotedNet)
+    object.__setattr__(net, "compiler", SimpleNamespace(nodes="ab"))
+    object.__setattr__(net, "reads", set())
+    getattr(net, name)
+    assert net.reads == reads
+
+
+def test_other_orders_of_sets_are_tried_ever_more_rarely(monkeypatch):
+    for name in "Borrower", "PropertyCaller":
+        monkeypatch.setattr(properties, name, Mock())
+    monkeypatch.setattr(properties, "class_parameters", lambda *_: ())
+    tried = []
+    monkeypatch.setattr(properties, "deciding_places", lambda *_: tried.append(call) or ())
+    prop = properties.WatchedProperty(Mock(nodes={}), "p", None, Mock(parameters=["net"]))
+    for call in range(1, 10):  # noqa: B007
+        prop.try_other_orders(None, (), holds=True)
+    assert tried == [1, 2, 4, 8]

@@ -12,7 +12,7 @@ import pytest
 from hypothesis import Phase, settings
 
 from roamcheck import UsageError, probability
-from roamcheck.app import figures, report
+from roamcheck.app import exhibits, figures, report
 from roamcheck.app.sweeping import attach_delivery
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.explorer.sampling.hypothesis_calls import quiet_settings
@@ -53,7 +53,7 @@ def test_no_setting_comes_from_the_profile_of_hypothesis():
 
 
 def draw(folder):
-    return figures.write_figures(folder, {"empty": lambda: figures.plot_verdicts({})})
+    return exhibits.write_figures(folder, {"empty": lambda: figures.plot_verdicts({})})
 
 
 def test_a_matplotlibrc_changes_no_figure_and_stays_in_force(tmp_path):

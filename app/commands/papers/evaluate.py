@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from roamcheck.app import report
-from roamcheck.app.figures import write_figures
+from roamcheck.app.exhibits import write_figures
 from roamcheck.app.options import (
     common_options,
     parse_assignments,

@@ -15,6 +15,7 @@ from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass
 from io import BytesIO, StringIO
 from pathlib import Path
+from string import ascii_letters
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.app import report
@@ -49,6 +50,7 @@ LATEX_SYMBOLS = {
     **{'"': r"\texttt{\char34}", "–": "--", "—": "---", "±": r"$\pm$", "\u2212": "$-$"},
     **{"ß": r"\ss{}", "ø": r"\o{}", "Ø": r"\O{}", "æ": r"\ae{}", "ł": r"\l{}", "Ł": r"\L{}"},
 }
+# By combining character: the letter of LaTeX's command for that accent.
 LATEX_ACCENTS = dict(
     zip("\u0300\u0301\u0302\u0303\u0308\u030a\u030c\u0327", "`'^~\"rvc", strict=True)
 )
@@ -149,9 +151,9 @@ def latex_text(text: str) -> str:
     def escape(char: str) -> str:
         if char in LATEX_SYMBOLS or char.isascii():
             return LATEX_SYMBOLS.get(char, char)
-        letter, *marks = unicodedata.normalize("NFD", char)
-        if letter.isascii() and letter.isalpha() and "".join(marks) in LATEX_ACCENTS:
-            return f"\\{LATEX_ACCENTS[marks[0]]}{{{letter}}}"
+        parts = unicodedata.normalize("NFD", char)
+        if parts[0] in ascii_letters and parts[1:] in LATEX_ACCENTS:
+            return f"\\{LATEX_ACCENTS[parts[1:]]}{{{parts[0]}}}"
         return f"{{{code_point(char)}}}"
 
     # The pieces are escaped apart, since TeX would join -- or '' into one glyph.

@@ -18,7 +18,7 @@ from functools import partial
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.hunts.evidence import Peaks
 
-from .blame import own_failures, run_outcome
+from .blame import own_failures, recorded_run, run_outcome
 from .hunter import Hunter
 from .reach import VariantReach
 from .runs import BrokerRun
@@ -42,6 +42,7 @@ def regression_run(hunter: Hunter, reach: VariantReach | None, seed: int) -> Bro
 
 def sifted(hunter: Hunter, reach: VariantReach | None, draw: Callable[..., BrokerRun]) -> BrokerRun:
     """Return the run that `draw` makes, with either its own failures or its inherited ones."""
+    draw = partial(recorded_run, hunter, draw)
     run = draw() if reach is None else reach.watch(draw)
     own = own_failures(hunter, run)
     if own or not run.failures:

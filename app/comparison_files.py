@@ -120,4 +120,4 @@ def plot_measures(result: Comparison) -> Figure:
 
 
 def wrapped(text: str, width: int) -> str:
-    return "\n".join(map(plot_text, wrap(text, width)))
+    return "\n".join(map(plot_text, wrap(text, width, break_on_hyphens=False)))

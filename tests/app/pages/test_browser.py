@@ -74,6 +74,7 @@ def test_arrow_keys_step_through_a_counterexample(tab: Any, trace_url: str) -> N
 
 def test_clicking_nodes_messages_and_steps_shows_details(tab: Any, trace_url: str) -> None:
     tab.goto(trace_url)
+    tab.keyboard.press("End")  # the page opens at the first clue
     tab.locator('.heads [data-node="b4"]').click()
     assert tab.locator("#more h2").inner_text() == "b4 after step 6"
     assert tab.locator("#more ins").count() > 0

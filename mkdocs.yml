@@ -52,6 +52,7 @@ nav:
       - What is transcribed: docs/reference/papers.md
       - Scopes: docs/reference/scopes.md
       - Variants: docs/reference/variant.md
+      - Comparisons: docs/reference/compare.md
       - Scenario semantics: docs/semantics.md
       - The published bugs: docs/findings/protocols.md
       - The repair and its proof: docs/findings/repair.md

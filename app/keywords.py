@@ -126,6 +126,20 @@ class SweepKeywords(
     mutant: Axis
 
 
+class CompareKeywords(GateKeywords, total=False):
+    out: str | PathLike[str] | None
+    base: ProtocolChoice | None
+    scenarios: str | PathLike[str] | Sequence[str | PathLike[str]] | None
+    brokers: Sizes | None
+    readings: str | None
+    seeds: int | None
+    seed: int | None
+    seconds: float | None
+    resume: bool
+    master: str | None
+    conf: Mapping[str, str] | None
+
+
 def takes_options(function: F) -> F:
     """Give a function the options of its verb as its signature at run time, for `help`."""
     vars(function)["on_export"] = cache(lambda: spell_out(function))

@@ -39,6 +39,7 @@ SWEEP_3: Final = "roamcheck-sweep/3"  # `grid.jsonl` may omit random searches
 SWEEP_2: Final = "roamcheck-sweep/2"  # still written for evaluations
 OUTCOMES: Final = "roamcheck-outcomes/2"  # of the executions in one job of `sweep --deviations`
 OUTCOMES_1: Final = "roamcheck-outcomes/1"  # its records lack some last fields
+COMPARISON: Final = "roamcheck-comparison/1"
 GRID: Final = "roamcheck-grid/1"
 EVALUATION: Final = "roamcheck-evaluation/1"
 DATABASE: Final = "roamcheck-database/1"
@@ -52,6 +53,7 @@ MARKERS: Final = (
     NETWORK,
     SWEEP,
     OUTCOMES,
+    COMPARISON,
     GRID,
     EVALUATION,
     DATABASE,

@@ -43,7 +43,7 @@ REFUSED = {
     "search MODEL --set symmetric=true": "symmetric=",
 }
 ACCEPTED = {"check", "search", "probability", "explore", "replay", "sweep", "report"}
-WITHOUT_PYTHON_MODELS = {"init", "list", "scenarios", "evaluate"}
+WITHOUT_PYTHON_MODELS = {"init", "list", "scenarios", "evaluate", "compare"}
 
 
 def run(line):

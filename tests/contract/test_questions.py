@@ -47,6 +47,7 @@ SMALLEST = {  # by kind: its verb, its targets and the options that choose it
     "ScopeSweep": ("sweep", [], {"brokers": 1, "concurrent_moves": 1}),
     "GraphScopeSweep": ("sweep", [GRAPHS], {"nodes": 2, "concurrent_moves": 1}),
     "DeviationSweep": ("sweep", [PROGRAMS], {"deviations": 0}),
+    "Compare": ("compare", ["modular"], {"seeds": 10, "scenarios": "none", "seconds": 0.1}),
 }
 UNREAD = {  # what only chooses the kind, and what its `conflicts` rule out here
     "Enumeration": {"enumerate"},
@@ -122,7 +123,7 @@ def test_the_answer_reads_each_field_of_its_question(name, monkeypatch):
         return object.__getattribute__(question, field)
 
     monkeypatch.setattr(kind, "__getattribute__", spy)
-    if verb == "sweep":
+    if verb in ("sweep", "compare"):
         options = options | {"master": "none", "out": "out"}
     flags = (
         declared[key].spelled(key) + ("" if value is True else f"={value}")
@@ -149,7 +150,7 @@ def test_the_option_of_another_kind_is_refused_or_warned_about(entry):
             targets, options = [SCENARIO], {}
         if (entry, kind_name) == (FIXTURE, "Sample"):
             options = {"engine": "search"}
-        if entry.verb == "sweep":
+        if entry.verb in ("sweep", "compare"):
             options = options | {"out": "out"}
         assert type(question_from(entry, targets, options)) is kind
         for name, about in entry.options().items():

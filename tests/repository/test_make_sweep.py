@@ -7,6 +7,7 @@ from unittest.mock import patch
 
 import pytest
 
+from roamcheck.checker.sweeps.comparison.stages import Stages
 from support.commands import roamcheck
 
 MAKEFILE = Path(__file__).parents[2] / "Makefile"
@@ -14,6 +15,7 @@ MAKEFILE = Path(__file__).parents[2] / "Makefile"
 # The measurement of delivery has no totals and no violations.
 STAND_IN = """#!/bin/sh
 printf "'%s' " "$@" >> calls; echo >> calls
+test "$1" = compare && {{ test {failed} != comparison || exit 3; exit {code}; }}
 test "$1" = sweep || exit 0
 for totals; do :; done
 test "$totals" = build/sweep/loss && {{ test {failed} != loss; exit; }}
@@ -47,7 +49,6 @@ def make_sweep(folder, *variables, code=1, failed=None):
         (1, "silent-loss", False),
         (1, "erased-state", False),
         (1, "loss", False),
-        (1, "hunt", False),
     ],
 )
 def test_errors_fail_the_target_but_violations_do_not(tmp_path, code, failed, succeeds):
@@ -62,6 +63,8 @@ def test_a_variant_takes_the_place_of_the_repair(tmp_path):
         if call[0] == "sweep":
             protocols = [call[k + 1] for k, word in enumerate(call) if word == "--protocol"]
             assert protocols == ["mft-pubsub", "my variant.py"]
+        elif call[0] == "compare":
+            assert call[1:4] == ["my variant.py", "--base", "mft-pubsub"]
         elif call[0] == "report" and call[1] != "build/sweep/loss":  # which has no traces
             assert call[call.index("--model") + 1] == "my variant.py"
 
@@ -83,11 +86,17 @@ def faults(config):
 
 def test_the_commands_plan_every_kind_of_move_and_write_the_report(tmp_path):
     _, calls = make_sweep(tmp_path)
-    *sweeps, hunt, measurement = (call for call in calls if call[0] == "sweep")
-    comparison, _, _, report, curve = (call for call in calls if call[0] == "report")
+    *sweeps, measurement = (call for call in calls if call[0] == "sweep")
+    report, _, curve = (call for call in calls if call[0] == "report")
+    (comparison,) = (call for call in calls if call[0] == "compare")
     for enumeration in (call for call in calls if call[0] == "scenarios"):
         assert roamcheck(*enumeration, cwd=tmp_path).returncode == 0
-    promised, silent, erased = (planned(sweep, tmp_path) for sweep in sweeps)
+    silent, erased = (planned(sweep, tmp_path) for sweep in sweeps)
+    with patch.object(Stages, "run", autospec=True) as run:
+        assert roamcheck(*comparison, "--master=none", cwd=tmp_path).returncode == 3
+    assert "2–32 brokers" in (tmp_path / "build/sweep/comparison/compare.html").read_text()
+    jobs = run.call_args.args[0].plans["scenarios"].jobs
+    promised = [job.payload.config for job in jobs if job.payload.origin.startswith("build")]
     assert {*map(faults, promised)} == {("reliable", False)}
     assert {*map(faults, silent)} == {("silent", False)}
     assert {*map(faults, erased)} == {("reliable", True)}
@@ -96,13 +105,10 @@ def test_the_commands_plan_every_kind_of_move_and_write_the_report(tmp_path):
     assert any(len(config.scenario.events[0].attributes) == 2 for config in promised)
     assert len(promised + silent + erased) < 400, "the target would take too long"
     # One small scenario is enough to have rows to report.
-    small = ["sweep", "figure-1b", "--master=none", "--out=build/sweep/comparison"]
+    small = ["sweep", "figure-1b", "--master=none", "--out=build/sweep/small"]
     assert roamcheck(*small, cwd=tmp_path).returncode in (0, 1)
-    assert roamcheck(*comparison, cwd=tmp_path).returncode == 0
-    assert (tmp_path / "build/sweep/comparison.html").exists()
-    assert roamcheck(*hunt, "--seeds=2", "--master=none", cwd=tmp_path).returncode in (1, 3)
-    assert roamcheck(*report, cwd=tmp_path).returncode == 0
-    assert "2–32 brokers" in (tmp_path / "build/sweep/report.html").read_text()
+    assert roamcheck("report", "build/sweep/small", *report[2:], cwd=tmp_path).returncode == 0
+    assert (tmp_path / "build/sweep/silent-loss.html").exists()
     assert roamcheck(*measurement, "--seeds=1", "--master=none", cwd=tmp_path).returncode == 0
     assert roamcheck(*curve, cwd=tmp_path).returncode == 0
     assert (tmp_path / "build/sweep/delivery.svg").exists()

@@ -1,0 +1,64 @@
+"""Answer the question of `compare`, for the command and for Python."""
+
+from __future__ import annotations
+
+import json
+import logging
+import os
+from collections.abc import Callable
+from math import inf
+from time import monotonic
+from typing import TYPE_CHECKING, Any
+
+from roamcheck.checker.cluster.failures import SparkJobError
+from roamcheck.checker.core.storage.files import write_text
+from roamcheck.checker.core.storage.scratch import exclusive
+from roamcheck.checker.questions.comparisons import Compare
+from roamcheck.checker.questions.sweeps import NO_SPARK
+
+from .sweep_options import local_folder, require_extra
+
+if TYPE_CHECKING:
+    from roamcheck.checker.sweeps.comparison.result import Comparison
+
+LOG = logging.getLogger("roamcheck")
+
+
+def run_comparison(question: Compare, on_progress: Callable[[str], None]) -> Comparison:
+    """Run the sweeps, and write the result's files, even after Ctrl-C. Raises RoamcheckError."""
+    deadline = monotonic() + (question.seconds or inf)
+    out = local_folder("--out", os.fspath(question.out or ""))
+    assert out is not None
+    require_extra(str(out), on_spark=question.master != NO_SPARK)
+    # These need the extra.
+    from roamcheck.checker.sweeps.comparison.stages import Stages
+    from roamcheck.checker.sweeps.comparison.verdict import judge
+    from roamcheck.checker.sweeps.runners.pipeline import sweep_session
+
+    from .comparison_files import write_files
+
+    protocol: Any = question.target
+    listed = question.scenarios or "bundled"
+    targets = [listed] if isinstance(listed, str | os.PathLike) else listed
+    stages = Stages(
+        protocol=protocol,
+        base=question.base,
+        out=out,
+        seeds=range(question.seed, question.seed + question.seeds),
+        brokers=question.brokers,
+        readings=question.readings,
+        scenarios=[os.fspath(each) for each in targets if each != "none"],
+    )
+    with sweep_session(question.master, question.conf or {}) as stages.session, exclusive(out):
+        stages.claim(question.resume)
+        is_interrupted = False
+        try:
+            stages.run(on_progress, deadline)
+        except KeyboardInterrupt:
+            is_interrupted = True
+        except (SparkJobError, OSError, MemoryError) as error:  # the stored rows still count
+            LOG.warning("error: the comparison ended early: %s", str(error) or type(error).__name__)
+        result = judge(stages, question.gate, is_interrupted)
+        write_text(out / "compare.json", json.dumps(result.to_json(), indent=1) + "\n")
+        write_files(result, out)
+    return result

@@ -1,0 +1,178 @@
+"""Judge the stored rows of a comparison. Figures can withhold a pass, but never grant one."""
+
+from __future__ import annotations
+
+import os
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+from roamcheck.checker.core.storage.filenames import safe_stem
+from roamcheck.checker.core.storage.files import write_text
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.verdicts.gate import Gate
+from roamcheck.checker.hunts.evidence import Evidence
+from roamcheck.checker.hunts.sizes import counted
+from roamcheck.checker.papers.hunts.costs import estimate
+from roamcheck.checker.papers.variants.variant import is_variant_file
+from roamcheck.checker.sweeps.jobs import signature
+from roamcheck.checker.sweeps.plans.hunts.results import tally
+from roamcheck.checker.sweeps.report.changes import description
+from roamcheck.checker.sweeps.report.delivery import summarize_delivery
+from roamcheck.checker.sweeps.schema import ViolationEntry
+from roamcheck.nodes.notices import Notice
+
+from .changes import Checked
+from .pairs import BASE, VARIANT, Pairs, pair_up
+from .result import Change, Comparison, Measure, Tried, Verdict
+from .stages import FOUND, LISTED_STATES, PAIRED_MOVES, Stage, Stages, key_of
+
+
+def judge(stages: Stages, gate: Gate, is_interrupted: bool = False) -> Comparison:
+    """Return the result so far, and write the traces that it names. Raises FileError."""
+    sweeps = {name: stages.stage(name) for name in stages.order}
+    scenarios = stages.checked(sweeps[FOUND])
+    outcomes = [(each, *each.outcome()) for each in scenarios]
+    counts = Counter(outcome for _, outcome, _ in outcomes)
+    fixed, broken = (
+        sorted(
+            (saved(stages, each, kind, shown) for each, name, shown in outcomes if name == kind),
+            key=lambda c: (c.is_found, c.property != "delivered", c.length, c.scenario),
+        )
+        for kind in ("fixed", "broken")
+    )
+    unconfirmed = [key_of(each.source)[1] for each, name, _ in outcomes if name == "unconfirmed"]
+    pairs = pair_up(sweeps["pairs"].store)
+    failures = pairs.failures()
+    measures = [*measures_of(pairs, sweeps["delivery"])]
+    evidence, notices = tested(sweeps)
+    doubts = [*worse_figures(measures)]
+    if failures.trend == "sooner":
+        doubts.append("it fails sooner than the base")
+    if unconfirmed:
+        doubts.append(f"it fails {plural(len(unconfirmed), 'scenario')} that the base may pass")
+    base_unjudged = tally(sweeps["pairs"].store).evidence[BASE].never_judged()
+    if unjudged := sorted({*evidence.never_judged()} - {*base_unjudged}):
+        doubts.append(f"no run has judged {', '.join(unjudged)} for it, unlike for the base")
+    if errors := [error for stage in sweeps.values() for error in stage.errors()]:
+        doubts.append(f"{plural(len(errors), 'job')} ended in an error, such as: {errors[0]}")
+    unfinished = [name for name, stage in sweeps.items() if not stage.is_finished()]
+    verdict: Verdict = "better" if fixed else "same"
+    if broken or stages.unsupported:
+        verdict = "mixed" if fixed else "worse"
+    elif doubts:
+        verdict = "undecided"
+    base, protocol = stages.names
+    if base.rpartition("+")[2] != protocol.rpartition("+")[2]:
+        base, protocol = (name.rpartition("+")[2] for name in stages.names)
+    return Comparison(
+        verdict="undecided" if unfinished else verdict,
+        base=base,
+        protocol=protocol,
+        measures=tuple(measures),
+        fixed=tuple(fixed),
+        broken=tuple(broken),
+        unsupported=stages.unsupported,
+        unconfirmed=tuple(unconfirmed),
+        failures=failures,
+        tried=Tried(
+            listed=len(stages.listed),
+            found=len(scenarios) - len(stages.listed),
+            both_fail=counts["both_fail"],
+            both_pass=counts["both_pass"],
+            undecided=counts["undecided"] + counts["unconfirmed"],
+            max_states=LISTED_STATES,
+            hunted=tally(sweeps["hunt"].store).outcomes.total() if "hunt" in sweeps else 0,
+        ),
+        unreached=tuple(map(str, evidence.unreached_lines(has_failed=False, inherited=0))),
+        assumptions=tuple(assumptions(stages)),
+        doubts=tuple(doubts),
+        warnings=tuple(each.shown for each in notices if not gate.accepts(each)),
+        refused=tuple(gate.refused(notices)),
+        unfinished=tuple(unfinished),
+        is_interrupted=is_interrupted,
+    )
+
+
+def saved(stages: Stages, checked: Checked, kind: str, shown: Sequence[ViolationEntry]) -> Change:
+    """Write the clearest trace of a scenario that is "fixed" or "broken", and return its entry."""
+    entry = min(shown, key=lambda each: (each["property"] != "delivered", each["length"]))
+    trace = entry["trace"] or ""
+    origin, name = key_of(checked.source)
+    has_namesake = sum(key_of(each)[1] == name for each in stages.listed) > 1
+    stem = f"{name}-{signature(origin)[:6]}" if has_namesake else name
+    path = stages.out / kind / f"{safe_stem(stem)}.jsonl"
+    write_text(path, trace)
+    replay = ["replay", os.path.join(".", path) if str(path).startswith("-") else str(path)]
+    protocol = stages.given[BASE if kind == "fixed" else VARIANT]
+    if isinstance(protocol, str | os.PathLike) and is_variant_file(os.fspath(protocol)):
+        replay += ["--protocol", os.fspath(protocol)]
+    return Change(
+        scenario=name,
+        is_found=checked.is_found,
+        property=entry["property"],
+        length=entry["length"],
+        description=description(trace) or "",
+        trace=str(path),
+        replay=tuple(replay),
+    )
+
+
+def measures_of(pairs: Pairs, delivery: Stage) -> Iterator[Measure]:
+    """Yield the rows of the table that have enough pairs for an interval."""
+    failing = [(100 * base, 100 * variant) for base, variant in pairs.outcomes.elements()]
+    yield from paired_means("failing", "runs that fail", "%", sorted(failing))
+    asked = delivery.plan.asked
+    cells = summarize_delivery(delivery.store, asked)["cells"] if delivery.store.files() else []
+    of_base = {cell["loss"]: cell for cell in cells if cell["label"] == asked["labels"][BASE]}
+    for cell in cells:
+        gain, loss = cell["gain"], cell["loss"]
+        if gain and gain["margin"] is not None:
+            key = "lossy_delivery" if loss else "delivery"
+            title = f"events delivered, {f'{loss:.0%}' if loss else 'no'} loss"
+            runs = min(of_base[loss]["runs"], cell["runs"])
+            shares = of_base[loss]["overall"]["ratio"], cell["overall"]["ratio"]
+            base, variant, difference, margin = (
+                100 * each for each in (*shares, gain["difference"], gain["margin"])
+            )
+            yield Measure(key, title, "%", runs, base, variant, difference, margin)
+    yield from paired_means("messages", "messages if both survive", "messages", pairs.messages)
+
+
+def paired_means(
+    key: str, title: str, unit: str, amounts: Sequence[tuple[int, int]]
+) -> Iterator[Measure]:
+    if len(amounts) > 1:
+        means = estimate(amounts)
+        numbers = (means[name] for name in ("base", "variant", "difference", "difference_margin"))
+        yield Measure(key, title, unit, len(amounts), *numbers)
+
+
+def worse_figures(measures: Sequence[Measure]) -> Iterator[str]:
+    """Yield a doubt for each figure that is significantly worse. Messages are only a price."""
+    for each in measures:
+        loss = each.difference if each.key == "failing" else -each.difference
+        if each.key != "messages" and loss > each.margin:
+            yield f"it is significantly worse in {each.title}"
+
+
+def tested(sweeps: dict[str, Stage]) -> tuple[Evidence, list[Notice]]:
+    """Return what the pairs and the hunt have together tested of the variant, and the warnings."""
+    paired = tally(sweeps["pairs"].store).evidence[VARIANT]
+    hunted = tally(sweeps["hunt"].store).evidence[0] if "hunt" in sweeps else Evidence()
+    evidence = Evidence()
+    evidence.merge(paired)
+    evidence.merge(hunted)
+    # The pairs leave out the variant's own properties, so they cannot have judged those.
+    of_base = sweeps["pairs"].plan.asked["configurations"][BASE]["properties"]
+    own = [hunted.if_never_judged[name] for name in hunted.never_judged() if name not in of_base]
+    return evidence, evidence.warnings(of_guards=own)
+
+
+def assumptions(stages: Stages) -> Iterator[str]:
+    low, high = stages.plans["pairs"].asked["brokers"]
+    brokers = counted(range(low, high + 1), "broker")
+    yield f"{stages.readings or 'printed'} readings"
+    yield f"paired runs: {brokers}, {PAIRED_MOVES.replace('-', '–')} moves, races, no loss"
+    yield f"delivery: {', '.join(stages.plans['delivery'].asked['sizes'])}, detected loss"
+    if stages.unsupported:
+        yield f"without the moves {', '.join(stages.unsupported)}"

@@ -1,0 +1,169 @@
+"""`compare` from end to end, with few seeds."""
+
+import json
+import os
+from pathlib import Path
+
+import pytest
+
+import roamcheck as api
+from roamcheck.checker.papers.hunts.lockstep import LockstepHunter
+from roamcheck.checker.papers.hunts.system import load_hunt
+from roamcheck.checker.sweeps.comparison import pairs, stages
+from roamcheck.checker.sweeps.jobs import Batch, Job
+from roamcheck.checker.sweeps.runners.isolation import run_side_by_side
+from support.commands import roamcheck
+
+HEAD = """
+from dataclasses import dataclass
+
+from roamcheck import variant
+from roamcheck.spec.algorithms import alg1_mobile_clients as alg1
+from roamcheck.spec.rules import Reaction
+"""
+DROPS_EVENTS = f"""{HEAD}
+def on_pub(i, z, m, rules):
+    return Reaction(i)
+
+protocol = variant("mft-pubsub", replace={{alg1.on_pub: on_pub}})
+"""
+UNSENT = f"""{HEAD}
+@dataclass(frozen=True)
+class Ping:
+    pass
+
+def on_ping(i, z, m, rules):
+    return Reaction(i)
+
+protocol = variant("mft-pubsub", handlers={{Ping: on_ping}})
+"""
+SMALL = {"seeds": 10, "brokers": "2-3", "scenarios": "none"}
+FLAGS = [f"--{name}={value}" for name, value in SMALL.items()]
+
+
+@pytest.fixture(autouse=True)
+def few_runs(monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(stages, "LEAST_HUNTED", 4)
+    monkeypatch.setattr(stages, "LEAST_MEASURED", 2)
+    monkeypatch.setattr(stages, "SHRUNK_PER_KIND", 1)
+    monkeypatch.setattr(stages, "unasked_workers", lambda: 1)  # each fork loads the protocols
+    monkeypatch.setattr(pairs, "SHRUNK", {pairs.BASE: 1, pairs.VARIANT: 1})
+    Path("drops.py").write_text(DROPS_EVENTS)
+    Path("unsent.py").write_text(UNSENT)
+
+
+def compare(protocol, *words):
+    return roamcheck("compare", protocol, "--out=out", *FLAGS, *words)
+
+
+def record():
+    return json.loads(Path("out/compare.json").read_text())
+
+
+def test_doing_nothing_breaks_scenarios_whose_traces_replay(monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
+    done = compare("drops.py")
+    assert done.returncode == 1
+    assert roamcheck(*record()["broken"][0]["replay"]).returncode == 0
+    lines = done.stdout.splitlines()
+    assert len(lines) < 24
+    assert all(len(line) <= 80 for line in lines if "help:" not in line)
+
+
+def test_unused_code_is_the_same_but_fails_strict_mode():
+    assert compare("unsent.py").returncode == 0
+    assert (record()["verdict"], record()["failures"]["first"]) == ("same", [0, 0])
+    assert record()["unreached"]
+    done = compare("unsent.py", "--resume", "--strict", "--json=-")
+    assert (done.returncode, json.loads(done.stdout)) == (3, record())
+
+
+def test_a_protocol_without_some_moves_is_never_better():
+    result = api.compare("simple-routing", out="out", **SMALL)
+    assert "migrate" in result.unsupported
+    assert result.exit_code == 1
+
+
+def test_a_stopped_comparison_is_undecided_and_resumes_to_the_same_record():
+    def press_ctrl_c(text):
+        if text.startswith("pairs") and "shrink" in text:
+            raise KeyboardInterrupt
+
+    options = SMALL | {"out": "out", "scenarios": "client-then-broker"}
+    whole = api.compare("mft-pubsub-r", **options)
+    assert (whole.verdict, whole.fixed[0].scenario) == ("better", "client-then-broker")
+    os.rename("out", "whole")
+    timed = api.compare("mft-pubsub-r", seconds=0.001, **options)
+    assert (timed.verdict, timed.exit_code) == ("undecided", 3)
+    stopped = api.compare("mft-pubsub-r", resume=True, progress=press_ctrl_c, **options)
+    assert (stopped.verdict, stopped.exit_code, stopped.failures.pairs) == ("undecided", 130, 10)
+    assert api.compare("mft-pubsub-r", resume=True, **options) == whole
+
+
+def contents():
+    return {path: path.read_bytes() for path in Path().glob("out/**/*") if path.is_file()}
+
+
+def assert_refused(*words):
+    before = contents()
+    done = compare(*words)
+    assert (done.returncode, done.stderr.count("error:"), contents()) == (2, 1, before)
+
+
+def test_a_folder_is_resumed_only_with_the_same_variant_and_options():
+    assert compare("unsent.py", "--seconds=0.001").returncode == 3
+    assert_refused("unsent.py")
+    for option in ("--brokers=2", "--seed=1", "--readings=amended", "--scenarios=figure-1b"):
+        assert_refused("unsent.py", "--resume", option)
+    assert_refused("unsent.py", "--resume", "--base=modular")
+    Path("unsent.py").write_text(DROPS_EVENTS)
+    assert_refused("unsent.py", "--resume")
+
+
+def test_bad_input_writes_nothing():
+    Path("bad.toml").write_text("[")
+    assert_refused("missing.py")
+    assert_refused("mft-pubsub")
+    for option in ("--base=nothing", "--scenarios=bad.toml", "--brokers=0", "--out=s3a://a/b"):
+        assert_refused("unsent.py", option)
+    assert not Path("out").exists()
+    Path("out").mkdir()
+    Path("out/compare.tex").write_text("mine")
+    assert_refused("unsent.py")
+
+
+def test_protocols_that_send_other_messages_make_the_same_moves():
+    hunters = [
+        LockstepHunter(load_hunt(protocol=name, brokers="2-5", moves="10-30").hunt)
+        for name in ("mft-pubsub", "mft-pubsub-r")
+    ]
+    differing = 0
+    for seed in range(30):
+        first, second = (hunter.run(seed) for hunter in hunters)
+        assert all(a == b for a, b in zip(first.moves, second.moves, strict=False))
+        differing += not first.failures and first.steps != second.steps
+    assert differing
+
+
+def dies_at_seed_five(job):
+    if job.seed == 5:
+        os._exit(1)
+    return {"error": None}
+
+
+def test_forks_give_each_job_one_row_although_one_job_kills_its_process():
+    batches = [Batch(Job("key", 0, None), range(100))]
+    rows = [*run_side_by_side(dies_at_seed_five, batches, 3, float("inf"))]
+    assert sorted(row["seed"] for row in rows) == [*range(100)]
+    assert [row["seed"] for row in rows if row["error"]] == [5]
+
+
+@pytest.mark.slow
+@pytest.mark.needs("java")
+def test_the_record_is_the_same_on_spark():
+    assert compare("drops.py").returncode == 1
+    without = record()
+    os.rename("out", "without")
+    assert compare("drops.py", "--master=local[2]").returncode == 1
+    assert record() == without

@@ -19,7 +19,7 @@ from roamcheck.checker.sweeps.plans.hunts.results import tally
 from roamcheck.checker.sweeps.report.changes import description
 from roamcheck.checker.sweeps.report.delivery import summarize_delivery
 from roamcheck.checker.sweeps.schema import ViolationEntry
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import Code, Notice
 
 from .changes import Checked
 from .pairs import BASE, VARIANT, Pairs, pair_up
@@ -44,7 +44,7 @@ def judge(stages: Stages, gate: Gate, is_interrupted: bool = False) -> Compariso
     pairs = pair_up(sweeps["pairs"].store)
     failures = pairs.failures()
     measures = [*measures_of(pairs, sweeps["delivery"])]
-    evidence, notices = tested(sweeps)
+    evidence, notices = tested(sweeps, has_break=bool(broken))
     doubts = [*worse_figures(measures)]
     if failures.trend == "sooner":
         doubts.append("it fails sooner than the base")
@@ -155,7 +155,7 @@ def worse_figures(measures: Sequence[Measure]) -> Iterator[str]:
             yield f"it is significantly worse in {each.title}"
 
 
-def tested(sweeps: dict[str, Stage]) -> tuple[Evidence, list[Notice]]:
+def tested(sweeps: dict[str, Stage], has_break: bool) -> tuple[Evidence, list[Notice]]:
     """Return what the pairs and the hunt have together tested of the variant, and the warnings."""
     paired = tally(sweeps["pairs"].store).evidence[VARIANT]
     hunted = tally(sweeps["hunt"].store).evidence[0] if "hunt" in sweeps else Evidence()
@@ -165,7 +165,14 @@ def tested(sweeps: dict[str, Stage]) -> tuple[Evidence, list[Notice]]:
     # The pairs leave out the variant's own properties, so they cannot have judged those.
     of_base = sweeps["pairs"].plan.asked["configurations"][BASE]["properties"]
     own = [hunted.if_never_judged[name] for name in hunted.never_judged() if name not in of_base]
-    return evidence, evidence.warnings(of_guards=own)
+    notices = evidence.warnings(of_guards=() if has_break else own, excuses_unjudged=has_break)
+    # A hunt's own advice names options that a comparison lacks.
+    return evidence, [
+        each.reworded(f"no run has judged {each.subject}; raise --seeds or --brokers")
+        if each.code is Code.NEVER_JUDGED
+        else each
+        for each in notices
+    ]
 
 
 def assumptions(stages: Stages) -> Iterator[str]:

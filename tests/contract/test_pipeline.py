@@ -173,6 +173,6 @@ def test_check_output_says_when_partial_order_reduction_was_used(kind):
     (code, reduced), (full_code, full) = as_json(line), as_json(line, "--no-reduction")
     assert (reduced["reductions"], full["reductions"], code) == (["partial-order"], [], full_code)
     assert reduced["states"] < full["states"]
-    text = roamcheck(*line.split(), "--tell", "none").stdout
+    text = roamcheck(*line.split(), "--tell", "none", "-v").stdout
     assert "partial-order reduction" in text
     assert f"all {reduced['states']:,} states" not in text

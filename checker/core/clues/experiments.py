@@ -191,6 +191,9 @@ def is_of_setting(case: Investigation, trial: Trial) -> bool:
 def experiment_clue(case: Investigation, trial: Trial) -> Clue:
     is_own = trial.test is getattr(trial.statement.tree, "test", None)
     test = "this test" if is_own else f"`{shortened(ast.unparse(trial.test), MAX_SOURCE // 2)}`"
-    forced = f"forced {str(trial.outcome).lower()} in {trial.node}"
+    forced = f"forced {str(trial.outcome).lower()}"
+    # The test is forced wherever the step runs it.
+    if case.callers(trial.step) == [trial.node]:
+        forced += f" in {trial.node}"
     text = f"experiment: with {test} {forced}, this run passes"
     return Clue("experiment", trial.step, text, tuple(case.cite_test(trial.statement)))

@@ -32,7 +32,7 @@ def run(*args: str, cwd: Path) -> subprocess.CompletedProcess[str]:
 def test_counterexample_is_printed_saved_and_replayed(tmp_path: Path) -> None:
     checked = run("check", CAFE, "--traces", "kept", cwd=tmp_path)
     assert checked.returncode == 1
-    assert "◆  4  s leaves b1 and joins b2\n" in checked.stdout
+    assert "◆  5  s receives news from b2\n" in checked.stdout
     trace = "kept/cafe.once.jsonl"
     again = run("replay", trace, "--model", CAFE, cwd=tmp_path)
     assert (again.returncode, again.stdout.splitlines()[0]) == (0, "cafe")

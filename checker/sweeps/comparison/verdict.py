@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.core.storage.files import write_text
@@ -17,7 +18,8 @@ from roamcheck.checker.papers.variants.variant import is_variant_file
 from roamcheck.checker.sweeps.jobs import signature
 from roamcheck.checker.sweeps.plans.hunts.results import tally
 from roamcheck.checker.sweeps.report.changes import description
-from roamcheck.checker.sweeps.report.delivery import summarize_delivery
+from roamcheck.checker.sweeps.report.delivery import summarize_delivery, with_floor
+from roamcheck.checker.sweeps.report.limits import READINGS
 from roamcheck.checker.sweeps.schema import ViolationEntry
 from roamcheck.nodes.notices import Code, Notice
 
@@ -120,7 +122,10 @@ def saved(stages: Stages, checked: Checked, kind: str, shown: Sequence[Violation
 def measures_of(pairs: Pairs, delivery: Stage) -> Iterator[Measure]:
     """Yield the rows of the table that have enough pairs for an interval."""
     failing = [(100 * base, 100 * variant) for base, variant in pairs.outcomes.elements()]
-    yield from paired_means("failing", "runs that fail", "%", sorted(failing))
+    differing = sum(base != variant for base, variant in failing)
+    for measure in paired_means("failing", "runs that fail", "%", sorted(failing)):
+        margin = 100 * with_floor(measure.margin / 100, len(failing), differing)
+        yield replace(measure, margin=margin)
     asked = delivery.plan.asked
     cells = summarize_delivery(delivery.store, asked)["cells"] if delivery.store.files() else []
     of_base = {cell["loss"]: cell for cell in cells if cell["label"] == asked["labels"][BASE]}
@@ -178,7 +183,7 @@ def tested(sweeps: dict[str, Stage], has_break: bool) -> tuple[Evidence, list[No
 def assumptions(stages: Stages) -> Iterator[str]:
     low, high = stages.plans["pairs"].asked["brokers"]
     brokers = counted(range(low, high + 1), "broker")
-    yield f"{stages.readings or 'printed'} readings"
+    yield f"the papers' pseudocode {READINGS.get(stages.readings or '', 'as printed')}"
     yield f"paired runs: {brokers}, {PAIRED_MOVES.replace('-', '–')} moves, races, no loss"
     yield f"delivery: {', '.join(stages.plans['delivery'].asked['sizes'])}, detected loss"
     if stages.unsupported:

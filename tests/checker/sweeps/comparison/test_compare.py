@@ -75,6 +75,8 @@ def test_unused_code_is_the_same_but_fails_strict_mode():
     assert compare("unsent.py").returncode == 0
     assert (record()["verdict"], record()["failures"]["first"]) == ("same", [0, 0])
     assert record()["unreached"]
+    failing, *_ = record()["measures"]
+    assert failing["difference"] == 0 < failing["margin"]  # equal pairs are no certainty
     done = compare("unsent.py", "--resume", "--strict", "--json=-")
     assert (done.returncode, json.loads(done.stdout)) == (3, record())
 

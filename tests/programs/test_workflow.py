@@ -97,13 +97,11 @@ def test_a_check_that_has_its_answer_suggests_no_search(tmp_path, monkeypatch, o
     assert "roamcheck search" not in result.output
 
 
-def test_the_trace_of_the_requested_property_comes_before_that_of_an_exception(
-    tmp_path, monkeypatch
-):
+def test_the_trace_of_the_requested_property_stands_right_above_the_verdict(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     words = [MODEL, "--set=rounds=9", "--set=fault=raises", "--property=atomic", "--compare=0"]
     text = CliRunner().invoke(search_command, [*words, "--strategy=swarm"]).stdout
-    assert text.index("\natomic: ") < text.index("\nno_exception: ")
+    assert text.index("\nno_exception: ") < text.index("\natomic: ") < text.index("\nFAILED")
 
 
 @pytest.mark.parametrize("limit", [[], pytest.param(["--max-states=99"], marks=pytest.mark.slow)])

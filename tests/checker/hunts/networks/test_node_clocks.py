@@ -177,7 +177,8 @@ def test_a_trace_replays_under_other_hash_seeds(tmp_path):
     assert any(f"roamcheck-network-trace/{n}" in path.read_text() for n in (5, 6))
     command = [sys.executable, "-m", "roamcheck", "replay", path, "--model", f"{__file__}:gates"]
     for seed in "12":
-        environment = os.environ | {"PYTHONHASHSEED": seed}
+        # The model is this file, which imports `support`.
+        environment = os.environ | {"PYTHONHASHSEED": seed, "PYTHONPATH": os.pathsep.join(sys.path)}
         done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
         assert "opens_once is violated" in done.stdout, done.stderr
 

@@ -54,6 +54,7 @@ FILES = {
     "grid/1": "b2185363/grid/grid.json",
     "probability/1": "0.3.0/odds/grid.jsonl",
     "costs/1": "87839d24/costs.json",
+    "comparison/1": "6d496dac/comparison/inputs.json",
     "evaluation/1": "0.2.0/evaluation/runs.parquet",
     "database/1": "0.2.0/database/roamcheck-database.json",
     "checkpoint 1": "c5a61bd/checkpoint/checkpoint.json",
@@ -122,7 +123,8 @@ def test_trace_replays_to_its_violation(version, options):
     header, *steps = json_lines(sample(version).read_text(encoding="utf-8"))
     result = roamcheck("replay", sample(version), *options)
     assert result.returncode == 0, result.stderr
-    assert f"{header['property']}, {len(steps)} steps" in result.stdout
+    name = {"rests": "terminates"}.get(header["property"], header["property"])  # as users say it
+    assert f"{name}, {len(steps)} steps" in result.stdout
     assert "every step has been replayed" in " ".join(result.stdout.split())
 
 
@@ -236,3 +238,15 @@ def test_broker_answers_a_recorded_client_as_the_first_broker_did():
     with socket.create_server(("127.0.0.1", 0)) as listener:
         asyncio.run(asyncio.wait_for(converse(listener), timeout=30))
     assert not recorded
+
+
+@pytest.mark.slow
+def test_comparison_is_resumed_to_its_verdict(tmp_path):
+    """The sample leaves out the subfolders, which are ordinary sweeps. So they run again."""
+    folder = copy_folder("comparison/1", tmp_path)
+    stored = json.loads((folder / "compare.json").read_text(encoding="utf-8"))
+    options = "--base=simple-routing", "--seeds=10", "--brokers=2", "--scenarios=none"
+    result = roamcheck("compare", "phoenix", *options, "--out", folder, "--resume", "--json=-")
+    record = json.loads(result.stdout)
+    assert record["verdict"] == stored["verdict"]
+    assert record.keys() >= stored.keys()

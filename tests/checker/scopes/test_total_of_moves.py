@@ -85,7 +85,7 @@ def test_the_verdicts_are_those_of_separate_checks(seed):
 def test_the_total_replaces_at_most_and_the_trace_replays(tmp_path):
     assert check(f"{MODELS}:pokes", nodes=2, moves=2).passes_strict
     result = check(f"{MODELS}:pokes", nodes=2, moves=3)
-    assert "at most 3 moves in all" in str(result)
+    assert any("at most 3 moves in all" in fact for fact in result.ending().facts)
     assert "--moves 3" in " ".join(result.findings[0].check_command())
     result["low"].trace.save(tmp_path / "low.jsonl")
     assert replay(tmp_path / "low.jsonl", str(MODELS)).length == 3

@@ -103,7 +103,8 @@ def plot_measures(result: Comparison) -> Figure:
         ]
         means.set_yticks(places, [wrapped(row.title, 18) for row in rows])
         means.set(xlabel=unit, xlim=(0, 100 if unit == "%" else None), ylim=(len(rows) - 0.5, -0.5))
-        centres, margins = [row.difference for row in rows], [row.margin for row in rows]
+        centres = [row.difference for row in rows]
+        margins = [row.margin for row in rows]
         differences.axvline(0, color="0.6", linewidth=0.6)
         differences.errorbar(centres, places, xerr=margins, fmt="o", color=COLOURS[1], ms=3, lw=1)
         differences.set_xlabel("difference (points)" if unit == "%" else "difference")

@@ -102,7 +102,8 @@ class Experiments:
 
     def passing(self, first_steps: Sequence[int]) -> Iterator[tuple[Trial, Run]]:
         """Yield the forced tests that pass while the budget lasts, from `first_steps` on."""
-        case, replica = self.case, self.replica
+        case = self.case
+        replica = self.replica
         # The times of a widened run may be impossible. And a node that cannot be thawed is restored
         # by running its calls again, which would undo the forced one.
         nodes = case.frozen_nodes(0).values()

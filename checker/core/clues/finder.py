@@ -100,7 +100,9 @@ def causal_clues(case: Investigation, reads: Sequence[Read]) -> Iterator[Clue | 
     writes = [*islice(last_writes(case, reads, number), 2)]
     if writes:
         yield write_clue(case, writes[0])
-        number, node, statements = writes[0].step, writes[0].node, writers(case, writes[0])
+        number = writes[0].step
+        node = writes[0].node
+        statements = writers(case, writes[0])
     elif kind is PropertyKind.EVERY_STATE and case.callers(number):
         node = case.callers(number)[-1]
         statements = case.record(number, node).statements[-1:]

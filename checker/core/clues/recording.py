@@ -222,7 +222,8 @@ class Recorder(LineWatch):
 
     def begin_line(self, frame: FrameType, activation: Activation) -> None:
         file = self.source_of(frame)
-        line, previous = frame.f_lineno, activation.line
+        line = frame.f_lineno
+        previous = activation.line
         activation.line = line
         tree = file.statements.get(line) if file else None
         running = activation.statement
@@ -289,7 +290,8 @@ def conclude(activation: Activation, next_line: int | None) -> None:
     test = activation.statement
     if test is None or not isinstance(test.tree, ast.If | ast.While):
         return
-    first, last = test.tree.body[0].lineno, test.tree.body[-1].end_lineno or 0
+    first = test.tree.body[0].lineno
+    last = test.tree.body[-1].end_lineno or 0
     if first > (test.tree.test.end_lineno or 0):  # in `if x: return`, no line tells
         test.outcome = next_line is not None and first <= next_line <= last
 

@@ -173,7 +173,8 @@ class Replica:
         """Return the run in which a lost message arrives, in the step that has lost it."""
         position = self.positions[message.ended_at or 0]
         states = self.states[: position + 1]
-        layout, names = self.layout, self.layout.names
+        layout = self.layout
+        names = layout.names
         with self.limited():
             values = {
                 name: layout.wrap_node(name, v) for name, v in zip(names, states[-1], strict=True)

@@ -26,6 +26,7 @@ from roamcheck.nodes.violation import Violation
 
 from .cause_wording import cause_sentence
 from .evidence import RunFacts
+from .long_bursts import Threshold
 
 # How many seeds of each `Failure.kind()` a hunt examines, from the lowest. It counts the rest.
 SHRUNK_PER_KIND = 8
@@ -51,6 +52,8 @@ class HuntRun(ABC):
 
     # One for each property that it violates.
     failures: tuple[Failure, ...] = field(default=(), kw_only=True)
+    # Set by `shrink`, if it has shrunk only the length of a long burst.
+    threshold: Threshold | None = field(default=None, kw_only=True)
 
     @property
     @abstractmethod
@@ -101,6 +104,7 @@ class Finding(ABC):
     seed: int | None = None  # None if the run was found in a scope
     discovery: Discovery | None = None
     found_size: int = 0  # in brokers or nodes
+    threshold: Threshold | None = None  # as in its shrunk `HuntRun`; `confirm` passes it on
 
     @property
     def shown_name(self) -> str:
@@ -138,7 +142,8 @@ class Finding(ABC):
 
     def facts(self) -> list[str]:
         """Return its rows of the closing block."""
-        return [Coverage("cause", self.cause_sentence()), Fact("found", self.origin())]
+        burst = [Fact("burst", self.threshold.describe())] if self.threshold else []
+        return [Coverage("cause", self.cause_sentence()), *burst, Fact("found", self.origin())]
 
     def assumptions(self) -> Fact | None:
         """Return what its trace assumes, unless the hunt's heading is true of every run."""
@@ -152,6 +157,8 @@ class Finding(ABC):
     def __repr__(self) -> str:
         title = f"{self.shown_name}: {self.outcome.cells()[0]}"
         lines = [title, f"  cause: {self.cause_sentence()}", f"  {self.origin()}"]
+        if self.threshold:
+            lines.append(f"  {self.threshold.describe()}")
         return "\n".join(wrap_lines([*lines, *self.other_violation_lines()]))
 
     def other_violation_lines(self) -> list[str]:
@@ -165,6 +172,7 @@ class Finding(ABC):
             "seed": self.seed,
             "cause": self.cause.text,
             "cause_key": self.cause.key,
+            **({"burst": self.threshold._asdict()} if self.threshold else {}),
             **self.outcome.to_json(files.trace),
         }
 

@@ -8,7 +8,10 @@ not for each limit, and ends it as soon as more repeats could show nothing new.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import NamedTuple
 
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.support.winding_up import shrinking
 from roamcheck.nodes.limits.growth import Growth
 from roamcheck.nodes.limits.reading import Limit
 
@@ -23,6 +26,8 @@ SEEDS = 3, 8, 11, 13, 16, 18
 PERIOD = 199
 PERIOD_WITHOUT_LIMITS = 1_999
 STEPS_PER_REPEAT = 20  # on average; a burst that takes more is cut short
+ROUND_LIMITS = 1_000, 1_024, 512, 500, 256  # the likeliest values of a limit that was not read
+NAMED_ATTRIBUTES = 2  # in the note on growth, which should fit one row
 FIRST_LOOK = 16  # repeats, before the nodes are first measured
 
 
@@ -88,3 +93,50 @@ def least_repeats(fails: Callable[[int], bool], repeats: int, limits: Iterable[L
         else:
             passing = tried
     return repeats
+
+
+class Threshold(NamedTuple):
+    """Two lengths of one burst, which were both run. JSON has them under these names."""
+
+    fails_with: int
+    passes_with: int | None  # None if shrinking was stopped before a shorter burst had passed
+
+    def describe(self) -> str:
+        text = f"fails with {self.fails_with:,} in a row"
+        return f"{text}, and not with {self.passes_with:,}" if self.passes_with else text
+
+
+def find_threshold(
+    fails: Callable[[int], bool], repeats: int, limits: Iterable[Limit]
+) -> Threshold | None:
+    """Find the length at which a burst begins to fail. It is known to fail with `repeats`.
+
+    The last call of `fails` that returns true has the length `fails_with`. Return None if a short
+    burst fails too, since the usual shrinkers then do better. A stop ends the search early.
+    """
+    short = USUAL_LIMITS[-1]
+    # The answer mostly lies next to a limit, so a few guesses spare the ten tries of a bisection.
+    values = [*long_limits(limits)[::-1], *ROUND_LIMITS]
+    guesses = [value + more for value in values for more in (1, 0, -1, 2)]
+    if repeats < LENGTH:  # the failure has probably ended the burst
+        guesses.insert(0, repeats - 1)
+    guesses.insert(0, short)
+    passing = 0
+    with shrinking():
+        while repeats > max(short, passing + 1):
+            check_interrupt()
+            tried = next((n for n in guesses if passing < n < repeats), (passing + repeats) // 2)
+            if fails(tried):
+                repeats = tried
+            else:
+                passing = tried
+    return Threshold(repeats, passing or None) if repeats > short else None
+
+
+def growth_note(names: Iterable[str], repeats: int = LENGTH) -> str:
+    """Return the line in which a pass names the attributes that were `still_growing`."""
+    shown = sorted(names)
+    if len(shown) > NAMED_ATTRIBUTES:
+        shown[NAMED_ATTRIBUTES - 1 :] = [f"{len(shown) - NAMED_ATTRIBUTES + 1} more"]
+    subject = " and ".join(filter(None, (", ".join(shown[:-1]), shown[-1])))
+    return f"{subject} still grew after {repeats:,} in a row"

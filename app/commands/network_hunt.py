@@ -33,8 +33,9 @@ class GraphOutput(FindingOutput[GraphFinding]):
         for number, finding in enumerate(findings, 1):
             report.prose(f"\ncause {number}: {finding.cause_sentence()}")
             report.prose(f"  {finding.origin()}")
-            links = built_links(finding.result.system, finding.graph)
-            report.prose(f"  links at the start: {links}")
+            if finding.takes_graph:
+                links = built_links(finding.result.system, finding.graph)
+                report.prose(f"  links at the start: {links}")
             for line in finding.other_violation_lines():
                 report.prose(line)
             if (path := self.saved(finding).trace) is not None:
@@ -43,7 +44,7 @@ class GraphOutput(FindingOutput[GraphFinding]):
     def checks_of(self, finding: GraphFinding) -> list[Command]:
         if not finding.is_worth_checking:
             return []
-        subject = "scope" if finding.seed is None else "graph"
+        subject = "scope" if finding.seed is None else "graph" if finding.takes_graph else "network"
         return [Command(shell_command(*finding.check_command()), f"to check its {subject}")]
 
 
@@ -52,10 +53,10 @@ def wider_hunts(question: GraphHunt, system: GraphSystem) -> list[Command]:
         return []
     hunt = system.hunt
     command = ["hunt", str(question.target)]
-    if question.graph is None:
-        command += ["--nodes", f"{hunt.nodes[0]}-{hunt.nodes[-1]}"]
-    else:
+    if question.graph is not None:
         command += ["--graph", str(question.graph)]
+    elif hunt.takes_graph:
+        command += ["--nodes", f"{hunt.nodes[0]}-{hunt.nodes[-1]}"]
     command += hunt_flags(system, system.wider_settings)
     return [Command.of(*command, purpose="to hunt with those bounds")]
 

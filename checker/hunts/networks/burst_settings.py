@@ -134,7 +134,7 @@ def open_bounds(hunt: NetworkHunt, hooks: NetworkHooks) -> Iterator[str]:
     plain = function_of(function)
     is_library = plain is not None and hooks.hides_file(plain.__code__.co_filename)
     stated = {*hunt.params, *getattr(function, "keywords", ())}  # of a `partial`
-    if not is_library:  # the default of a wrapper is the user's own
+    if callable(function) and not is_library:  # the default of a wrapper is the user's own
         stated.update(signature(function).parameters)
     for name in hooks.default_bounds(stated):
         with suppress(ModelError, UsageError):  # a wrapper may not pass it on

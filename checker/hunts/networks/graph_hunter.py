@@ -279,6 +279,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
             cause=cause_of(leading, moves),
             result=result,
             graph=run.graph,
+            takes_graph=hunt.takes_graph,
             moves=len(moves),
             has_bursts=bounds is not None,
             check_options=check_options(hunt, run.graph, leading.property, len(moves)),

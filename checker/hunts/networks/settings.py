@@ -52,6 +52,7 @@ class NetworkHunt:
     factory: NetworkFactory
     nodes: range
     topology: Topology | None = None  # if so, `nodes` is its size
+    takes_graph: bool = True  # if not, `topology` only describes the model's own network
     params: Mapping[str, object] = field(default_factory=dict)  # without the graph
     overrides: Mapping[str, Any] = field(default_factory=dict)  # keywords of the `Network`
     selected: tuple[str, ...] = ()  # the properties that were requested by name
@@ -142,6 +143,8 @@ class NetworkHunt:
 
     def arguments(self, graph: Graph) -> dict[str, object]:
         """The function gets a copy, since it may change or keep its argument."""
+        if not self.takes_graph:
+            return {**self.params}
         return {GRAPH: {name: [*near] for name, near in graph.items()}, **self.params}
 
     def system(self, graph: Graph) -> NetworkSystem:

@@ -99,7 +99,7 @@ def exercise_of(
         *move_claims(running, taken),
         *handler_claims(running, classes, code),
         *history_claims(running),
-        *activity_claims(running, run, hunt.topology),
+        *activity_claims(running, run, hunt.topology if hunt.takes_graph else None),
         *run.waits.items(),
     ]
     is_spent = running.moves_left() < layout.net.concurrent_moves

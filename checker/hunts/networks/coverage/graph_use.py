@@ -53,15 +53,20 @@ def built_graph(network: Network) -> Graph:
     return literal(graph)
 
 
-def built_links(system: System, given: Graph) -> str:
-    """Describe the links that ran. A function may build others than those that it is `given`."""
-    assert isinstance(system, NetworkSystem)
+def visible_graph(system: NetworkSystem) -> Graph:
+    """Return the network's graph, without a library's helper nodes."""
     is_hidden = system.presenter.is_hidden
-    built = {
+    return {
         name: [other for other in near if not is_hidden(other)]
         for name, near in built_graph(system.network).items()
         if not is_hidden(name)
     }
+
+
+def built_links(system: System, given: Graph) -> str:
+    """Describe the links that ran. A function may build others than those that it is `given`."""
+    assert isinstance(system, NetworkSystem)
+    built = visible_graph(system)
     if system.network.links is not None or built == given:
         return link_list(built)
     text = f"{', '.join(built)}, each with all others"
@@ -92,7 +97,8 @@ def param_warnings(hunt: NetworkHunt, samples: Sequence[NetworkSystem]) -> tuple
     """
     warnings = [*dict.fromkeys(each for sample in samples for each in sample.param_warnings)]
     factory = hunt.factory
-    if missing_params(factory.function, hunt.params):  # it has no network without a graph
+    # Only a function that builds a network both with and without a graph can be compared.
+    if not hunt.takes_graph or missing_params(factory.function, hunt.params):
         return tuple(warnings)
     with samples[0].imports():
         for name, argument in arguments_of(factory.name, factory.function, hunt.params).items():
@@ -154,6 +160,8 @@ def graph_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> Iterator[Notice
     if topology is None:
         return
     yield from NetworkHooks.of(largest.network).graph_caveats()
+    if not hunt.takes_graph:
+        return
     if topology.guess is not None:
         yield topology.guess
     if topology.is_fixed:

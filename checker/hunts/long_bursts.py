@@ -13,11 +13,10 @@ from typing import NamedTuple
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.core.support.winding_up import shrinking
 from roamcheck.nodes.limits.growth import Growth
-from roamcheck.nodes.limits.reading import Limit
+from roamcheck.nodes.limits.reading import MAX_LIMIT, MAX_LONG_LIMIT, Limit
 
-from .bursts import MAX_LIMIT, USUAL_LIMITS, longest_burst
+from .bursts import USUAL_LIMITS, longest_burst
 
-MAX_LONG_LIMIT = 1_100  # the largest limit that a long burst passes
 LENGTH = MAX_LONG_LIMIT + 2  # `len(queue) > LIMIT` lets one more in
 # One seed for each pattern. All lie within a hunt of 20 runs, and none makes a usual burst.
 SEEDS = 3, 8, 11, 13, 16, 18
@@ -62,10 +61,11 @@ class Repeats:
         """`grown` shows the nodes to a `Growth`, and returns its answer."""
         self.needed = min(max(map(longest_burst, long_limits(limits)), default=0), LENGTH)
         self.grown = grown
+        self.growth = Growth()
         self.still_growing: Sequence[str] = ()  # the attributes that grew in the last repeats
 
     def __iter__(self) -> Iterator[int]:
-        growth = Growth()
+        growth = self.growth
         # To measure a node walks all of it, so the gaps double. The last gap is short, or else a
         # table that has just filled would count as growing.
         looks = {FIRST_LOOK << doublings for doublings in range(7)} | {LENGTH - 2}
@@ -73,7 +73,8 @@ class Repeats:
             if count in looks and not self.grown(growth) and count >= self.needed:
                 return
             yield count
-        self.still_growing = self.grown(growth)
+        self.grown(growth)
+        self.still_growing = growth.rising
 
 
 def least_repeats(fails: Callable[[int], bool], repeats: int, limits: Iterable[Limit]) -> int:

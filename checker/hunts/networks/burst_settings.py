@@ -16,10 +16,10 @@ from typing import Any, NamedTuple
 from roamcheck.checker.core.hooks import NetworkHooks
 from roamcheck.checker.core.loading.factories import function_of
 from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.hunts import bursts
+from roamcheck.checker.hunts import bursts, long_bursts
 from roamcheck.model.network import ALL, Network, kind_of
 from roamcheck.nodes.errors import ModelError, UsageError
-from roamcheck.nodes.limits.reading import Limit
+from roamcheck.nodes.limits.reading import MAX_LIMIT, Limit
 
 from .scheduler.bursts import Pattern
 from .scheduler.driver import UNLIMITED_MOVES
@@ -78,6 +78,9 @@ class BurstSettings:
         bounds = dict.fromkeys(self.budgets, size + SPARE_MOVES)
         return Burst(Pattern.CROWD, size, bounds | {name: size})
 
+    def long_bounds(self) -> dict[str, int]:
+        return dict.fromkeys(self.budgets, 2 * long_bursts.LENGTH + SPARE_MOVES)
+
     def widest(self) -> dict[str, int]:
         bounds = dict.fromkeys(self.budgets, budget_for(bursts.largest_limit(self.limits)))
         return bounds | {name: crowd_limits(self.limits)[-1] + CROWD_MARGIN for name in self.crowds}
@@ -85,11 +88,17 @@ class BurstSettings:
     def fact(self) -> str:
         sizes = ", ".join(f"{size:,} {name}" for name, size in self.widest().items())
         longest = plural(bursts.longest_burst(bursts.largest_limit(self.limits)), "move")
-        return bursts.burst_fact(self.period, f"up to {sizes or f'{longest} in a row, if allowed'}")
+        bounds = f"up to {sizes or f'{longest} in a row, if allowed'}"
+        if self.repeats:
+            bounds += f"; a few repeat a move up to {long_bursts.LENGTH:,} times while a node grows"
+        return bursts.burst_fact(self.period, bounds)
 
     def to_json(self) -> dict[str, Any]:
         limits = bursts.tried_values(self.limits)
-        return {"period": self.period, "limits": limits, "bounds": self.widest()}
+        usual = {"period": self.period, "limits": limits, "bounds": self.widest()}
+        long = {"period": long_bursts.period(self.limits), "length": long_bursts.LENGTH}
+        long_limits = long_bursts.long_limits(self.limits)
+        return usual | {"long": {**long, "limits": long_limits} if self.repeats else None}
 
 
 def budget_for(limit: int) -> int:
@@ -122,8 +131,8 @@ def has_room(network: Network, limits: Sequence[Limit]) -> bool:
     nodes = network.initial_nodes()[0].values()
     acts = any(hasattr(kind_of(node), "actions") for node in nodes)
     if acts or ALL in (network.crashes, network.disconnects, network.partitions):
-        return bool(values) or network.at_most == ALL  # which does not count these
-    if network.at_most == ALL:
+        return True  # `at_most` does not count these
+    if network.at_most == ALL or network.at_most > MAX_LIMIT:
         return bool(network.may)
     return bool(network.may and values) and network.at_most >= max(values[0], UNLIMITED_MOVES)
 

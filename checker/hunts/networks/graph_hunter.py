@@ -31,14 +31,14 @@ from .counterexamples.confirmation import confirm_run, trace_of_beginning
 from .counterexamples.shrinking import SMALL, Shrinker
 from .counterexamples.timed_shrinking import TimedShrinker
 from .coverage.exercise import exercise_of
-from .execution.launcher import Launcher, why_not_fast
-from .execution.running_network import RunningNetwork
-from .execution.watching import NeedsGuards, audit
+from .execution.launcher import Launcher, audit_nodes, why_not_fast
+from .execution.watching import NeedsGuards
 from .facts import RunReview
 from .findings import GraphFinding, cause_of, check_options, moves_of
+from .long_bursts import LongBurstHunter
 from .long_runs import FEW_NODES_SIZES, LONGEST_RUN_SIZES, MOST_ROUNDS, has_few_nodes, rounds_of
 from .pauses import long_exchange
-from .runs import FastRun
+from .runs import FastRun, Recipe
 from .scheduler.bursts import BurstMaker
 from .scheduler.fast_hunter import FastHunter, driver_for
 from .scheduler.plans import TABLES, UNIFORM, plan_of
@@ -82,6 +82,9 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         # A clock starves no timer.
         self.smallest = range(least + 1 if system.network.latency is None else 0)
         self.gauge = Gauge(system.limits)
+        self.long_bursts = None
+        if system.bursts is not None and system.bursts.repeats:
+            self.long_bursts = LongBurstHunter(self.fast, system.bursts, self.launched)
         self.crowd_notes: dict[str, str] = {}  # see `why_no_crowd`
         self.runs = 0
         self.set_warnings: dict[frozenset[int], list[Notice]] = {}  # by how much code was scanned
@@ -120,7 +123,9 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         if self.is_timed and has_few_nodes(seed):
             sizes = sizes[:FEW_NODES_SIZES]
         with gc_disabled():  # a run keeps nearly all that it allocates, until it ends
-            return self.launched(partial(self.any_run, sizes, seed))
+            recipes = self.long_bursts.recipes(seed) if self.long_bursts else []
+            long = self.launched(partial(self.long_run, recipes)) if recipes else None
+            return long or self.launched(partial(self.any_run, sizes, seed))
 
     def launched(self, work: Callable[[Launcher], T]) -> T:
         """Do it on live nodes, and if that is in doubt, again under the guards."""
@@ -129,6 +134,22 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         except NeedsGuards as doubt:
             launcher = self.fast.launcher.with_guards(str(doubt))
         return work(launcher)
+
+    def long_run(self, recipes: list[Recipe], launcher: Launcher) -> FastRun | None:
+        """Return the first long burst that fails, or else the last one that could be judged."""
+        assert self.long_bursts is not None
+        latest = None
+        growing: dict[str, int] = {}
+        for recipe in recipes:
+            gauge = deepcopy(self.gauge)
+            run = self.long_bursts.run(recipe, launcher, gauge)
+            if run.failures:
+                return run
+            if run.exercise and not (run.is_out_of_steps or run.rest_timed_out):
+                self.gauge = gauge
+                growing |= run.exercise.still_growing
+                latest = replace(run, exercise=replace(run.exercise, still_growing=growing))
+        return latest
 
     def any_run(self, sizes: range, seed: int, launcher: Launcher) -> GraphRun:
         """Make bursts if it is the seed's turn. If they cannot be judged, make a usual run."""
@@ -241,6 +262,10 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
     def shrink(self, run: GraphRun) -> GraphRun:
         if isinstance(run, SearchedRun):
             return shrink_by_searches(self.hunt, run)
+        if run.long_burst is not None and self.long_bursts is not None:
+            run = self.long_bursts.shrink(run)
+            if run.threshold is not None:
+                return run
         kind = Shrinker if run.timing is None else TimedShrinker
         shrunk = kind(self.fast.like(run), run, self.hunt.shrunk_sizes()[0]).result()
         return replace(shrunk, burst_bounds=run.burst_bounds)
@@ -282,13 +307,9 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
             takes_graph=hunt.takes_graph,
             moves=len(moves),
             has_bursts=bounds is not None,
+            threshold=run.threshold,
             check_options=check_options(hunt, run.graph, leading.property, len(moves)),
         )
-
-
-def audit_nodes(running: RunningNetwork) -> None:
-    with running.guarding():
-        audit(running.state[name].node for name in running.layout.nodes)
 
 
 def require_compilable(network: Network, run: FastRun) -> None:

@@ -96,6 +96,25 @@ class GraphStep(NamedTuple):
 REST = GraphStep("rest")  # no step of the model: the run waits until nothing is pending
 
 
+Move = tuple[str, tuple[str, ...], str]  # a `GraphStep` without its choices and its time
+
+
+class Recipe(NamedTuple):
+    """All that decides a long burst, apart from its length."""
+
+    repeated: tuple[Move, ...]  # the moves of one repeat; a peer that they take away then returns
+    setup: tuple[Move, ...] = ()  # before the burst; a peer that they take away returns after it
+    sequel: tuple[Move, ...] = ()  # after the burst
+    is_hurried: bool = False  # whether nothing is delivered between the repeats
+    roams: bool = False  # whether a subscriber returns to another broker
+    lap: int = 0  # the number of the seed's period, which draws the graph and the schedule
+
+
+class LongBurst(NamedTuple):
+    recipe: Recipe
+    length: int
+
+
 class Ending(Enum):
     """Why a run has ended. The JSON of a hunt has the names of the first four."""
 
@@ -158,6 +177,8 @@ class Exercise:
     size: RunSize
     far_limits: Sequence[Limit]  # in all runs of this process so far
     notes: tuple[str, ...] = ()
+    # By attribute, the length of a long burst at whose end it still grew.
+    still_growing: Mapping[str, int] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -198,6 +219,7 @@ class FastRun(HuntRun):
     clock_seed: int = 0  # see `nodes/clock.py`; 0 if the run has read no clock
     refusals: tuple[Refusal, ...] = ()  # as in `DrawnNetwork`
     burst_bounds: Mapping[str, int] | None = None  # if it has bursts, the parameters that it sets
+    long_burst: LongBurst | None = None
     timing: Timing | None = None
     exercise: Exercise | None = None  # only for the run of a seed
     convergence: float | None = None  # in seconds, the least `converges_within` that it meets

@@ -31,6 +31,7 @@ class Exercised:
     handlers: Counter[str] = field(default_factory=Counter)
     largest: RunSize = field(default_factory=RunSize)
     notes: set[str] = field(default_factory=set)
+    still_growing: Counter[str] = field(default_factory=Counter)  # as in `Exercise`
     longest_pause: int = 0  # as in `FastRun`
     young_runs: int = 0  # in which a long pause was truncated; the name is released
 
@@ -42,6 +43,7 @@ class Exercised:
             self.budgets[name] = max(limit, self.budgets.get(name, 0))
         self.largest = RunSize(*map(max, self.largest, exercise.size))
         self.notes.update(exercise.notes)
+        self.still_growing |= Counter(exercise.still_growing)
         self.handlers.update(exercise.handlers)
         self.longest_pause = max(self.longest_pause, pause)
         self.young_runs += pause_was_truncated

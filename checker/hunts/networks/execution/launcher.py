@@ -68,7 +68,7 @@ from roamcheck.nodes.values.set_order import SOME_ORDERS, sample_warning
 from .actions import shape_of
 from .guard_reasons import class_change, why_guarded
 from .running_network import RunningNetwork
-from .watching import CallWatch, NeedsGuards
+from .watching import CallWatch, NeedsGuards, audit
 
 OWN_COPIES = Learned(properties_change_arguments=True)  # so that no run asks for a rebuild
 MAX_NAMESAKES = 64  # so many runs share the cost of a new `ModelCode`
@@ -395,3 +395,8 @@ def code_key(function: Any) -> object:
     if parts := acyclic_parts(function):
         return acyclic, code_key(parts[0])
     return getattr(function, "__code__", type(function))
+
+
+def audit_nodes(running: RunningNetwork) -> None:
+    with running.guarding():
+        audit(running.state[name].node for name in running.layout.nodes)

@@ -174,18 +174,23 @@ class BurstMaker:
             self.driver.rest()
 
     def make(self, kind: Kind) -> bool:
-        running = self.running
         self.driver.await_renewal()
         if self.driver.is_over():
             return False
         for key in self.candidates(kind):
-            is_refused = key[0] == "call" and running.actions.is_refused(key, running.state)
-            if not is_refused and self.driver.move(key):
+            if self.make_key(key):
                 self.favourites.setdefault(kind, key)
-                if UNDONE_BY.get(key[0]) in running.actions.bare:
-                    self.undoing.append((UNDONE_BY[key[0]], key[1], ""))
                 return True
         return False
+
+    def make_key(self, key: Key) -> bool:
+        running = self.running
+        is_refused = key[0] == "call" and running.actions.is_refused(key, running.state)
+        if is_refused or not self.driver.move(key):
+            return False
+        if UNDONE_BY.get(key[0]) in running.actions.bare:
+            self.undoing.append((UNDONE_BY[key[0]], key[1], ""))
+        return True
 
     def candidates(self, kind: Kind) -> list[Key]:
         """Return some moves of a kind, the preferred ones first."""

@@ -1,0 +1,246 @@
+"""Choose, run and shrink the long bursts of a network.
+
+Of all the moves of a model, perhaps only one fills a queue, and only while one peer is away. So a
+*survey* first tries many `Recipe`s with a few repeats each, and keeps those that make different
+attributes grow. The survey depends only on the period in which a seed lies, so every process makes
+the same one. A failing burst is shrunk by running its recipe again with fewer repeats.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import replace
+from itertools import islice, permutations, product
+from random import Random
+from typing import Any, NamedTuple
+
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.support.winding_up import shrinking
+from roamcheck.checker.hunts import long_bursts
+from roamcheck.checker.hunts.long_bursts import LENGTH, SEEDS, STEPS_PER_REPEAT, Repeats
+from roamcheck.nodes.errors import ModelError, UsageError
+from roamcheck.nodes.limits.gauge import Gauge
+from roamcheck.nodes.limits.growth import Growth
+
+from .burst_settings import MAX_BURST_NODES, BurstSettings
+from .coverage.exercise import exercise_of
+from .execution.actions import Key
+from .execution.launcher import Launcher, audit_nodes, why_not_fast
+from .runs import FastRun, LongBurst, Recipe
+from .scheduler.fast_hunter import FastHunter, driver_for
+from .scheduler.long_bursts import LongBurstMaker
+from .scheduler.plans import UNIFORM
+
+PROBE_REPEATS = 2  # before each of a probe's two looks at the nodes
+MAX_PROBES = 32  # of each pattern
+MAX_SEQUEL = 12  # moves after a burst
+MAX_BURSTS = 3 * len(SEEDS)  # in a period; a seed then makes several, until one fails
+CALM = replace(UNIFORM, timers=0)  # without a clock, timers fire only at the end
+
+
+class Probe(NamedTuple):
+    pattern: str
+    recipe: Recipe
+    grown: frozenset[str]
+
+
+class RefusedError(Exception):
+    """The model has no network for a long burst, as when it refuses the wider bounds."""
+
+
+class LongBurstHunter:
+    def __init__(
+        self, fast: FastHunter, settings: BurstSettings, launched: Callable[..., Any]
+    ) -> None:
+        """`launched` is that method of `GraphHunter`."""
+        self.fast = fast
+        self.limits = settings.limits
+        self.bounds = settings.long_bounds()
+        self.hunt = fast.hunt.widened(self.bounds)
+        self.launched = launched
+        self.surveys: dict[int, list[Recipe]] = {}  # only that of the latest period is kept
+
+    def recipes(self, seed: int) -> list[Recipe]:
+        """Return the recipes of a seed's long bursts. Most seeds have none."""
+        turn = long_bursts.turn(seed, self.limits)
+        if turn is None:
+            return []
+        lap = seed // long_bursts.period(self.limits)
+        if lap not in self.surveys:
+            self.surveys = {lap: []}
+            with suppress(RefusedError):
+                self.surveys[lap] = self.launched(lambda launcher: self.survey(lap, launcher))
+        return self.surveys[lap][turn :: len(SEEDS)]
+
+    @contextmanager
+    def maker(self, lap: int, launcher: Launcher) -> Iterator[LongBurstMaker]:
+        """Start the smallest network that has a link. Each period has one graph and schedule."""
+        rng = Random(f"long bursts {lap}")
+        sizes = self.hunt.nodes
+        sizes = sizes[1:2] if sizes[0] == 1 < len(sizes) else sizes[:1]
+        try:
+            graph, network, _ = self.hunt.draw_network(sizes, rng)
+        except (ModelError, UsageError) as error:
+            if self.bounds:  # which the user has not asked for
+                raise RefusedError from error
+            raise
+        if why_not_fast(network) is not None or len(graph) > MAX_BURST_NODES:
+            raise RefusedError
+        running = launcher.start(network, graph, rng)
+        with running.guarding():
+            limits = self.fast.limits(running)
+            if not limits.is_stated:  # the burst may take half of them
+                steps = STEPS_PER_REPEAT * LENGTH * max(2, len(running.layout.nodes))
+                limits = limits._replace(steps=max(limits.steps, steps))
+            yield LongBurstMaker(driver_for(running, CALM, rng, limits))
+
+    # ---- choosing --------------------------------------------------------------------------------
+
+    def survey(self, lap: int, launcher: Launcher) -> list[Recipe]:
+        with self.maker(lap, launcher) as maker:
+            maker.mend()
+            events = maker.places(maker.kinds("event"))
+            inputs = maker.places(maker.inputs)
+            breaks = maker.places(maker.breaks)
+            may_roam = any(len(maker.keys[kind]) > 1 and kind[0] == "call" for kind in maker.mends)
+        probes: list[Probe] = []
+
+        def probe(pattern: str, recipes: Iterable[Recipe]) -> None:
+            for recipe in islice(recipes, MAX_PROBES):
+                check_interrupt()
+                grown, actions = self.growth_under(recipe._replace(lap=lap), launcher)
+                inputs.extend(key for key in actions if key not in inputs)
+                if grown is not None:
+                    probes.append(Probe(pattern, recipe._replace(lap=lap), grown))
+
+        # The list gets longer during the loop, if one action leads a node to offer another.
+        probe("steady", (Recipe((key,)) for key in inputs))
+        # Events differ only in their brokers and topics, and the first have the usual topic.
+        inputs[:] = [key for key in inputs if key not in events[2:]]
+        pairs = [*permutations(inputs, 2)]
+        pairs = [(a, b) for a, b in pairs if a not in events or b not in events]
+        outages = [(gone, key) for key, gone in product(inputs, breaks)]
+        probe("away", (Recipe((key,), (gone,)) for gone, key in outages))
+        if may_roam:
+            away = [each for each in probes if each.pattern == "away"]
+            probes += [Probe("roaming", p.recipe._replace(roams=True), p.grown) for p in away]
+        probe("hurried", (Recipe((key,), is_hurried=True) for key in inputs))
+        for roams in (False, True)[: 1 + may_roam]:
+            probe("cycle", (Recipe((gone,), roams=roams) for gone in breaks))
+        probe("", (Recipe((key,), (first,)) for first, key in pairs))
+        probe("", (Recipe(pair) for pair in pairs))
+        probe("", (Recipe(pair) for pair in outages))
+        chosen = most_telling(probes, events, bool(long_bursts.long_limits(self.limits)))
+        rng = Random(lap)
+        moves = [*inputs[: MAX_SEQUEL // 2], *breaks[: MAX_SEQUEL // 2]]
+        return [each._replace(sequel=sequel_of(each, moves, rng)) for each in chosen]
+
+    def growth_under(
+        self, recipe: Recipe, launcher: Launcher
+    ) -> tuple[frozenset[str] | None, list[Key]]:
+        """Return what a few repeats make grow, and the actions that the nodes then offer.
+
+        The first is None if the move cannot be repeated.
+        """
+        growth = Growth()
+        grown = None
+
+        def counts() -> Iterator[int]:
+            nonlocal grown
+            yield from range(PROBE_REPEATS)
+            growth.observe(maker.own_values())
+            yield from range(PROBE_REPEATS)
+            grown = frozenset(growth.observe(maker.own_values()))
+
+        with self.maker(recipe.lap, launcher) as maker:
+            maker.follow(recipe, counts())
+            return grown, maker.places(kind for kind in maker.inputs if kind[0] == "act")
+
+    # ---- running and shrinking -------------------------------------------------------------------
+
+    def run(
+        self, recipe: Recipe, launcher: Launcher, gauge: Gauge, length: int | None = None
+    ) -> FastRun:
+        """Make a burst of this `length`, or else one that goes on while something grows."""
+        with self.maker(recipe.lap, launcher) as maker:
+            running = maker.running
+            running.report_to(gauge)
+            repeats = Repeats(self.limits, lambda growth: growth.observe(maker.own_values()))
+            maker.follow(recipe, repeats if length is None else range(length))
+            is_cut_short = len(running.steps) >= maker.end
+            growing = repeats.growth.rising if is_cut_short else repeats.still_growing
+            maker.finish(recipe)
+            maker.driver.settle()
+        run = maker.driver.record()
+        exercise = exercise_of(running, run, launcher.latest_code, self.hunt)
+        if run.failures and length is None:
+            audit_nodes(running)
+        return replace(
+            run,
+            exercise=replace(exercise, still_growing=dict.fromkeys(growing, maker.repeats)),
+            burst_bounds=self.bounds,
+            long_burst=LongBurst(recipe._replace(sequel=(*maker.sequel,)), maker.repeats),
+        )
+
+    def shrink(self, run: FastRun) -> FastRun:
+        """Return the shortest burst that fails alike. Without a `threshold`, it is a short one."""
+        failure = run.failures[0]
+        assert run.long_burst is not None
+        recipe, length = run.long_burst
+        best = run
+
+        def fails(repeats: int, recipe: Recipe) -> bool:
+            nonlocal best
+            check_interrupt()
+            tried = self.launched(lambda launcher: self.run(recipe, launcher, Gauge(()), repeats))
+            found = tried.led_by(failure.property).failure
+            if not found or found.kind() != failure.kind():
+                return False
+            if found.is_suspected and not failure.is_suspected:
+                return False
+            best = tried.led_by(failure.property)
+            return True
+
+        last = recipe._replace(sequel=recipe.sequel[-1:])
+        with shrinking():  # a failure ends the sequel, so its last move is the likeliest cause
+            for shorter in (last._replace(sequel=()), last)[: len(recipe.sequel)]:
+                if fails(length, shorter):
+                    recipe = shorter
+                    break
+        threshold = long_bursts.find_threshold(lambda n: fails(n, recipe), length, self.limits)
+        return replace(best, threshold=threshold)
+
+
+def most_telling(probes: Sequence[Probe], events: Sequence[Key], has_limit: bool) -> list[Recipe]:
+    """Return the recipes that deserve a long burst, the simplest first.
+
+    Each attribute gets one in each pattern that makes it grow. A recipe without a pattern is more
+    complex, and counts only if it shows a further attribute. Spare seeds go to other moves with the
+    same effects. If nothing grows, but the code shows a limit, each pattern gets one burst.
+    """
+    steady = {(p.recipe.repeated, p.grown) for p in probes if p.pattern == "steady"}
+    covered: dict[str, set[str]] = {"": set()}  # by pattern; "" has the attributes of all
+    chosen = []
+    spare: dict[Hashable, Recipe | None] = {}
+    for pattern, recipe, grown in probes:
+        if not grown or (recipe.is_hurried and (recipe.repeated, grown) in steady):
+            continue
+        moves = tuple(key for key in (*recipe.setup, *recipe.repeated) if key not in events)
+        if not grown <= covered.setdefault(pattern, set()):
+            chosen.append(recipe)
+            covered[pattern] |= grown
+            covered[""] |= grown
+            spare[pattern, moves, grown] = None
+        elif pattern:
+            spare.setdefault((pattern, moves, grown), recipe)
+    if has_limit and not chosen:
+        return [*{p.pattern: p.recipe for p in probes[::-1] if p.pattern}.values()][::-1]
+    others = [*filter(None, spare.values())]
+    return [*chosen, *others[: max(0, 2 * len(SEEDS) - len(chosen))]][:MAX_BURSTS]
+
+
+def sequel_of(recipe: Recipe, moves: Sequence[Key], rng: Random) -> tuple[Key, ...]:
+    """Return the moves after a burst. Any of them may bring an old message back."""
+    others = [key for key in moves if key not in recipe.repeated]
+    return *rng.sample(others, len(others)), *recipe.repeated

@@ -1,0 +1,150 @@
+"""Make the moves of a long burst: the same few again and again, without races or faults."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from math import inf
+from typing import Any
+
+from roamcheck.checker.hunts.networks.execution.actions import Key, key_serving
+from roamcheck.checker.hunts.networks.runs import Recipe
+from roamcheck.model.compiler.layout import BUDGET, GROUND
+from roamcheck.model.text import stable_str
+from roamcheck.nodes.analysis.origins import is_user_code
+from roamcheck.nodes.limits.gauge import attributes
+from roamcheck.nodes.snapshot import is_snapshot, node_class
+
+from .bursts import PROPOSALS, BurstMaker, Kind
+from .driver import Driver
+from .timed_driver import TimedDriver
+
+NUMBER = re.compile(r"\d+")
+CROSSINGS = 4  # of the network, that a repeat waits on a clock; beacons may always be in flight
+
+
+class LongBurstMaker(BurstMaker):
+    def __init__(self, driver: Driver) -> None:
+        super().__init__(driver, length=0)
+        self.end = driver.max_steps // 2
+        self.is_focused = True
+        self.roams = False  # as in `Recipe`
+        self.repeats = 0  # that have begun
+        self.sequel: list[Key] = []  # the moves of `Recipe.sequel` that were made
+
+    def follow(self, recipe: Recipe, counts: Iterable[int]) -> None:
+        """Make a repeat for each of the `counts`, while the steps and the model's budgets last."""
+        self.roams = recipe.roams
+        is_away = any(map(self.is_break, recipe.setup))
+        is_cycle = any(map(self.is_break, recipe.repeated))
+        self.mend()
+        if not all(map(self.play, recipe.setup)):
+            return
+        for _ in counts:
+            is_last_move = is_away and self.running.state[BUDGET].at_most == 1  # for the return
+            if is_last_move or len(self.running.steps) >= self.end:
+                return
+            if not self.play(recipe.repeated[0], recipe.is_hurried):
+                return
+            self.repeats += 1
+            for key in recipe.repeated[1:]:
+                self.play(key)
+            if is_cycle:
+                self.mend()
+
+    def finish(self, recipe: Recipe) -> None:
+        """Let every peer return, and test whether the network still works."""
+        if recipe.is_hurried:
+            self.drain_in_turn()
+        self.mend()
+        for key in recipe.sequel:
+            if not self.driver.is_over() and self.play(key):
+                self.sequel.append(key)
+                self.mend()
+        self.driver.rest_at_end()
+
+    def is_break(self, key: Key) -> bool:
+        return (key[0], key[2]) in self.breaks
+
+    def play(self, key: Key, is_hurried: bool = False) -> bool:
+        """Make a move, if need be after a rest, and let the network handle it."""
+        if not self.make_like(key):
+            self.calm()
+            if not self.make_like(key):
+                return False
+        if not is_hurried:
+            self.deliver()
+        return True
+
+    def make_like(self, key: Key) -> bool:
+        """Make the move, or else its successor: an action with other numbers, or another break."""
+        self.driver.await_renewal()
+        if self.make_key(key):
+            return True
+        if key[0] == "act":
+            offered = self.offered_actions(key[1][0])
+            alike = (k for k in offered if NUMBER.sub("", k[2]) == NUMBER.sub("", key[2]))
+            return any(map(self.make_key, alike))
+        return self.is_break(key) and self.make((key[0], key[2]))
+
+    def candidates(self, kind: Kind) -> list[Key]:
+        keys = super().candidates(kind)
+        if self.roams and kind in self.mends and kind in self.favourites:
+            keys.append(keys.pop(0))
+            del self.favourites[kind]
+        return keys
+
+    def deliver(self) -> None:
+        """Handle what is pending. On a clock, let no more time pass than that takes."""
+        driver = self.driver
+        running = self.running
+        if not isinstance(driver, TimedDriver):
+            driver.advance(0)
+            return
+        deadline = running.layout.now + CROSSINGS * driver.schedule.crossing_time()
+        while running.pending() and running.layout.now <= deadline:
+            before = running.version
+            driver.events.run_until(inf, inf, driver.position_after(1))
+            if running.version == before:
+                break
+        driver.events.run_until(running.layout.now, inf, driver.max_steps)
+
+    def calm(self) -> None:
+        self.deliver()
+        if self.driver.has_rest_move:
+            self.driver.rest()
+
+    def drain_in_turn(self) -> None:
+        """Empty one channel after another, so that a copy on a detour comes a whole burst late."""
+        running = self.running
+        for slot in [] if running.layout.clock else [*running.pending()]:
+            while not self.driver.is_over() and running.attempt(key_serving(slot)):
+                pass
+
+    def places(self, kinds: Iterable[Kind]) -> list[Key]:
+        """Return the moves of these kinds. Each kind comes once before any comes again."""
+        ranked: dict[Key, int] = {}
+        for kind in kinds:
+            keys = [key for _ in range(PROPOSALS) for key in self.candidates(kind)]
+            if kind[0] == "act":
+                keys = [
+                    k for name in self.driver.proposer.acting for k in self.offered_actions(name)
+                ]
+            ranked |= {key: rank for rank, key in enumerate(dict.fromkeys(keys))}
+        return sorted(ranked, key=ranked.__getitem__)
+
+    def offered_actions(self, name: str) -> list[Key]:
+        return [("act", (name,), stable_str(each)) for each in self.running.offered("act", name)]
+
+    def own_values(self) -> Iterator[tuple[str, Any]]:
+        """Yield the attributes of the user's nodes and the user's environment, for a `Growth`."""
+        state = self.running.state
+        for name in self.driver.names:
+            node = state[name].node
+            kind = node_class(node)
+            if any(map(is_user_code, kind.__mro__)):
+                values = attributes(node.restore() if is_snapshot(node) else node)
+                yield from ((f"{kind.__name__}.{key}", value) for key, value in values.items())
+        net = self.running.layout.net
+        if net.environment is not None and not self.kinds("event"):  # `pubsub` has its own
+            yield "environment", state[GROUND]

@@ -66,7 +66,7 @@ def small_scope(question: GraphHunt, system: GraphSystem, result: Result) -> lis
     from roamcheck.checker.scopes.networks.check import ResultOfGraphScopes
     from roamcheck.checker.scopes.networks.system import load_graph_scopes
 
-    if question.graph is not None or SMALL_SCOPE not in system.hunt.nodes:
+    if system.hunt.topology is not None or SMALL_SCOPE not in system.hunt.nodes:
         return []
     if isinstance(result, ResultOfGraphScopes):  # the hunt has searched small scopes itself
         return []

@@ -61,7 +61,8 @@ class Checker:
         Args:
             scenario: The model, as `load` takes it. A file beside the test comes first.
             **options: Those of `check`, `search` and `hunt`, such as `params` and `max_states`.
-                `engine="search"` samples runs. Loading and checking get `seconds` each.
+                `engine="search"` samples runs. `engine="hunt"` hunts, also on a fixed network.
+                Loading and checking get `seconds` each.
         """
         require_keywords(self._item, "roamcheck(…)", options, KEYWORDS)
         options = marker_options(self._item) | options

@@ -35,6 +35,9 @@ LENIENCIES = (
     Leniency(
         (PYTEST,), f"Sample {HUNTS}", allows={"engine": "search", "audit": 0, "reduce": False}
     ),
+    # These values have chosen the kind of question.
+    Leniency((PYTEST,), HUNTS, allows={"engine": "hunt"}),
+    Leniency(DOORS, "GraphHuntSweep", allows={"max_states": 0}),
     Leniency(DOORS, f"{CHECKS} Enumeration", allows={"engine": "tabled", "fingerprint_bits": 64}),
     Leniency(DOORS, "GraphScopes", allows={"engine": "tabled"}),
     Leniency((PYTHON,), HUNTS, allows={"compare": 0}),

@@ -191,7 +191,9 @@ class HuntedGraphs(Question):
         from roamcheck.checker.graphs.readers.reading import read_topology
 
         topology = None if self.graph is None else read_topology(self.graph)
-        return {"nodes": self.nodes, "topology": topology}
+        is_default = "nodes" not in self.asked.given and self.nodes in (None, HUNTED_SIZES)
+        nodes = HUNTED_SIZES if is_default else self.nodes
+        return {"nodes": nodes, "topology": topology, "has_default_nodes": is_default}
 
 
 @record(frozen=True, kw_only=True)
@@ -206,9 +208,7 @@ class GraphHunt(HuntedGraphs, AnyHunt, OfNetwork):
     def load(self) -> GraphSystem:
         from roamcheck.checker.hunts.networks.system import load_network_hunt
 
-        keywords = self.graph_keywords() | self.run_keywords()
-        is_default = "nodes" not in self.asked.given and self.nodes == HUNTED_SIZES
-        return load_network_hunt(self.target, has_default_nodes=is_default, **keywords)
+        return load_network_hunt(self.target, **self.graph_keywords(), **self.run_keywords())
 
     def search(self, system: Any, **options: Any) -> SeedResult[Any]:
         from roamcheck.checker.hunts.networks.search import GraphSearch

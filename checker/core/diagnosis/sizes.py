@@ -30,10 +30,7 @@ KEYWORDS = {
     "deliver again later": "duplicates",
     "timeout too early": "early_timeouts",
 }
-SAMPLING_ADVICE = (
-    "Random runs get through many ticks sooner: try `roamcheck hunt` if the model takes a `graph`,"
-    " and otherwise `roamcheck search`."
-)
+SAMPLING_ADVICE = "Random runs get through many ticks sooner: try `roamcheck hunt`."
 MIN_FACTOR = 1.5  # a smaller one is not worth naming
 STATES_PER_EVALUATION = 4  # a count also ends if its handler calls cost more than its states
 STATES_PER_TEST = 100  # of that limit, and of the deadline

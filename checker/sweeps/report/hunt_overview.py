@@ -15,6 +15,7 @@ from roamcheck.checker.core.verdicts.unreached import MAX_SHOWN, Unreached
 from roamcheck.checker.core.wording.display import display_heading
 from roamcheck.checker.hunts.cause_wording import cause_sentence
 from roamcheck.checker.hunts.evidence import Peaks, RunSize
+from roamcheck.checker.hunts.long_bursts import Threshold
 from roamcheck.checker.hunts.sizes import drawn_bounds, refused_note
 from roamcheck.checker.papers.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.papers.hunts.cost_wording import cost_sentence
@@ -291,9 +292,13 @@ def cause_extent(cause: Row) -> str:
     seen = plural(cause["shrunk"], "shrunk seed")
     if cause["readings"]:  # any other cause is named after its property
         seen += f", violating {', '.join(cause['properties'])}"
-    nouns = ("node", "broker", "subscriber", "move", "step")
+    nouns = ["node", "broker", "subscriber", "move", "step"]
+    if cause.get("own_network"):  # shrinking keeps all its nodes
+        nouns.remove("node")
     size = ", ".join(plural(cause[f"{noun}s"], noun) for noun in nouns if f"{noun}s" in cause)
     text = f"{seen}. Seed {cause['seed']} shrinks to {size}."
+    if cause["burst"]:
+        text += f" Its burst {Threshold(**cause['burst']).describe()}."
     if "network" in cause and cause["why"]:
         text += f" {cause['property']}: {cause['why']}."
     if evidence := BASE_EVIDENCE.get(cause["base_outcome"]):
@@ -315,9 +320,14 @@ def functions_sentence(cause: Row) -> str:
 
 
 def cause_command(cause: Row) -> str:
-    """Return the command that shows a cause's example, whose files must have been saved."""
+    """Return the command that shows a cause's example, whose files must have been saved.
+
+    A suspected cause in a model's own network has nothing to show, so its command is empty.
+    """
     if cause["trace"]:
         return replay_command(cause)
+    if cause.get("own_network"):
+        return ""
     if "network" in cause:
         if IS_WINDOWS:  # before 7.3, PowerShell drops the double quotes within an argument
             return shell_command("--set", f"graph={cause['graph']!r}")

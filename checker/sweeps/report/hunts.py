@@ -24,7 +24,7 @@ from roamcheck.checker.papers.hunts.costs import summarize_costs
 from roamcheck.checker.papers.hunts.pairs import Pair
 from roamcheck.checker.papers.presenter.scenario import describe_scenario
 from roamcheck.checker.sweeps.plans.hunts.bases import base_number
-from roamcheck.checker.sweeps.plans.hunts.results import tally
+from roamcheck.checker.sweeps.plans.hunts.results import stored_threshold, tally
 from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.checker.sweeps.stores.store import HUNT, Store
 from roamcheck.model.papers.scenario.parser import parse_scenario
@@ -72,6 +72,7 @@ def summarize_hunt(
         hunt["variant"] = None if "network" in entry else recorded_variant_file(own)
         if "network" in entry:
             hunt["network"] = entry["network"]
+            hunt["own_network"] = entry.get("own_network", False)
         if not is_brief and (entry["mutant"] or entry["protocol"] != entry["base"]):
             for done, finding in enumerate(own):
                 if finding["base_outcome"] is None:  # 0.5.0 did not store it
@@ -205,6 +206,7 @@ def cause_row(findings: Sequence[JobRow]) -> Row:
         "conjunct": violation["conjunct"] if violation else example["failed_conjunct"],
         **example_network(example),
         "moves": example["moves"],
+        "burst": stored_threshold(example),
         "steps": violation["length"] if violation else example["steps"],
         "scenario": example["scenario"],
         "scenario_text": example["scenario_text"],

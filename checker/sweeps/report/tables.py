@@ -89,7 +89,7 @@ BRIEF_HUNT_LAYOUT = Layout(
         *("brokers", "subscribers", "moves", "steps", "shrunk_seed", "scenario", "scenario_text"),
         *("cause_key", "cause_text", "cause_readings", "traces", "pair"),
         *("cause_functions", "base_outcome", "blame", "nodes", "graph", "links", "place"),
-        *("convergence", "result"),
+        *("convergence", "result", "fails_with", "passes_with"),
     ),
     {
         "work": Tally(

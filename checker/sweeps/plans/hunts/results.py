@@ -32,7 +32,7 @@ COLUMNS = (
     *("cause_key", "cause_text", "cause_readings", "traces", "verdicts"),
     *("cause_functions", "base_outcome", "blame", "nodes", "graph", "unjudged", "convergence"),
     *("supported", "refuted", "warning_codes", "warning_subjects", "gate_facts"),
-    *("longest_queue", "highest_version", "filters", "events"),
+    *("longest_queue", "highest_version", "filters", "events", "fails_with", "passes_with"),
 )
 # Each block of so many seeds offers one more failure of each kind for shrinking, which costs about
 # as much as fifty seeds.
@@ -256,6 +256,13 @@ def tally_tables(tables: Iterable[pa.Table]) -> Tally:
     for table in tables:
         part.add_rows(table)
     return part
+
+
+def stored_threshold(row: JobRow) -> Row | None:
+    """Return a finding's `Threshold` as JSON, or None if the finding needs no long burst."""
+    if row.get("fails_with") is None:
+        return None
+    return {"fails_with": row["fails_with"], "passes_with": row["passes_with"]}
 
 
 def finding_files(row: JobRow) -> dict[str, str]:

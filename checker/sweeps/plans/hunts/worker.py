@@ -150,6 +150,7 @@ class SeedWorker(SeedRunner, Generic[R, F]):
         model = names.get("protocol") or names["network"]
         # No file is ever overwritten, so leave the usual name to the trace that `--resume` makes.
         suffix = ".early" if unfinished_shrinkings() > unfinished else ""
+        threshold = finding.threshold
         return {
             **row,
             **kind_columns(run),
@@ -158,6 +159,8 @@ class SeedWorker(SeedRunner, Generic[R, F]):
             "cause_key": finding.cause.key,
             "cause_text": finding.cause.text,
             "cause_readings": [f"{k}={v}" for k, v in finding.cause.readings],
+            "fails_with": threshold.fails_with if threshold else None,
+            "passes_with": threshold.passes_with if threshold else None,
             **self.details(number, finding),
         }
 

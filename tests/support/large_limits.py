@@ -43,7 +43,7 @@ class Packer(Source):
     """The limit is in a library's format."""
 
     def receive(self, sender, message):
-        self.emit(struct.pack("!B", (self.sent + 1) % (2**8 if self.fixed else 2**30)))
+        self.emit(struct.pack("!Q" if self.fixed else "!B", self.sent + 1))
 
 
 def one_byte(fixed=False):
@@ -70,12 +70,12 @@ class Outbox(Source):
     def returned(self, other, message):
         self.waiting.append(message)
         if self.is_up:
-            self.link_up(other)
+            self.opened(other, None)
 
     def link_down(self, other):
         self.is_up = False
 
-    def link_up(self, other):
+    def opened(self, other, instead_of):
         self.is_up = True
         while self.waiting:
             self.send("b", self.waiting.popleft())
@@ -84,8 +84,10 @@ class Outbox(Source):
 OUTAGE = LinkDown("a", "b"), LinkUp("a", "b")
 
 
-def absent_peer(fixed=False, **keywords):
-    return pair(Outbox(fixed), may=["red", "green", "blue", "data", "off", *OUTAGE], **keywords)
+def absent_peer(fixed=False, latency=None):
+    return pair(
+        Outbox(fixed), may=["red", "green", "blue", "data", "off", *OUTAGE], latency=latency
+    )
 
 
 def timed_absent_peer(fixed=False):
@@ -135,8 +137,8 @@ class NewestOnly(Sink):
             self.got += 1
 
 
-def wrap(fixed=False, **keywords):
-    return pair(Numbering(fixed), NewestOnly(fixed), **keywords)
+def wrap(fixed=False):
+    return pair(Numbering(fixed), NewestOnly(fixed))
 
 
 class Beaconing(Numbering):
@@ -159,7 +161,7 @@ class Pool(Node):
         self.fixed = fixed
         self.free = handles
 
-    def link_up(self, other):
+    def opened(self, other, instead_of):
         self.free -= 1
 
     def link_down(self, other):
@@ -220,8 +222,12 @@ def old_message(fixed=False):
     return pair(Replayer(fixed), Deduplicator(fixed), may=["data", "replay"])
 
 
+def late_duplicate(fixed=False):
+    return pair(Replayer(fixed), Deduplicator(fixed), order="any", duplicates=1)
+
+
 class Recorder(Node):
-    """Its buffer grows only after "record", and a mark only between "open" and "close"."""
+    """Its buffer grows only after the input "record"."""
 
     def __init__(self, fixed):
         self.fixed = fixed
@@ -241,6 +247,8 @@ class Recorder(Node):
 
 
 class Opener(Recorder):
+    """Neither of its actions can be repeated without the other."""
+
     is_open = False
 
     def actions(self):

@@ -104,6 +104,7 @@ class LongBurstHunter:
             inputs = maker.places(maker.inputs)
             breaks = maker.places(maker.breaks)
             may_roam = any(len(maker.keys[kind]) > 1 and kind[0] == "call" for kind in maker.mends)
+            layout = maker.running.layout
         probes: list[Probe] = []
 
         def probe(pattern: str, recipes: Iterable[Recipe]) -> None:
@@ -116,6 +117,8 @@ class LongBurstHunter:
 
         # The list gets longer during the loop, if one action leads a node to offer another.
         probe("steady", (Recipe((key,)) for key in inputs))
+        if not layout.policy.is_fifo and layout.clock is None:
+            probes += [Probe("late", p.recipe._replace(delays_first=True), p.grown) for p in probes]
         # Events differ only in their brokers and topics, and the first have the usual topic.
         inputs[:] = [key for key in inputs if key not in events[2:]]
         pairs = [*permutations(inputs, 2)]

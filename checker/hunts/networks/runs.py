@@ -106,6 +106,7 @@ class Recipe(NamedTuple):
     setup: tuple[Move, ...] = ()  # before the burst; a peer that they take away returns after it
     sequel: tuple[Move, ...] = ()  # after the burst
     is_hurried: bool = False  # whether nothing is delivered between the repeats
+    delays_first: bool = False  # whether the first message, or its duplicate, arrives last
     roams: bool = False  # whether a subscriber returns to another broker
     lap: int = 0  # the number of the seed's period, which draws the graph and the schedule
 

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 from math import inf
 from typing import Any
 
+from roamcheck.checker.core.live.sparse_slots import is_channel
 from roamcheck.checker.hunts.networks.execution.actions import Key, key_serving
 from roamcheck.checker.hunts.networks.runs import Recipe
 from roamcheck.model.compiler.layout import BUDGET, GROUND
@@ -18,6 +19,7 @@ from roamcheck.nodes.snapshot import is_snapshot, node_class
 from .bursts import PROPOSALS, BurstMaker, Kind
 from .driver import Driver
 from .timed_driver import TimedDriver
+from .untimed_driver import UntimedDriver
 
 NUMBER = re.compile(r"\d+")
 CROSSINGS = 4  # of the network, that a repeat waits on a clock; beacons may always be in flight
@@ -29,6 +31,7 @@ class LongBurstMaker(BurstMaker):
         self.end = driver.max_steps // 2
         self.is_focused = True
         self.roams = False  # as in `Recipe`
+        self.delayed: tuple[Any, Any] | None = None  # a channel, and the message that stays in it
         self.repeats = 0  # that have begun
         self.sequel: list[Key] = []  # the moves of `Recipe.sequel` that were made
 
@@ -44,8 +47,11 @@ class LongBurstMaker(BurstMaker):
             is_last_move = is_away and self.running.state[BUDGET].at_most == 1  # for the return
             if is_last_move or len(self.running.steps) >= self.end:
                 return
-            if not self.play(recipe.repeated[0], recipe.is_hurried):
+            delays = recipe.delays_first and not self.repeats
+            if not self.play(recipe.repeated[0], recipe.is_hurried or delays):
                 return
+            if delays:
+                self.delay_message()
             self.repeats += 1
             for key in recipe.repeated[1:]:
                 self.play(key)
@@ -54,6 +60,7 @@ class LongBurstMaker(BurstMaker):
 
     def finish(self, recipe: Recipe) -> None:
         """Let every peer return, and test whether the network still works."""
+        self.delayed = None
         if recipe.is_hurried:
             self.drain_in_turn()
         self.mend()
@@ -98,9 +105,10 @@ class LongBurstMaker(BurstMaker):
         """Handle what is pending. On a clock, let no more time pass than that takes."""
         driver = self.driver
         running = self.running
-        if not isinstance(driver, TimedDriver):
-            driver.advance(0)
+        if isinstance(driver, UntimedDriver):
+            self.overtake(driver)
             return
+        assert isinstance(driver, TimedDriver)
         deadline = running.layout.now + CROSSINGS * driver.schedule.crossing_time()
         while running.pending() and running.layout.now <= deadline:
             before = running.version
@@ -108,6 +116,27 @@ class LongBurstMaker(BurstMaker):
             if running.version == before:
                 break
         driver.events.run_until(running.layout.now, inf, driver.max_steps)
+
+    def delay_message(self) -> None:
+        """Choose a message to stay in its channel. If the model allows, deliver a duplicate now."""
+        running = self.running
+        for channel in [*filter(is_channel, running.pending())][:1]:
+            self.delayed = channel, running.state[channel][0]
+            running.attempt(("repeat", channel, ""), (0,))
+        self.deliver()
+
+    def overtake(self, driver: UntimedDriver) -> None:
+        """Handle all that is pending, apart from the `delayed` message."""
+        if self.delayed is None:
+            driver.advance(0)
+            return
+        running = self.running
+        channel, message = self.delayed
+        while not driver.is_over():
+            driver.advance(0, held=[channel])
+            others = [k for k, each in enumerate(running.state[channel]) if each != message]
+            if not others or not running.attempt(key_serving(channel), (others[0],)):
+                return
 
     def calm(self) -> None:
         self.deliver()

@@ -16,6 +16,7 @@ from roamcheck.checker.core.storage.files import write_text
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.hunts.evidence import Evidence, Peaks, RunFacts, RunSize
 from roamcheck.checker.hunts.interface import SHRUNK_PER_KIND
+from roamcheck.checker.hunts.long_bursts import growth_note
 from roamcheck.checker.hunts.networks.runs import Shortfall
 from roamcheck.checker.hunts.networks.search import Convergence
 from roamcheck.checker.sweeps.schema import JOBS, JobRow, Row, stored_warnings
@@ -32,7 +33,8 @@ COLUMNS = (
     *("cause_key", "cause_text", "cause_readings", "traces", "verdicts"),
     *("cause_functions", "base_outcome", "blame", "nodes", "graph", "unjudged", "convergence"),
     *("supported", "refuted", "warning_codes", "warning_subjects", "gate_facts"),
-    *("longest_queue", "highest_version", "filters", "events", "fails_with", "passes_with"),
+    *("longest_queue", "highest_version", "filters", "events"),
+    *("fails_with", "passes_with", "still_growing"),
 )
 # Each block of so many seeds offers one more failure of each kind for shrinking, which costs about
 # as much as fifty seeds.
@@ -75,6 +77,8 @@ class Tally:
     # Of the seeds without an error, by configuration.
     evidence: dict[int, Evidence] = field(default_factory=partial(defaultdict, Evidence))
     notes: set[tuple[int, str]] = field(default_factory=set)  # each with its configuration
+    # By configuration and attribute, the most repeats after which the attribute still grew.
+    still_growing: Counter[tuple[int, str]] = field(default_factory=Counter)
     has_old_rows: bool = False  # whether some seed has no facts that this release can read
     findings: list[JobRow] = field(default_factory=list)
 
@@ -114,10 +118,18 @@ class Tally:
             "judged_runs": evidence.judged_runs(entry["properties"]),
             "exercised": peaks and peaks._asdict(),
             "unreached": [*map(asdict, lines)],
+            "still_growing": sorted(self.growing_in(number)),
         }
 
+    def growing_in(self, number: int) -> dict[str, int]:
+        return {name: n for (owner, name), n in self.still_growing.items() if owner == number}
+
     def notes_on(self, number: int) -> list[str]:
-        return sorted(text for owner, text in self.notes if owner == number)
+        notes = sorted(text for owner, text in self.notes if owner == number)
+        has_failed = any(kind.number == number for kind in self.failures)
+        if (growing := self.growing_in(number)) and not has_failed:  # it only qualifies a pass
+            notes.append(growth_note(growing, min(growing.values())))
+        return notes
 
     def add_rows(self, table: pa.Table) -> None:
         for name in {*COLUMNS} - {*table.column_names}:  # in the rows of an older release
@@ -160,6 +172,9 @@ class Tally:
         for group in groups.aggregate([("events", "max"), ("moves", "max")]).to_pylist():
             size = RunSize(group["events_max"], group["moves_max"])
             self.evidence[group["number"]].add_size(size)
+        for row in seeds.select(["number", "still_growing"]).drop_null().to_pylist():
+            growing = {(row["number"], name): n for name, n in row["still_growing"]}
+            self.still_growing |= Counter(growing)
         timed = seeds.filter(seeds["convergence"].is_valid())
         for row in timed.select(["number", "convergence", "seed", "nodes"]).to_pylist():
             time = Convergence(seconds=row["convergence"], seed=row["seed"], nodes=row["nodes"])
@@ -216,6 +231,7 @@ class Tally:
         self.has_violation |= other.has_violation
         self.has_old_rows |= other.has_old_rows
         self.notes |= other.notes
+        self.still_growing |= other.still_growing
         self.findings += other.findings
         for number, evidence in other.evidence.items():
             self.evidence[number].merge(evidence)

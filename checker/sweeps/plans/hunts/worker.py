@@ -16,6 +16,7 @@ from roamcheck.checker.core.support.winding_up import unfinished_shrinkings
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.hunts.evidence import Evidence, RunFacts, identity
 from roamcheck.checker.hunts.interface import F, Failure, HuntRun, R, SeedHunter
+from roamcheck.checker.hunts.long_bursts import LENGTH
 from roamcheck.checker.papers.hunts.findings import ScenarioHunter, SeedFinding
 from roamcheck.checker.papers.hunts.hunt import Hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
@@ -207,6 +208,8 @@ class HuntWorker(SeedWorker[BrokerRun, SeedFinding]):
         row = seed_columns(run) | size_columns(run) | fact_columns(seed, facts, judge.warnings())
         assert run.peaks is not None
         row |= cast(JobRow, run.peaks._asdict())
+        if run.long_burst is not None:
+            row["still_growing"] = dict.fromkeys(run.long_burst.growing, LENGTH)
         if blame is not None:  # only its finding can show that a failure is a regression
             row["exit_code"] = int(ExitCode.UNDECIDED)
         return {

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from roamcheck.app.next_steps import again, given_words
 from roamcheck.checker.core.results.result import Result
@@ -12,8 +13,12 @@ from roamcheck.checker.core.support.facts import Fact, as_fact
 from roamcheck.checker.core.support.options import as_sizes
 from roamcheck.checker.core.support.output import output_hidden
 from roamcheck.checker.core.verdicts.ending import Command, Ending
-from roamcheck.checker.questions.checks import Check, Deviations, GraphScopes
+from roamcheck.checker.core.verdicts.unreached import PassableLimit
+from roamcheck.checker.questions.checks import Check, Deviations, GraphScopes, Scopes
 from roamcheck.nodes.errors import ModelError, UsageError
+
+if TYPE_CHECKING:
+    from roamcheck.checker.questions.samples import AnyHunt
 
 
 def model_flags(question: Check | Deviations | GraphScopes, result: Result) -> list[str]:
@@ -42,6 +47,28 @@ def further_checks(question: Check | Deviations, result: Result) -> Iterator[Com
     elif not stats.complete and stats.states and result.system.trace_files.required_target:
         words = ["search", str(question.target), *model_flags(question, result)]
         yield Command.of(*words, purpose="to go deeper, sample runs instead")
+
+
+def with_bursts(
+    ending: Ending, question: Check | Deviations | GraphScopes | Scopes | AnyHunt, result: Result
+) -> Ending:
+    """After a pass that names a limit, first advise the hunt that goes past that limit."""
+    if not result.ok or not any(isinstance(each, PassableLimit) for each in result.unreached):
+        return ending
+    from roamcheck.checker.questions.samples import AnyHunt, GraphHunt
+
+    from .limit_advice import network_hunt, variant_hunt
+
+    is_hunt = isinstance(question, AnyHunt)
+    command = None
+    if variant := result.system.trace_files.required_protocol:
+        command = variant_hunt(variant, result, is_hunt)
+    elif isinstance(question, GraphHunt):
+        command = network_hunt(question, result, is_hunt)
+    elif isinstance(question, Check | Deviations | GraphScopes):
+        hunt = GraphHunt(target=question.target, params=question.params, losses=question.losses)
+        command = network_hunt(hunt, result, is_hunt)
+    return ending._replace(commands=[command, *ending.commands]) if command else ending
 
 
 def with_ideal_world(ending: Ending, ideal: Result) -> Ending:

@@ -26,7 +26,7 @@ from roamcheck.checker.questions.question import BOTH_WORLDS
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import UsageError
 
-from .advice import further_checks, model_flags, with_ideal_world, with_races
+from .advice import further_checks, model_flags, with_bursts, with_ideal_world, with_races
 
 
 @click.command(
@@ -167,7 +167,7 @@ def check_target(reporter: Reporter, question: Check | Deviations) -> ExitCode:
         ending = reporter.ending(result, paths[0], steps, others=results[1:])
         if result.exit_code is ExitCode.VIOLATED and commands[0]:  # its trace may mislead
             ending = ending.adding(Fact("advice", f"{commands[0].purpose}: `{commands[0].line}`"))
-        ending = with_races(ending, question, result)
+        ending = with_bursts(with_races(ending, question, result), question, result)
         reporter.conclude(with_ideal_world(ending, results[1]) if is_both else ending)
         # Advice is for a person; in a log it is noise.
         if report.is_terminal() and is_violated_by_loss(result):

@@ -15,7 +15,7 @@ from roamcheck.checker.questions.question import BOTH_WORLDS
 from roamcheck.checker.scopes.verdict import AnyScope
 from roamcheck.model.worlds import WORLDS
 
-from .advice import with_ideal_world, with_races
+from .advice import with_bursts, with_ideal_world, with_races
 from .hunt_output import FindingOutput
 
 
@@ -47,6 +47,7 @@ def check_sizes(reporter: Reporter, question: Scopes | GraphScopes) -> ExitCode:
             ending = own_ending
             if ending and isinstance(question, GraphScopes):
                 ending = with_races(ending, question, result)
+            ending = ending and with_bursts(ending, question, result)
         elif ending:
             ending = with_ideal_world(ending, result)
         if result.stats.interrupted:

@@ -237,8 +237,13 @@ class Evidence:
         if self.missed_lines != other.missed_lines:
             self.missed_lines = missed_by_both(self.missed_lines, other.missed_lines)
         self.unused = [each for each in self.unused if each in other.unused]
-        still_far = {limit.place for limit in other.far_limits}
-        self.far_limits = [limit for limit in self.far_limits if limit.place in still_far]
+        still_far = {limit.place: limit for limit in other.far_limits}
+        # Of two records of one limit, the greater has attributes, if any run has measured those.
+        self.far_limits = [
+            max(limit, still_far[limit.place])
+            for limit in self.far_limits
+            if limit.place in still_far
+        ]
 
     def add_peaks(self, peaks: Peaks | None) -> None:
         if peaks is not None:
@@ -255,7 +260,11 @@ class Evidence:
         """
         doubt = ", or went unjudged" if inherited else ""
         lines = (each.entry(doubt) for each in self.missed_lines)
-        return () if has_failed else (*map(far_limit, self.far_limits), *lines)
+        # If it is unknown what a constant bounds, a run with more moves or events has passed it.
+        peaks = () if self.peaks is None else (self.peaks.events, self.peaks.moves)
+        longest = max((*(self.size or RunSize()), *peaks))
+        limits = (each for each in self.far_limits if each.attributes or each.value > longest)
+        return () if has_failed else (*map(far_limit, limits), *lines)
 
     def add_unfinished(self, seed: int, run: Unfinished) -> None:
         if self.smallest is None or (run.rank, seed) < (self.smallest[1].rank, self.smallest[0]):

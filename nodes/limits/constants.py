@@ -11,6 +11,7 @@ import operator
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from enum import Enum
 from functools import partial
 from itertools import product
 from types import FunctionType, SimpleNamespace
@@ -23,10 +24,11 @@ from roamcheck.nodes.guards.reachability import defaults
 from roamcheck.nodes.guards.watches import read_cell
 from roamcheck.nodes.inspection import is_a, stored_attribute, tuple_fields
 
-from .screening import is_users, scan_of
+from .screening import is_users, scan_of, whole_number
 
 SETUP = ("__init__", "__post_init__", "start")
 COPIES = ("replace", "_replace", "evolve")  # their keywords assign to a frozen node
+PROPERTIES = ("property", "cached_property")
 MAX_VALUES = 8  # of one expression
 MAX_BITS = 64
 OPERATORS: dict[type, Any] = {
@@ -75,10 +77,27 @@ class Constants:
             if not is_user_code(base):  # bundled handlers assign these, and are not read
                 self.changing.update(vars(base).get("__dataclass_fields__", ()))
         self.known: dict[ast.AST, list[Any]] = {}
+        self.returns: dict[str, list[Expression]] = defaultdict(list)  # by the function's name
+        self.properties: set[str] = set()
+        # The names of the dataclass fields that each default factory fills, by its code's address.
+        self.filled = {
+            id(getattr(field.default_factory, "__code__", None)): name
+            for kind in self.objects
+            if is_a(kind, type)
+            for name, field in stored_attribute(kind, "__dataclass_fields__", {}).items()
+        }
         for function in self.functions:
             self.index(function)
 
     def index(self, function: Function) -> None:
+        statements = (tree for statement in function.body for tree in ast.walk(statement))
+        results = [tree.value or tree for tree in statements if isinstance(tree, ast.Return)]
+        returned = [Expression(tree, function) for tree in results]
+        self.returns[function.code.co_name] += returned
+        if field := self.filled.get(id(function.code)):
+            self.attributes[field] += returned
+        if any(last_name(d) in PROPERTIES for d in getattr(function.tree, "decorator_list", ())):
+            self.properties.add(function.code.co_name)
         for tree in ast.walk(function.tree):
             if isinstance(tree, ast.Call):
                 self.calls[last_name(tree.func)].append((tree, function))
@@ -95,8 +114,15 @@ class Constants:
 
     def numbers(self, tree: ast.AST, function: Function) -> list[int]:
         """Return the integers that an expression may be, or none if it is not constant."""
-        values = self.values(tree, function)
-        return sorted({value for value in values if type(value) is int})[:MAX_VALUES]
+        numbers = map(whole_number, self.values(tree, function))
+        return sorted({number for number in numbers if number is not None})[:MAX_VALUES]
+
+    def results(self, tree: ast.AST) -> Sequence[Expression]:
+        """Return what the user's function or property returns, if `tree` calls or reads one."""
+        if isinstance(tree, ast.Call):
+            return self.returns.get(last_name(tree.func), ())
+        is_property = isinstance(tree, ast.Attribute) and tree.attr in self.properties
+        return self.returns[last_name(tree)] if is_property else ()
 
     def values(self, tree: ast.AST, function: Function) -> list[Any]:
         if tree not in self.known:
@@ -125,8 +151,10 @@ class Constants:
                 return self.any_of(self.sources(name, function))
             case ast.Name(name) if name in function.namespace:
                 return [function.namespace[name]]
-            case ast.Attribute(owner, name):
+            case ast.Attribute(owner, name) if name not in self.properties:
                 if holders := self.values(owner, function):
+                    if name == "value" and is_a(holders[0], Enum):
+                        name = "_value_"
                     return fields(holders, name) or self.initial(name)
                 return [] if name in self.changing else self.initial(name)
             case ast.Subscript(owner, ast.Constant(key)):
@@ -134,7 +162,21 @@ class Constants:
             case ast.Call(ast.Attribute(owner, "get"), [ast.Constant(key), *rest]):
                 default = self.values(rest[0], function) if rest else []
                 return self.items(owner, function, key, default)
-        return []
+            case ast.Dict(keys, values) if keys:
+                entries = zip(keys, (self.values(each, function) for each in values), strict=True)
+                return [{k.value: v[0] for k, v in entries if isinstance(k, ast.Constant) and v}]
+            case ast.Call(ast.Name("getattr"), [_, ast.Constant(str(name)), default]):
+                return (
+                    []
+                    if name in self.changing
+                    else self.initial(name) or self.values(default, function)
+                )
+            case ast.Call(callee, [argument]) if last_name(callee) in ("int", "Struct"):
+                return self.values(argument, function)  # a `Struct` stands for its format
+            case ast.Call(ast.Name("min" | "max" as name), [first, second]):
+                pairs = product(self.numbers(first, function), self.numbers(second, function))
+                return [min(pair) if name == "min" else max(pair) for pair in pairs]
+        return self.any_of(self.results(tree))
 
     def items(
         self, owner: ast.AST, function: Function, key: object, default: list[Any]
@@ -214,7 +256,12 @@ def assignments(tree: ast.AST, function: Function) -> Iterator[tuple[ast.AST, as
         case ast.AugAssign(target, op, value):
             yield from unpacked(target, ast.BinOp(target, op, value))
         case ast.For(target, value) | ast.comprehension(target, value):
-            yield from unpacked(target, ast.Starred(value))
+            match target, value:
+                case ast.Tuple([index, item]), ast.Call(ast.Name("enumerate"), [items, *_]):
+                    yield index, ast.Call(ast.Name("len"), [items], [])
+                    yield from unpacked(item, ast.Starred(items))
+                case _:
+                    yield from unpacked(target, ast.Starred(value))
         case ast.Call(callee):
             kind = function.namespace.get(last_name(callee))
             names = stored_attribute(kind, "__match_args__", ())

@@ -1,16 +1,18 @@
 """Hold the limits of some code against the states that its nodes reach.
 
 To trace each comparison would slow every step. So a limit is held against the attributes that its
-expression reads. In doubt it counts as near, since the note that it is far must be true.
+expression reads. In doubt it counts as near, since the note that it is far must be true. A
+large limit whose attributes are unknown is named too, but only as a doubt.
 """
 
 from __future__ import annotations
 
 from collections import Counter, deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from math import inf
 from typing import Any
 
+from roamcheck.nodes.analysis.origins import is_user_code, short_path
 from roamcheck.nodes.inspection import (
     contents_of,
     is_a,
@@ -18,8 +20,10 @@ from roamcheck.nodes.inspection import (
     stored_attribute,
     tuple_fields,
 )
+from roamcheck.nodes.recording import Recorder, WatchedFunction
 
 from .reading import Limit
+from .screening import LARGE
 
 CONTAINERS = (list, tuple, set, frozenset, dict, deque)
 TEXTS = (str, bytes, bytearray)
@@ -32,7 +36,8 @@ class Gauge:
     """`seen` and `near` hold positions in `limits`, so that processes can unite them."""
 
     def __init__(self, limits: Iterable[Limit]) -> None:
-        self.limits = [limit for limit in limits if limit.attributes]
+        self.limits = [limit for limit in limits if limit.attributes or is_suspect(limit)]
+        self.measured = [index for index, limit in enumerate(self.limits) if limit.attributes]
         self.seen: set[int] = set()  # some node has had one of their attributes
         self.near: set[int] = set()
         self.found: set[tuple[type, str]] = set()
@@ -42,8 +47,8 @@ class Gauge:
         """Return the limits of which a node of this class could show something new."""
         return [
             index
-            for index, limit in enumerate(self.limits)
-            if index not in self.near and limit.owner in ("", kind.__name__)
+            for index in self.measured
+            if index not in self.near and self.limits[index].owner in ("", kind.__name__)
         ]
 
     def observe(self, node: object) -> None:
@@ -57,11 +62,12 @@ class Gauge:
                 if parts := [*named(node, name, DEPTH)]:
                     self.found.add(key)
                     self.seen.add(index)
-                    total += max(extent(part, limit.is_size, DEPTH) for part in parts)
+                    total += max(progress(part, limit) for part in parts)
                 else:
                     self.misses[key] += 1
             # No state shows a number that has just wrapped, or a batch that has just been sent.
-            if total >= limit.value - 1:
+            # A budget is also passed from afar, as by the third message of 600 in 1,400 bytes.
+            if total >= (limit.value // 2 if limit.is_budget else limit.value - 1):
                 self.near.add(index)
 
     def observations(self) -> list[tuple[str, ...]]:
@@ -73,11 +79,50 @@ class Gauge:
         if distance == "near":
             self.near.add(int(index))
 
-    def far(self) -> list[Limit]:
-        """Return the limits that nothing has come near, one for each line and value."""
+    def far(self, executed: Collection[tuple[str, int]] = ()) -> list[Limit]:
+        """Return the limits that nothing is known to have come near, one for each line and value.
+
+        A limit that no node could be held against is returned without attributes. `executed` has
+        the file and number of each line that is known to have run.
+        """
         near = {self.limits[index].place for index in self.near}
-        seen = {self.limits[index].place: self.limits[index] for index in sorted(self.seen)}
-        return [seen[place] for place in sorted(seen.keys() - near)]
+        near.update(each.place for each in self.limits if (each.file, each.branch) in executed)
+        far = {each.place: each._replace(attributes=()) for each in self.limits if is_suspect(each)}
+        far |= {self.limits[index].place: self.limits[index] for index in sorted(self.seen)}
+        return [far[place] for place in sorted(far.keys() - near)]
+
+
+def is_suspect(limit: Limit) -> bool:
+    """Return whether a constant is worth a note even if nothing shows what it bounds."""
+    return limit.value >= LARGE and not limit.is_unrelated
+
+
+def executed_lines(
+    functions: Iterable[WatchedFunction], recorder: Recorder
+) -> set[tuple[str, int]]:
+    """Return the file and number of each line that has run, as `Gauge.far` takes them."""
+    files = {function.key: short_path(function.code.co_filename) for function in functions}
+    return {(files[key], line) for key, line in recorder.lines if key in files}
+
+
+def progress(value: Any, limit: Limit) -> float:
+    """Return how far the value of an attribute has come towards a limit."""
+    if limit.is_countdown:
+        return limit.value - value if type(value) is int else inf
+    if limit.is_budget and type(value) is int:  # as in `self.size + len(message)`
+        return abs(value)
+    largest = extent(value, limit.is_size, DEPTH)
+    return max(largest, weight(value, limit.is_size, DEPTH)) if limit.is_budget else largest
+
+
+def weight(value: Any, is_size: bool, depth: int) -> int:
+    """Add up the lengths in a value, and unless `is_size` also its whole numbers."""
+    if type(value) is int:
+        return 0 if is_size else abs(value)
+    if type(value) in TEXTS:
+        return len(value)
+    parts = [*(members(value) if is_a(value, CONTAINERS) else attributes(value).values())]
+    return sum(max(weight(part, is_size, depth - 1), 1) if depth else 1 for part in parts)
 
 
 def attributes(value: Any) -> dict[str, Any]:
@@ -115,4 +160,6 @@ def extent(value: Any, is_size: bool, depth: int) -> float:
         return len(value) if is_size else 0
     if value is None or (is_size and (depth < DEPTH or type(value) is int)):
         return 0
+    if is_size and is_user_code(type(value)) and (held := attributes(value)):  # it has a `__len__`
+        return sum(extent(part, is_size, depth - 1) for part in held.values())
     return abs(value) if type(value) in (int, bool) else inf  # such as a time, or a symbolic number

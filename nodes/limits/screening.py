@@ -1,8 +1,12 @@
-"""Tell cheaply that a model has no limit. Most small ones then need not load the reader."""
+"""Test cheaply whether node code may have a limit, such as a window size.
+
+If not, `reading.py` is never imported.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from enum import Enum
 from itertools import chain
 from opcode import opmap
 from types import FunctionType
@@ -11,9 +15,15 @@ from typing import Any
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards.reachability import Scan, defaults
-from roamcheck.nodes.inspection import contents_of, is_a
+from roamcheck.nodes.inspection import contents_of, is_a, stored_attribute
 
 LEAST_LIMIT = 3  # usual runs pass smaller numbers
+LARGE = 64  # a smaller constant counts only if it is an `int` that clearly bounds something
+C_INTEGERS = {
+    f"c_{sign}int{bits}": 2 ** (bits - (not sign)) for sign in ("", "u") for bits in (8, 16)
+}
+# These calls limit a number, although the code states no large constant.
+PACKERS = frozenset({"pack", "pack_into", "to_bytes", "bytes", "bytearray", *C_INTEGERS})
 
 
 def scan_of(roots: Sequence[Any]) -> Scan:
@@ -32,28 +42,42 @@ def is_users(namespace: Mapping[str, Any]) -> bool:
     return origin_of(namespace) is Origin.USER and not is_bundled
 
 
+def whole_number(value: Any) -> int | None:
+    """Return the integer that a constant stands for. A small float or enum member is no limit."""
+    if type(value) is int:
+        return value
+    if is_a(value, Enum) and is_a(value, int):
+        value = int.__int__(value)
+    is_whole = type(value) is int or (type(value) is float and value.is_integer())
+    return int(value) if is_whole and abs(value) >= LARGE else None
+
+
 def is_large(value: object) -> bool:
     if type(value) is slice:  # from Python 3.14, `[:9]` is one constant
         return is_large(value.start) or is_large(value.stop)
-    return type(value) is int and abs(value) >= LEAST_LIMIT
+    if is_a(value, Enum):
+        value = stored_attribute(value, "_value_")
+    if type(value) is tuple:
+        return any(map(is_large, value))
+    return abs(whole_number(value) or 0) >= LEAST_LIMIT
 
 
 def may_have_limits(nodes: Sequence[Any]) -> bool:
     scan = scan_of(nodes)
     classes = (watch.target for watch in scan.watches if is_a(watch.target, type))
     functions = (each for each in scan.visited.values() if type(each) is FunctionType)
+    codes = [code for code, namespace in scan.code.values() if is_users(namespace)]
     values = chain(
-        *(code.co_consts for code, namespace in scan.code.values() if is_users(namespace)),
+        *(code.co_consts for code in codes),
         (value for function in functions for _, value in defaults(function)),
         # From Python 3.13, a class has its line number among its attributes.
         (v for kind in classes for name, v in vars(kind).items() if name != "__firstlineno__"),
         *(watch.recorded for watch in scan.watches if not is_a(watch.target, type)),
         *(contents_of(each) for each in scan.visited.values() if is_a(each, tuple)),
     )
-    if any(map(is_large, values)):
+    if any(map(is_large, values)) or any(PACKERS.intersection(c.co_names) for c in codes):
         return True
     # From Python 3.14, a small number is no constant, but the argument of an instruction.
     small = opmap.get("LOAD_SMALL_INT")
-    codes = (code.co_code for code, namespace in scan.code.values() if is_users(namespace))
-    pairs = (pair for code in codes for pair in zip(code[::2], code[1::2], strict=True))
+    pairs = (pair for c in codes for pair in zip(c.co_code[::2], c.co_code[1::2], strict=True))
     return small is not None and any(op == small and n >= LEAST_LIMIT for op, n in pairs)

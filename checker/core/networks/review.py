@@ -98,7 +98,10 @@ class NetworkReview(Review):
         yield from gaps.handlers()
         yield from gaps.faults()
         if self.gauge is not None:
-            yield from map(far_limit, self.gauge.far())
+            from roamcheck.nodes.limits.gauge import executed_lines
+
+            executed = executed_lines(self.handler_functions, self.recorder)
+            yield from map(far_limit, self.gauge.far(executed))
         hooks = NetworkHooks.of(self.system.network)
         shown = (f for f in self.handler_functions if not hooks.hides_file(f.code.co_filename))
         yield from missed_lines(shown, self.recorder)

@@ -16,13 +16,13 @@ from typing import Any, NamedTuple, TypeVar, cast
 from roamcheck.checker.core.verdicts.unreached import Unreached, far_limit
 from roamcheck.model.papers.world import World
 from roamcheck.nodes.handler_code import HandlerFunction, handler_functions
-from roamcheck.nodes.limits.gauge import Gauge
+from roamcheck.nodes.limits.gauge import Gauge, executed_lines
 from roamcheck.nodes.limits.reading import read_limits
 from roamcheck.nodes.notices import Code, Notice
 from roamcheck.nodes.recording import Recorder, recorded, traced
 
 from .linking import LinkedVariant
-from .unreached import called_methods, step_functions
+from .unreached import VariantLines, called_methods, step_functions
 
 T = TypeVar("T")
 
@@ -100,7 +100,9 @@ class VariantUsage:
         self, listed: Sequence[Unreached] = (), *, is_one_example: bool = False
     ) -> Iterator[Unreached]:
         """Name the far limits, and the uncalled functions that no warning or `listed` line does."""
-        yield from map(far_limit, self.variant.gauge.far())
+        # Only `VariantLines` tells the lines of a function apart.
+        watched = self.recorder.functions if isinstance(self.recorder, VariantLines) else ()
+        yield from map(far_limit, self.variant.gauge.far(executed_lines(watched, self.recorder)))
         places = {(each.file, each.line) for each in listed}
         names = names_of(
             each

@@ -67,7 +67,7 @@ LIMITS = [
     ("", "self.count &= (1 << BITS) - 1", [(256, "count")]),
     ("", "self.count = (self.count + 1) % 2**32", [(2**32, "count")]),
     ("", "self.counts[1] = min(self.counts.get(1, 0) + 1, 15)", [(15, "counts")]),
-    ("self.credit = SIZE", "self.credit -= 1", [(20,)]),
+    ("self.credit = SIZE", "self.credit -= 1", [(20, "credit")]),
     ("", "if self.code == 404: self.code = 0", [(404,)]),
     ("", "self.set_timer('beat', 30); message[4]", []),
 ]
@@ -101,7 +101,7 @@ def far_lines(result):
         ("self.count %= 65_535", True),
         ("self.log = self.log[-3:]", False),
         ("self.count %= 3", False),  # it has wrapped, although no state has 3
-        ("assert len(message) < 1_500", False),  # no attribute shows how long they were
+        ("assert len(message) < 15", False),  # no attribute shows how long they were
     ],
 )
 def test_a_pass_names_only_a_limit_that_was_far(step, is_far, load):

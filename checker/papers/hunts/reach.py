@@ -21,6 +21,7 @@ from roamcheck.checker.papers.variants.unreached import VariantLines, called_met
 from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.origins import short_path
 from roamcheck.nodes.handler_code import handler_functions
+from roamcheck.nodes.limits.gauge import executed_lines
 from roamcheck.nodes.notices import Code, Notice
 from roamcheck.nodes.recording import Recorder, recorded, traced, tracer_restored
 from roamcheck.spec.own import OWN
@@ -55,6 +56,7 @@ class VariantReach:
         missed = missed_ranges(self.watched, recorder)
         # Each executor of a cluster has the file in a folder of its own.
         self.missed = [each._replace(file=short_path(each.file)) for each in missed]
+        self.executed = executed_lines(self.watched, recorder)
         self.pending = {
             watch.key
             for watch in recorder.watches.values()
@@ -96,7 +98,8 @@ class VariantReach:
     def stamped(self, run: BrokerRun) -> BrokerRun:
         """Return the run with what is unreached by now."""
         unused = [*self.warnings()]
-        return replace(run, missed_lines=self.missed, unused=unused, far_limits=self.gauge.far())
+        far = self.gauge.far(self.executed)
+        return replace(run, missed_lines=self.missed, unused=unused, far_limits=far)
 
     def forget_unjudged(self, judged: Callable[[], BrokerRun]) -> None:
         """Take back what the latest run was the first to reach, unless its `judged` part does."""

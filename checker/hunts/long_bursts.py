@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.support.interrupts import check_interrupt, never
 from roamcheck.checker.core.support.winding_up import shrinking
 from roamcheck.nodes.limits.growth import Growth
 from roamcheck.nodes.limits.reading import MAX_LIMIT, MAX_LONG_LIMIT, Limit
@@ -28,6 +28,8 @@ STEPS_PER_REPEAT = 20  # on average; a burst that takes more is cut short
 ROUND_LIMITS = 1_000, 1_024, 512, 500, 256  # the likeliest values of a limit that was not read
 NAMED_ATTRIBUTES = 2  # in the note on growth, which should fit one row
 FIRST_LOOK = 16  # repeats, before the nodes are first measured
+# Repeats between the last two looks. With many, a table that has just filled would seem to grow.
+LAST_GAP = 2
 
 
 def long_limits(limits: Iterable[Limit]) -> list[int]:
@@ -57,43 +59,35 @@ def is_long(repeats: int) -> bool:
 class Repeats:
     """Counts the repeats of a long burst, while a node grows or a known limit lies ahead."""
 
-    def __init__(self, limits: Iterable[Limit], grown: Callable[[Growth], Sequence[str]]) -> None:
-        """`grown` shows the nodes to a `Growth`, and returns its answer."""
+    def __init__(
+        self,
+        limits: Iterable[Limit],
+        grown: Callable[[Growth], Sequence[str]],
+        is_late: Callable[[], bool] = never,
+    ) -> None:
+        """`grown` shows the nodes to a `Growth`, and returns its answer.
+
+        `is_late` tells whether the burst has taken so many steps that it must end.
+        """
         self.needed = min(max(map(longest_burst, long_limits(limits)), default=0), LENGTH)
         self.grown = grown
+        self.is_late = is_late
         self.growth = Growth()
         self.still_growing: Sequence[str] = ()  # the attributes that grew in the last repeats
 
     def __iter__(self) -> Iterator[int]:
         growth = self.growth
-        # To measure a node walks all of it, so the gaps double. The last gap is short, or else a
-        # table that has just filled would count as growing.
-        looks = {FIRST_LOOK << doublings for doublings in range(7)} | {LENGTH - 2}
-        for count in range(LENGTH):
+        looks = {FIRST_LOOK << doublings for doublings in range(7)}  # each walks all of each node
+        count = 0
+        while count < LENGTH - LAST_GAP and not self.is_late():
             if count in looks and not self.grown(growth) and count >= self.needed:
                 return
             yield count
+            count += 1
+        self.grown(growth)
+        yield from range(count, count + LAST_GAP)
         self.grown(growth)
         self.still_growing = growth.rising
-
-
-def least_repeats(fails: Callable[[int], bool], repeats: int, limits: Iterable[Limit]) -> int:
-    """Return a number of repeats with which a burst fails, while it does not with one fewer.
-
-    The burst is known to fail with `repeats`. The answer is mostly a limit plus one, so two tries
-    spare the ten of a bisection. The search ends early at a number that is not long, since the
-    usual shrinkers take over from there.
-    """
-    values = long_limits(limits)[::-1]
-    guesses = [USUAL_LIMITS[-1], *(value + more for value in values for more in (1, 0, 2, -1))]
-    passing = 0
-    while passing + 1 < repeats and is_long(repeats):
-        tried = next((n for n in guesses if passing < n < repeats), (passing + repeats) // 2)
-        if fails(tried):
-            repeats = tried
-        else:
-            passing = tried
-    return repeats
 
 
 class Threshold(NamedTuple):

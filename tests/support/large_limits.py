@@ -298,54 +298,36 @@ def anything(net):
 
 
 def functions(fixed=False):
-    may = [idle, partial(numbered, "b"), partial(numbered, "a")]
+    may = [idle, partial(numbered, "b")]
     return pair(Encoder(True), Encoder(fixed), may, environment=0, when_quiescent=[anything])
 
 
 class QueueingBroker(pubsub.Broker):
-    """Each broker hears every event, and queues it for a subscriber that has left from there."""
+    """Each broker queues every event, until the subscriber has acknowledged it."""
 
-    capacity = 1000
     fixed = False
 
     def start(self):
-        self.queues = {}
+        self.queue = []
 
     def on_publish(self, event):
         self.on_message(None, ("event", event))
 
     def on_message(self, sender, message):
         self.broadcast([b for b in self.neighbours if b != sender], message)
-        if message[0] == "event" and pubsub.matches(message[1], "a"):
-            for subscriber in self.subscribers:
-                self.offer(subscriber, message[1])
-        elif message[0] == "queued" and message[1] in self.clients:
-            self.offer(*message[1:])
-        elif message[0] == "here":
-            self.flush(message[1])
-
-    def offer(self, subscriber, event):
-        if subscriber in self.clients:
-            self.send(subscriber, event)
-        elif subscriber in self.queues:
-            self.queues[subscriber].append(event)
-            if len(self.queues[subscriber]) > self.capacity and not self.fixed:
-                del self.queues[subscriber][0]
-
-    def flush(self, subscriber):
-        for event in self.queues.pop(subscriber, ()):
-            self.on_message(None, ("queued", subscriber, event))
+        kind, event = message
+        if kind == "ack" and event in self.queue:
+            self.queue.remove(event)
+        elif kind == "event" and pubsub.matches(event, "a"):
+            self.queue.append(event)
+            if len(self.queue) > 1000 and not self.fixed:
+                del self.queue[0]
+            self.broadcast(self.clients, event)
 
     def on_link_up(self, other):
         if other in self.clients:
-            self.on_message(None, ("here", other))
-
-    def on_link_down(self, other):
-        self.queues.setdefault(other, [])
-
-    def returned(self, other, event):
-        self.queues.setdefault(other, [])
-        self.offer(other, event)
+            for event in self.queue:
+                self.send(other, event)
 
 
 class FixedBroker(QueueingBroker):
@@ -355,7 +337,9 @@ class FixedBroker(QueueingBroker):
 class Reader(pubsub.Subscriber):
     def on_message(self, event):
         self.deliver(event)
+        if self.broker:
+            self.send(self.broker, ("ack", event))
 
 
-broker_queue = pubsub.model(QueueingBroker, Reader, promises=["no_loss"])
-broker_queue_ok = pubsub.model(FixedBroker, Reader, promises=["no_loss"])
+broker_queue = pubsub.model(QueueingBroker, Reader, promises=["no_loss"], subscribers=1)
+broker_queue_ok = pubsub.model(FixedBroker, Reader, promises=["no_loss"], subscribers=1)

@@ -90,7 +90,7 @@ class BurstSettings:
         longest = plural(bursts.longest_burst(bursts.largest_limit(self.limits)), "move")
         bounds = f"up to {sizes or f'{longest} in a row, if allowed'}"
         if self.repeats:
-            bounds += f"; a few repeat a move up to {long_bursts.LENGTH:,} times while a node grows"
+            bounds += f"; a few may repeat a move {long_bursts.LENGTH:,} times"
         return bursts.burst_fact(self.period, bounds)
 
     def to_json(self) -> dict[str, Any]:

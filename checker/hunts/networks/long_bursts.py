@@ -9,13 +9,13 @@ the same one. A failing burst is shrunk by running its recipe again with fewer r
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import replace
+from functools import partial
 from itertools import islice, permutations, product
 from random import Random
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.core.support.winding_up import shrinking
 from roamcheck.checker.hunts import long_bursts
 from roamcheck.checker.hunts.long_bursts import LENGTH, SEEDS, STEPS_PER_REPEAT, Repeats
@@ -68,9 +68,10 @@ class LongBurstHunter:
             return []
         lap = seed // long_bursts.period(self.limits)
         if lap not in self.surveys:
-            self.surveys = {lap: []}
-            with suppress(RefusedError):
-                self.surveys[lap] = self.launched(lambda launcher: self.survey(lap, launcher))
+            try:
+                self.surveys = {lap: self.launched(partial(self.survey, lap))}
+            except RefusedError:
+                self.surveys = {lap: []}
         return self.surveys[lap][turn :: len(SEEDS)]
 
     @contextmanager
@@ -109,7 +110,6 @@ class LongBurstHunter:
 
         def probe(pattern: str, recipes: Iterable[Recipe]) -> None:
             for recipe in islice(recipes, MAX_PROBES):
-                check_interrupt()
                 grown, actions = self.growth_under(recipe._replace(lap=lap), launcher)
                 inputs.extend(key for key in actions if key not in inputs)
                 if grown is not None:
@@ -144,7 +144,7 @@ class LongBurstHunter:
     ) -> tuple[frozenset[str] | None, list[Key]]:
         """Return what a few repeats make grow, and the actions that the nodes then offer.
 
-        The first is None if the move cannot be repeated.
+        The set of attributes is None if the move cannot be repeated.
         """
         growth = Growth()
         grown = None
@@ -169,19 +169,20 @@ class LongBurstHunter:
         with self.maker(recipe.lap, launcher) as maker:
             running = maker.running
             running.report_to(gauge)
-            repeats = Repeats(self.limits, lambda growth: growth.observe(maker.own_values()))
+            repeats = Repeats(
+                self.limits, lambda seen: seen.observe(maker.own_values()), maker.is_late
+            )
             maker.follow(recipe, repeats if length is None else range(length))
-            is_cut_short = len(running.steps) >= maker.end
-            growing = repeats.growth.rising if is_cut_short else repeats.still_growing
             maker.finish(recipe)
             maker.driver.settle()
         run = maker.driver.record()
         exercise = exercise_of(running, run, launcher.latest_code, self.hunt)
+        growing = dict.fromkeys(repeats.still_growing, maker.repeats)
         if run.failures and length is None:
             audit_nodes(running)
         return replace(
             run,
-            exercise=replace(exercise, still_growing=dict.fromkeys(growing, maker.repeats)),
+            exercise=replace(exercise, still_growing=growing),
             burst_bounds=self.bounds,
             long_burst=LongBurst(recipe._replace(sequel=(*maker.sequel,)), maker.repeats),
         )
@@ -195,7 +196,6 @@ class LongBurstHunter:
 
         def fails(repeats: int, recipe: Recipe) -> bool:
             nonlocal best
-            check_interrupt()
             tried = self.launched(lambda launcher: self.run(recipe, launcher, Gauge(()), repeats))
             found = tried.led_by(failure.property).failure
             if not found or found.kind() != failure.kind():

@@ -8,6 +8,7 @@ from math import inf
 from typing import Any
 
 from roamcheck.checker.core.live.sparse_slots import is_channel
+from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.hunts.networks.execution.actions import Key, key_serving
 from roamcheck.checker.hunts.networks.runs import Recipe
 from roamcheck.model.compiler.layout import BUDGET, GROUND
@@ -28,7 +29,6 @@ CROSSINGS = 4  # of the network, that a repeat waits on a clock; beacons may alw
 class LongBurstMaker(BurstMaker):
     def __init__(self, driver: Driver) -> None:
         super().__init__(driver, length=0)
-        self.end = driver.max_steps // 2
         self.is_focused = True
         self.roams = False  # as in `Recipe`
         self.delayed: tuple[Any, Any] | None = None  # a channel, and the message that stays in it
@@ -44,8 +44,8 @@ class LongBurstMaker(BurstMaker):
         if not all(map(self.play, recipe.setup)):
             return
         for _ in counts:
-            is_last_move = is_away and self.running.state[BUDGET].at_most == 1  # for the return
-            if is_last_move or len(self.running.steps) >= self.end:
+            check_interrupt()
+            if is_away and self.running.state[BUDGET].at_most == 1:  # the return needs that move
                 return
             delays = recipe.delays_first and not self.repeats
             if not self.play(recipe.repeated[0], recipe.is_hurried or delays):
@@ -69,6 +69,10 @@ class LongBurstMaker(BurstMaker):
                 self.sequel.append(key)
                 self.mend()
         self.driver.rest_at_end()
+
+    def is_late(self) -> bool:
+        """Return whether the remaining steps are needed to end the run."""
+        return len(self.running.steps) >= self.driver.max_steps // 2
 
     def is_break(self, key: Key) -> bool:
         return (key[0], key[2]) in self.breaks

@@ -13,7 +13,7 @@ from importlib.resources import files
 from roamcheck.checker.core.support.html import escape
 from roamcheck.checker.core.support.text import escape_controls
 
-from .chart import MARKERS, Chart, fit_chart
+from .chart import MARKERS, MAX_ARROWS, Chart, fit_chart
 from .folding import folded_view
 from .view import Arrow, Topology, TraceView
 
@@ -196,6 +196,8 @@ def legend(view: TraceView) -> str:
         text += "The network is partitioned in the shaded rows. "
     if any(topology.connections for topology in view.topologies):
         text += CONNECTION_LEGEND
+    if len(view.arrows) > MAX_ARROWS:
+        text += "Among so many messages, the labels of most are omitted. "
     return text + LEGEND
 
 

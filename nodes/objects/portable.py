@@ -19,7 +19,7 @@ from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
 from fractions import Fraction
-from functools import partial
+from functools import lru_cache, partial
 from types import CellType, GeneratorType, MethodType, SimpleNamespace
 from typing import Generic, Protocol
 
@@ -44,6 +44,10 @@ from .freezing import freeze
 from .references import References
 
 MAX_DEPTH = 12  # deeper parts are left out, which also ends cycles
+MAX_ENTRY = 8  # parts of a tuple whose digest is worth keeping
+# The states of a long trace share most entries of their containers. Equal terms have equal digests,
+# since no term is a bare bool or float.
+entry_digest = lru_cache(maxsize=1 << 14)(digest)
 # The built-in content of these types is read alike in every version, as is that of containers.
 STABLE_CONTENT = frozenset(
     {
@@ -117,7 +121,10 @@ class Summarizer:
                 self.linked[key] = self.term(self.form[term[1] + 1], depth)
             return self.linked[key]
         if tag == TUPLE:
-            return digest(tuple([self.term(part, depth - 1) for part in term[1]]))
+            parts = term[1]
+            if tuple in map(type, parts):
+                parts = tuple([self.term(part, depth - 1) for part in parts])
+            return entry_digest(parts) if len(parts) <= MAX_ENTRY else digest(parts)
         if tag == REFERENCE:
             return self.reference(term[1], depth)
         if tag == ENUM:
@@ -140,11 +147,11 @@ class Summarizer:
         layout = self.references.describe(self.references.resolve(name))[0]
         if style not in (SEQUENCE, MAPPING, SET) and layout.base not in STABLE_CONTENT:
             content = ()
-        parts = [self.term(part, depth - 1) for part in content]
+        parts = [self.term(p, depth - 1) if type(p) is tuple else p for p in content]
         if style == MAPPING:  # the default factory, then keys and values in turn
-            parts[1:] = sorted(map(digest, zip(parts[1::2], parts[2::2], strict=True)))
+            parts[1:] = sorted(map(entry_digest, zip(parts[1::2], parts[2::2], strict=True)))
         elif style == SET:
-            parts = sorted(map(digest, parts))
+            parts = sorted(map(entry_digest, parts))
         attributes = []
         if has_stable_attributes(layout.kind):
             attributes = [

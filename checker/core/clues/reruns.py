@@ -67,6 +67,8 @@ class Replica:
         trace = case.trace
         size = max(size_of(case.node(name, trace.length)) for name in case.names)
         self.step_cost = STEP_COST + size // PARTS_PER_COST
+        if (trace.length - 2) * self.step_cost >= BUDGET:  # the replay alone would spend it
+            raise Inconclusive
         indices = {(step.action, step.arguments): k for k, step in enumerate(model.steps)}
         steps = trace.unfolded.steps
         self.schedule = [indices[each.step.action, each.step.arguments] for each in steps]

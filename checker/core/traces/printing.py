@@ -14,6 +14,7 @@ from roamcheck.nodes.quoting import printable
 
 # In rows of 80 columns, whatever the terminal, so that everybody sees the same steps.
 MAX_ROWS = 100  # of a trace that is shown whole
+VERY_LONG = 1_000  # steps, above which a trace may have `routine_middles`
 UNFOLDING = "roamcheck replay --to steps shows each step in full"
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import takewhile
+from operator import is_
 from typing import Any
 
 from roamcheck.model.compiler.steps import DELIVER_TOGETHER
@@ -34,8 +35,10 @@ def queue_changes(
             old = new  # all that is gone was its input
         elif key == source and identity(executed.consumed) in map(identity, old):
             del old[index_of(old, executed.consumed)]
-        common = sum(takewhile(bool, map(is_same, old, new)))  # the length of the common prefix
-        old, new = old[common:], new[common:]
+        # Skip the common prefix. In a long queue it mostly has the very same objects.
+        for test in is_, is_same:
+            common = sum(takewhile(bool, map(test, old, new)))
+            old, new = old[common:], new[common:]
         yield key, [*multiset_difference(old, new)], [*multiset_difference(new, old)]
 
 
@@ -53,6 +56,11 @@ def renumbered_queues(executed: ExecutedStep) -> dict[QueueKey, QueueKey]:
 
 def multiset_difference(items: Sequence[Any], subtracted: Sequence[Any]) -> Iterator[Any]:
     """Yield `items` minus `subtracted`, counting duplicates and keeping the order."""
+    if not items or items is subtracted:
+        return
+    if not subtracted:
+        yield from items
+        return
     surplus = Counter(map(identity, items)) - Counter(map(identity, subtracted))
     for payload in items:
         if surplus[identity(payload)]:

@@ -279,8 +279,13 @@ class RunningNetwork:
         return self.actions.pending_work(self.state)
 
     def due_moves(self) -> list[Key]:
-        """Return the moves that fairness requires, once they are enabled."""
-        due = [self.actions.once[index] for index in self.state[BUDGET].moves]
+        """Return the moves that fairness requires, once they are enabled.
+
+        A move of a list is not due before the move that it follows has been made.
+        """
+        left = self.state[BUDGET].moves
+        unmade = {*left}
+        due = [self.actions.once[k] for k in left if self.layout.predecessors[k] not in unmade]
         if self.layout.crashes:
             due += [("recover", (n,), "") for n in self.layout.nodes if self.state[recovering(n)]]
         if self.layout.net.partitions and self.state[STATUS][1] & BY_BUDGET:

@@ -11,6 +11,7 @@ import json
 import re
 import types
 import typing
+from collections.abc import Callable
 from dataclasses import fields, is_dataclass
 from enum import Enum
 from functools import cache
@@ -32,6 +33,7 @@ from .papers.budget import ScenarioBudget
 from .papers.scenario import JSON
 
 DIGEST = re.compile(r"[0-9a-f]{32}")  # what `digest` returns
+LONG_TUPLE = 16  # items; see `Digester`
 MAPS = {
     (Broker, "timestamps"),
     (Broker, "queues"),
@@ -134,9 +136,9 @@ def _field_names(cls: Any) -> tuple[str, ...] | None:
 # ---- digests -------------------------------------------------------------------------------------
 
 
-def canonical(value: Value) -> str:
+def canonical(value: Value, tag_item: Callable[[Value], Any] | None = None) -> str:
     """Return an ASCII encoding that identifies a value and the names of its types."""
-    return json.dumps(_tagged(value), separators=(",", ":"))
+    return json.dumps(_tagged(value, tag_item), separators=(",", ":"))
 
 
 def digest(state: State) -> str:
@@ -144,10 +146,30 @@ def digest(state: State) -> str:
     return blake2b(canonical(tuple(state)).encode("ascii"), digest_size=16).hexdigest()
 
 
-def _tagged(value: Any) -> Any:
+class Digester:
+    """Returns the `digest` of successive states, and reuses the work on what they share."""
+
+    def __init__(self) -> None:
+        # Both are by address, so each entry holds its value to keep that address in use.
+        self.slots: dict[int, tuple[Value, str]] = {}  # of the previous state
+        self.items: dict[int, tuple[Value, Any]] = {}  # of long tuples, such as a full channel
+
+    def __call__(self, state: State) -> str:
+        self.slots = {id(v): self.slots.get(id(v)) or (v, canonical(v, self.tagged)) for v in state}
+        text = ",".join(['["()"', *(self.slots[id(value)][1] for value in state)]) + "]"
+        return blake2b(text.encode("ascii"), digest_size=16).hexdigest()
+
+    def tagged(self, item: Value) -> Any:
+        if id(item) not in self.items:
+            self.items[id(item)] = item, _tagged(item)
+        return self.items[id(item)][1]
+
+
+def _tagged(value: Any, tag_item: Callable[[Value], Any] | None = None) -> Any:
     """Convert compound values to lists that start with a type tag.
 
     The tags of built-in types are not identifiers, so they cannot collide with class names.
+    `tag_item`, if given, converts the items of long tuples.
     """
     if isinstance(value, Enum):
         return ["enum " + type(value).__qualname__, value.name]
@@ -156,14 +178,15 @@ def _tagged(value: Any) -> Any:
     if isinstance(value, frozenset):
         return ["{}", *sorted((_tagged(item) for item in value), key=json.dumps)]
     kind: Any = type(value)
+    if tag_item and kind is tuple and len(value) > LONG_TUPLE:
+        return ["()", *(value if {*map(type, value)} == {str} else map(tag_item, value))]
     names = _field_names(kind)
     if names is not None:
-        return [
-            SERIALIZATION_TAGS.get(kind, kind.__qualname__),
-            *(_tagged(getattr(value, name)) for name in names if not is_omitted(value, name)),
-        ]
+        parts = (getattr(value, name) for name in names if not is_omitted(value, name))
+        tag = SERIALIZATION_TAGS.get(kind, kind.__qualname__)
+        return [tag, *[_tagged(part, tag_item) for part in parts]]
     if isinstance(value, tuple):
-        return ["()", *map(_tagged, value)]
+        return ["()", *[_tagged(item, tag_item) for item in value]]
     raise TypeError(f"a {type(value).__name__} cannot be stored in a state")
 
 

@@ -434,9 +434,10 @@ def publisher_order(
 ) -> Violation | None:
     """Check that each publisher's events were received in publication order."""
     for p in publishers:
-        received = [e for e in s.received if e in p.published]
+        position = {e: k for k, e in enumerate(p.published)}
+        received = [e for e in s.received if e in position]
         for earlier, later in pairwise(received):
-            if p.published.index(earlier) > p.published.index(later):
+            if position[earlier] > position[later]:
                 return Violation(
                     "events of one publisher arrive in the order published",
                     (
@@ -579,8 +580,9 @@ def delivered(view: View, s: Subscriber, held: Held = held_events) -> Violation 
         return None
     component = view.component(cast(BrokerId, s.broker))
     waiting = {e for b, i in view.brokers.items() if b not in component for e in held(i, s.me)}
+    received = {*s.received}
     for e in s.owed:
-        if e not in s.received and e not in waiting:
+        if e not in received and e not in waiting:
             return Violation(
                 "every event owed has arrived",
                 (("subscriber", s.me), ("event", e), ("received", ", ".join(s.received) or "none")),

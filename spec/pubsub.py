@@ -473,8 +473,8 @@ class SubscriberNode(Client[Subscriber]):
                 s = self.family.acts.accept(s, e)
             case Owed(e, via):
                 wanted = [f for f in s.wants if self.family.rules.matches(f, e)]
-                if any(via is None or f in via for f in wanted):
-                    s = replace(s, owed=tuple(sorted({*s.owed, e})))
+                if e not in s.owed and any(via is None or f in via for f in wanted):
+                    s = replace(s, owed=tuple(sorted((*s.owed, e))))
             case _:
                 return super().noted(word)
         return self.with_own(s)

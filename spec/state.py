@@ -10,6 +10,7 @@ from __future__ import annotations
 from bisect import bisect, insort
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
+from itertools import filterfalse
 from typing import Any, NamedTuple, Self, TypeVar
 
 from roamcheck.nodes.values.added_fields import ADDED
@@ -303,7 +304,7 @@ def as_overwritten(s: Subscriber) -> Subscriber:
 def held_events(i: Broker, s: SubscriberId) -> tuple[EventId, ...]:
     """Return what waits for s. A variant's `held` can neither hide the queue, nor invent events."""
     queued = Broker.queue(i, s)
-    others = [e for e in i.held(s) if e not in queued]
+    others = [*filterfalse({*queued}.__contains__, i.held(s))]  # a queue may hold a thousand
     return (*queued, *filter({*strings_in(i)}.__contains__, others)) if others else queued
 
 

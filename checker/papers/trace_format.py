@@ -12,6 +12,7 @@ import re
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass
+from functools import cached_property
 from typing import Any, Final, NoReturn
 
 from roamcheck import __version__
@@ -22,7 +23,7 @@ from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.traces.violations import is_same_violation
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.model import formats
-from roamcheck.model.encoding import DIGEST, InvalidMessage, digest, message_from_data, to_data
+from roamcheck.model.encoding import DIGEST, Digester, InvalidMessage, message_from_data, to_data
 from roamcheck.model.format_versions import newer_version_problem, parse_release
 from roamcheck.model.interface import State
 from roamcheck.model.papers.bounds import possible_links, possible_visitors
@@ -207,6 +208,10 @@ class ScenarioRecording(Recording):
 
     header: Header
 
+    @cached_property
+    def digester(self) -> Digester:
+        return Digester()
+
     def as_recorded(self, value: Any) -> Any:
         """Return a state or message as the release that wrote the trace represented it."""
         return legacy_value(value) if self.header.is_legacy else value
@@ -216,7 +221,7 @@ class ScenarioRecording(Recording):
             # Up to 0.5.0, a variant wrote to the fields that the properties read.
             values: Any = state
             state = tuple(as_overwritten(v) if is_overwritten(v) else v for v in values)
-        return digest(self.as_recorded(state))
+        return self.digester(self.as_recorded(state))
 
     def has_message(self, step: TraceStep) -> bool:
         """Return whether a replayed step consumed the message that the file records for it."""
@@ -243,6 +248,7 @@ def record(config: ScenarioConfig, trace: Trace) -> ScenarioRecording:
     """Return the data of the trace's file."""
     is_open = config.variant is not None and config.variant.is_open
     has_overwritten = any(is_overwritten(value) for state in trace.vectors for value in state)
+    digest = Digester()
     header = Header(
         scenario=config.scenario,
         protocol=config.protocol,
@@ -260,9 +266,11 @@ def record(config: ScenarioConfig, trace: Trace) -> ScenarioRecording:
         variant=recorded_variant(config),
         needs_version_4=trace.has_rising_numbers or is_open or has_overwritten,
     )
+    # A run that violates two properties is saved twice.
+    digests = trace.remembered("digests", lambda: [digest(s.after) for s in trace.steps])
     steps = tuple(
-        RecordedStep(s.number, s.action, s.step.arguments, s.message, digest(s.after))
-        for s in trace.steps
+        RecordedStep(s.number, s.action, s.step.arguments, s.message, after)
+        for s, after in zip(trace.steps, digests, strict=True)
     )
     return ScenarioRecording(header, steps)
 

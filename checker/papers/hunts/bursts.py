@@ -9,13 +9,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 from random import Random
-from typing import Literal, NamedTuple
+from typing import NamedTuple
 
 from roamcheck.checker.hunts.bursts import draw_length, draw_limit
 from roamcheck.spec.messages import BrokerId
 
 from .drawing import Driver, draw_setup
-from .hunt import Hunt
+from .hunt import Hunt, Obstacle
 from .network import RunningBrokers
 from .plans import UNIFORM, Plan
 from .runs import Placement, RunStep, Setup
@@ -24,8 +24,7 @@ from .universe import FILTER_NAMES, MATCHED, NARROW_NAMES, PUBLISHERS
 
 class Pattern(NamedTuple):
     kinds: tuple[str, ...]  # the moves of one repetition; "unsubscribe" also subscribes again
-    # Subscribers are away, a link is cut, or a busy broker or slow subscriber reads no messages.
-    obstacle: Literal["away", "cut", "busy", "slow"] | None = None
+    obstacle: Obstacle | None = None
 
 
 CROWD = ("join",)  # each repetition adds a subscriber

@@ -13,10 +13,12 @@ from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.core.support.facts import Fact
 from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.system.system import ModelBuilder
+from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.verdict import Unknown, Violated
 from roamcheck.checker.hunts.evidence import AT_STEP_LIMIT, RunFacts, Unfinished
 from roamcheck.checker.hunts.interface import Finding, FindingFiles, SeedHunter, SiftedRun
+from roamcheck.checker.hunts.long_bursts import LENGTH, Threshold, find_threshold
 from roamcheck.checker.papers.provenance import found_with
 from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.model.interface import Model
@@ -25,7 +27,7 @@ from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.notices import Code, Notice
 
-from .blame import BLAMES, Blame, blame_keeper, judge_base, own_failures, run_outcome
+from .blame import BLAMES, Blame, blame_keeper, judge_base, own_failures, recorded_run, run_outcome
 from .causes import cause_by_moves, cause_of
 from .confirmation import BaseOutcome, verdict_of
 from .hunter import Hunter
@@ -92,7 +94,8 @@ class SeedFinding(Finding):
             facts.append(Fact("base", f"{self.scenario.protocol} {BLAME_TEXTS[self.base]}"))
         # Unless a reading removes the failure, its cause only names the moves that the trace shows.
         cause = Fact("cause", self.cause_sentence(), is_detail=not self.cause.readings)
-        return [*facts, cause, Fact("found", self.shrinkage())]
+        burst = [Fact("burst", self.threshold.describe())] if self.threshold else []
+        return [*facts, cause, *burst, Fact("found", self.shrinkage())]
 
     def shrinkage(self) -> str:
         assert self.discovery is not None
@@ -193,13 +196,17 @@ class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
 
     def shrink(self, run: BrokerRun) -> BrokerRun:
         """A failure of a variant's own stays one that its base survives."""
-        assert run.failure is not None
         hunter = self.hunter
+        if run.has_long_burst:
+            run = shortest_burst(hunter, run)
+            if run.threshold is not None:
+                return run
+        assert run.failure is not None
         if hunter.hunt.has_base and run_outcome(hunter, run, run.failure) != "fails":
             shrunk, at_rest = shrink(hunter, run, blame_keeper(hunter, run))
         else:
             shrunk, at_rest = shrink(hunter, run)
-        return replace(shrunk, at_rest=tuple(at_rest))
+        return replace(shrunk, at_rest=tuple(at_rest), long_burst=None)
 
     def confirm(self, run: BrokerRun) -> SeedFinding:
         assert run.failure is not None
@@ -221,9 +228,37 @@ class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
             cause=cause_by_moves(run) if result.disagreements else cause_of(system, run),
             result=result,
             run=run,
+            threshold=run.threshold,
             scenario=found_with(config.scenario, config.variant, hunt.mutant),
             base=judge_base(hunter, run, config.scenario) if hunt.has_base else None,
         )
+
+
+def shortest_burst(hunter: Hunter, run: BrokerRun) -> BrokerRun:
+    """Draw a long burst again, with the fewest moves that fail alike and keep the blame."""
+    failure, burst = run.failure, run.long_burst
+    assert failure is not None
+    assert burst is not None
+    outcome = run_outcome(hunter, run, failure)
+    best = run
+
+    def fails(length: int) -> bool:
+        nonlocal best
+        draw = partial(hunter.draw_long_burst, burst.seed, burst._replace(length=length))
+        tried = recorded_run(hunter, draw, run.setup.waived).led_by(failure.property)
+        if tried.failure is None or tried.failure.kind() != failure.kind():
+            return False
+        if outcome != "fails" and run_outcome(hunter, tried, failure) not in ("survives", outcome):
+            return False
+        best = tried
+        return True
+
+    # A failure that has ended a burst of round trips mostly needs all of them.
+    is_cut_short = LENGTH < burst.length < 2 * LENGTH
+    if is_cut_short and not fails(burst.length - 1):
+        return replace(run, threshold=Threshold(burst.length, burst.length - 1))
+    threshold = find_threshold(fails, burst.length - is_cut_short, hunter.hunt.limits)
+    return replace(best, threshold=threshold)
 
 
 def finding_of(hunter: Hunter, run: BrokerRun, scope: str) -> SeedFinding:
@@ -248,7 +283,21 @@ def confirmed(
         verdicts = dict.fromkeys(names, Unknown(why))
         result = make_result(builder, strategy, model, unchecked | verdicts, stats)
         result = replace(result, disagreements=(f"{names[0]}: {why}",))
-    return replace(result, properties={name: as_replayed(result[name]) for name in names})
+    properties = {name: as_replayed(result[name]) for name in names}
+    if run.has_long_burst:
+        first = properties[names[0]].trace
+        properties = {name: with_steps_of(first, found) for name, found in properties.items()}
+    return replace(result, properties=properties)
+
+
+def with_steps_of(first: Trace | None, found: PropertyResult) -> PropertyResult:
+    """Let equal traces of two properties share their steps, and so all that a trace remembers."""
+    own = found.trace
+    if first is None or own is None or first.violation is None or own.violation is None:
+        return found
+    if first.loop_start is not None or own.loop_start is not None or first.length != own.length:
+        return found
+    return replace(found, trace=replace(first, property=own.property, violation=own.violation))
 
 
 def as_replayed(found: PropertyResult) -> PropertyResult:

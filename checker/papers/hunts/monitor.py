@@ -226,7 +226,8 @@ class Monitor:
         self.subscribers[s.me] = s
         if s.received is not old.received or s.asked is not old.asked:
             sources = tuple(self.sources.values())
-            self.require("no-phantom", p.no_phantom(s, sources, self.checks.rules))
+            if self.may_have_phantom(s, old):
+                self.require("no-phantom", p.no_phantom(s, sources, self.checks.rules))
             self.require("no-duplicate", p.no_duplicate(s))
             if "publisher-order" in self.names:
                 self.require("publisher-order", p.publisher_order(s, sources))
@@ -235,6 +236,17 @@ class Monitor:
         if s.sent < old.sent:
             for b in self.brokers:
                 self.require("timestamp-bound", p.timestamp_bound(self.slots[b].own, s))
+
+    def may_have_phantom(self, s: Subscriber, old: Subscriber) -> bool:
+        """Look only at the newly received events, since a burst leaves a thousand earlier ones."""
+        known = len(old.received)
+        if s.asked is not old.asked or s.received[:known] != old.received:
+            return True
+        return any(
+            all(e not in source.published for source in self.sources.values())
+            or self.checks.rules.matching[e].isdisjoint(s.asked)
+            for e in s.received[known:]
+        )
 
     def check_arrows(self, arrows: ArrowCount) -> None:
         brokers = self.brokers

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from roamcheck.checker.core.verdicts.unreached import MissedRange
 from roamcheck.checker.hunts.evidence import Peaks
 from roamcheck.checker.hunts.interface import Failure, HuntRun
+from roamcheck.checker.hunts.long_bursts import is_long
 from roamcheck.model.papers.scenario.data import MOVES
 from roamcheck.nodes.limits.reading import Limit
 from roamcheck.nodes.notices import Notice
@@ -60,6 +61,15 @@ class JudgedPart(NamedTuple):
     peaks: Peaks = Peaks(0, 0, 0, 0, 0)
 
 
+class LongBurst(NamedTuple):
+    """What is needed to draw a run's long burst again, with another length."""
+
+    seed: int
+    length: int  # in moves; a client's or a link's return does not count
+    has_sequel: bool  # whether the mended network was used again
+    growing: tuple[str, ...] = ()  # the variant's fields that still grew at its end
+
+
 @dataclass(frozen=True)
 class BrokerRun(HuntRun):
     """An execution. If a handler has raised an exception, its step is the last."""
@@ -73,6 +83,7 @@ class BrokerRun(HuntRun):
     peaks: Peaks | None = None
     judged: JudgedPart = field(default_factory=JudgedPart)
     inherited: tuple[Failure, ...] = ()  # what `--regressions` has set aside, if nothing else fails
+    long_burst: LongBurst | None = None
     # These also depend on the earlier runs of the process; see `reach.py`.
     missed_lines: Sequence[MissedRange] = field(default=(), compare=False)
     far_limits: Sequence[Limit] = field(default=(), compare=False)
@@ -81,6 +92,11 @@ class BrokerRun(HuntRun):
     @property
     def length(self) -> int:
         return len(self.steps)
+
+    @property
+    def has_long_burst(self) -> bool:
+        """Whether it repeats a move too often for the usual shrinker, or for a search."""
+        return self.long_burst is not None and is_long(self.long_burst.length)
 
     @property
     def moves(self) -> list[RunStep]:

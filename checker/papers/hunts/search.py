@@ -22,11 +22,14 @@ class HuntSearch(SeedSearch[BrokerRun, SeedFinding, HuntResult]):
         review_mutants([system.hunt])
         self.system = system
         self.regressions = system.hunt.regressions
+        self.still_growing: dict[str, int] = {}
         super().__init__(ScenarioHunter(Hunter(system.hunt)), system.hunt.strategy, **options)
 
     def count(self, seed: int, run: BrokerRun, is_cut_short: bool) -> None:
         super().count(seed, run, is_cut_short)
         self.evidence.add_peaks(run.peaks)
+        if run.long_burst is not None:
+            self.still_growing |= dict.fromkeys(run.long_burst.growing, run.long_burst.length)
 
     def decisive(self) -> list[SeedFinding]:
         return decisive(self.system.hunt, self.best_first())
@@ -38,6 +41,7 @@ class HuntSearch(SeedSearch[BrokerRun, SeedFinding, HuntResult]):
             result,
             warnings=tuple(warnings),
             exercised=self.evidence.peaks,
+            still_growing={**self.still_growing},
             unreached=self.evidence.unreached_lines(
                 has_failed=bool(self.failing_runs), inherited=self.inherited
             ),

@@ -229,12 +229,10 @@ def _diff_subscriber(slot: str, old: Subscriber, new: Subscriber) -> Iterator[No
         phrase = f"advances its timestamp to {new.sent}"
         yield NodeChange(slot, f"t {old.sent} → {new.sent}", phrase=phrase)
     # `owed` holds the events that must be delivered to the subscriber.
-    for e in new.owed:
-        if e not in old.owed:
-            yield NodeChange(slot, f"owed + {e}", phrase=f"now expects {e}")
-    for e in old.owed:
-        if e not in new.owed:
-            yield NodeChange(slot, f"owed − {e}", phrase=f"no longer expects {e}")
+    for e in sorted({*new.owed}.difference(old.owed)):
+        yield NodeChange(slot, f"owed + {e}", phrase=f"now expects {e}")
+    for e in sorted({*old.owed}.difference(new.owed)):
+        yield NodeChange(slot, f"owed − {e}", phrase=f"no longer expects {e}")
     # `unwanted` holds the missed events whose replay it declined.
     for text in _diff_members("unwanted", old.unwanted, new.unwanted):
         yield NodeChange(slot, text)

@@ -10,7 +10,7 @@ from pathlib import PurePath
 from types import FrameType
 from typing import Any
 
-from roamcheck.checker.core.clues.fates import End, event_fates
+from roamcheck.checker.core.clues.fates import End, Fate, event_fates
 from roamcheck.checker.core.clues.investigation import Investigation, Subject
 from roamcheck.checker.core.clues.recording import Recorder, Statement, StepRecord
 from roamcheck.checker.core.clues.values import Path, contains
@@ -127,7 +127,18 @@ class ScenarioInvestigation(Investigation):
         )
         return not is_receipt and super().carries(content)
 
+    def fates(self) -> list[Fate]:
+        """Return the `event_fates`, which both the clues and the explanation ask for."""
+        assert self.subject is not None
+        key = "fates", self.subject.subscriber, self.subject.event
+        return self.trace.remembered(key, lambda: event_fates(self))
+
     def instant_messages(self, step: TraceStep) -> Iterator[tuple[str | None, str, Any]]:
+        """Each step runs again only once, although the fates in each node ask for it."""
+        key = "instant messages", step.number
+        return iter(self.trace.remembered(key, lambda: [*self.rerun_for_messages(step)]))
+
+    def rerun_for_messages(self, step: TraceStep) -> Iterator[tuple[str | None, str, Any]]:
         """A client that never replies gets its message as an item that is appended to its slot."""
         yield from super().instant_messages(step)
         if step.error is None:
@@ -198,7 +209,7 @@ class ScenarioInvestigation(Investigation):
             return None
         if self.subject is not None:
             # After a move, routes are wrong for a while. No route makes a broker drop its queue.
-            if any(fate.end in (End.EVICTED, End.REFUSED) for fate in event_fates(self)):
+            if any(fate.end in (End.EVICTED, End.REFUSED) for fate in self.fates()):
                 return None
             suspects = [*self.arrivals()][::-1]
         else:

@@ -1,0 +1,183 @@
+"""Make the long bursts of a variant's hunt; `checker/hunts/long_bursts.py` chooses their lengths.
+
+Such a run has the fewest nodes, one kind of move, no losses, and hardly any races. So the
+published protocol mostly survives it, and only its length needs shrinking.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Collection, Iterator
+from dataclasses import replace
+from random import Random
+from typing import NamedTuple
+
+from roamcheck.checker.hunts.bursts import USUAL_LIMITS
+from roamcheck.checker.hunts.long_bursts import FIRST_LOOK, LENGTH, STEPS_PER_REPEAT, Repeats
+from roamcheck.nodes.limits.growth import Growth
+from roamcheck.spec.own import own_fields
+
+from .bursts import WANTED, BurstDriver, Pattern
+from .drawing import draw_setup
+from .hunt import Hunt, LongPattern
+from .network import RunningBrokers
+from .plans import UNIFORM
+from .runs import BrokerRun, LongBurst, Placement, RunStep, Setup, is_move
+from .universe import FILTER_NAMES, PUBLISHERS
+
+# These moves go there and back. A variant's field may count only one direction, so while such a
+# field changes, each repeat makes both moves.
+ROUND_TRIPS = "subscribe", "client-move", "publisher-move", "migrate"
+
+
+class Snapshot(NamedTuple):
+    own: list[tuple[str, object]]  # the variant's fields, with their names
+    nodes: list[object]
+
+
+def long_setup(hunt: Hunt, pattern: LongPattern, rng: Random) -> Setup:
+    """Return the smallest network, with s1 at a leaf and the publisher at that leaf's parent."""
+    size = min(max(3 if pattern.kind == "migrate" else 2, hunt.brokers[0]), hunt.brokers[-1])
+    counts = hunt.subscribers[:1] if hunt.subscribers else range(1, 2)
+    hunt = replace(hunt, brokers=range(size, size + 1), subscribers=counts)
+    setup = draw_setup(hunt, replace(UNIFORM, late=0, trees=1), rng)
+    leaf = max(setup.parents.keys() - setup.parents.values())
+    subscribers = dict.fromkeys(setup.subscribers, Placement(leaf, (WANTED,)))
+    return Setup(setup.parents, subscribers, {PUBLISHERS[0]: setup.parents[leaf] or leaf})
+
+
+class LongBurstDriver(BurstDriver):
+    def __init__(
+        self, hunt: Hunt, pattern: LongPattern, rng: Random, network: RunningBrokers
+    ) -> None:
+        super().__init__(hunt, UNIFORM, rng, network)
+        self.pattern = pattern
+        self.is_calm = True
+        self.faults = {}
+        self.home = network.value(self.actor).broker
+        self.parent = network.value(self.publisher).broker
+        self.at_rest: list[int] = []
+        self.ignored: Collection[str] = ()  # the fields whose growth does not prolong the burst
+        self.repeats = Repeats(hunt.burst_limits or (), self.grown)
+
+    def run_burst(self, seed: int, shortened: LongBurst | None) -> BrokerRun:
+        """Make the whole burst, or else the `shortened` one."""
+        network = self.network
+        if self.pattern.obstacle == "cut":
+            self.take(("link-down", self.parent, self.home))
+            self.work()
+        else:
+            self.obstruct(Pattern((self.pattern.kind,), self.pattern.obstacle))
+        length = 0
+        for _ in self.counted_moves() if shortened is None else range(shortened.length):
+            if network.is_over or not self.make_next(length):
+                break
+            length += 1
+            self.work()
+        self.rng.seed(seed)  # so that the rest of the run does not depend on the burst's length
+        if self.pattern.ending == "link-down":
+            self.take(("link-down", self.parent, self.home))
+        elif self.pattern.obstacle == "away":
+            self.take(("attach", self.actor, self.parent if self.pattern.ending else self.home))
+        self.deaf = None
+        self.mend()
+        self.work()
+        # The usual bursts try what follows a short one.
+        is_due = length > 2 * USUAL_LIMITS[-1] if shortened is None else shortened.has_sequel
+        has_sequel = is_due and not network.is_over
+        if has_sequel:
+            self.use_network()
+        burst = LongBurst(seed, length, has_sequel, tuple(self.repeats.still_growing))
+        return replace(network.run(), at_rest=tuple(self.at_rest), long_burst=burst)
+
+    def use_network(self) -> None:
+        """Make a few other moves, since a counter that is left wrong does no harm until then."""
+        self.repeat(("publish", "client-move", "publish"))
+        if "subscribe" in self.kinds:
+            if "client-move" in self.kinds:  # only a version tells the brokers of this change
+                self.take(("detach", self.actor, ""))
+                self.work()
+            self.take(("subscribe", self.actor, FILTER_NAMES[2]))
+            self.mend()
+            self.work()
+
+    def counted_moves(self) -> Iterator[int]:
+        """Yield before each move, until more repeats would show nothing new or take too long."""
+        network = self.network
+        recent: deque[Snapshot] = deque(maxlen=2)  # a move and its way back
+        for _ in self.repeats:
+            now = self.snapshot()
+            # If the nodes are as they were, no limit comes nearer, not even a known one.
+            if now in recent:
+                return
+            if len(network.steps) > 2 * LENGTH * STEPS_PER_REPEAT:
+                self.repeats.still_growing = self.repeats.growth.rising
+                return
+            is_counted = all(now.own != earlier.own for earlier in recent)
+            recent.append(now)
+            yield from range(2 if is_counted and self.pattern.kind in ROUND_TRIPS else 1)
+
+    def snapshot(self) -> Snapshot:
+        """Return the state of the nodes that this burst could bring to a limit."""
+        network = self.network
+        # Clients record every event, which matters only if a link is to hand those events back.
+        nodes = network.nodes if self.pattern.ending == "link-down" else self.brokers
+        return Snapshot([*self.own_values()], [*map(network.value, nodes)])
+
+    def make_next(self, earlier_moves: int) -> bool:
+        """Make the burst's next move, and return whether that was possible."""
+        before = self.network.moves
+        kind = self.pattern.kind
+        is_return = earlier_moves % 2 == 1
+        match kind:
+            case "subscribe":
+                self.take(("unsubscribe" if is_return else kind, self.actor, FILTER_NAMES[1]))
+            case "client-move" | "publisher-move":
+                client = self.actor if kind == "client-move" else self.publisher
+                is_home = self.network.value(client).broker == self.home
+                self.take(("detach", client, ""))
+                # The client arrives before its old broker notices, so only versions tell its place.
+                if self.parent == self.home:
+                    self.work()
+                self.take(("attach", client, self.parent if is_home else self.home))
+            case "migrate":
+                targets = [self.parent] if is_return else self.brokers
+                any(self.take((kind, self.home, b)) for b in targets)
+            case "link-down":
+                self.take((kind, self.parent, self.home))
+                self.work()
+                self.take(("merge", self.home, self.parent))
+            case "crash-durable":
+                self.take(("crash", self.parent, "durable"))
+                self.work()
+                self.take(("merge", self.home, self.parent))
+                self.work()
+                self.take(("attach", self.publisher, self.parent))
+            case _:
+                self.make(kind)
+        return self.network.moves > before
+
+    def grown(self, growth: Growth) -> list[str]:
+        return growth.observe(each for each in self.own_values() if each[0] not in self.ignored)
+
+    def steadily_growing(self) -> list[str]:
+        """Publish a few events without an obstacle, and return the fields that keep growing."""
+        growth = Growth()
+        self.repeat(("publish",), FIRST_LOOK)
+        self.grown(growth)
+        self.repeat(("publish",), FIRST_LOOK)
+        return self.grown(growth)
+
+    def own_values(self) -> Iterator[tuple[str, object]]:
+        """Yield the fields that the variant has added to its nodes, with their names."""
+        monitor = self.network.monitor
+        for node in (*monitor.brokers.values(), *monitor.subscribers.values()):
+            for name, _ in own_fields(node):
+                yield f"{type(node).__name__}.{name}", getattr(node, name)
+
+    def take(self, step: RunStep) -> bool:
+        was_at_rest = not self.network.enabled
+        is_taken = super().take(step)
+        if is_taken and was_at_rest and is_move(step):
+            self.at_rest.append(len(self.network.steps) - 1)
+        return is_taken

@@ -154,6 +154,29 @@ def timed_wrap(fixed=False):
     return pair(Beaconing(fixed), NewestOnly(fixed), latency=(0.01, 0.02), **judged)
 
 
+class Paced(Source):
+    """It is correct, but sends only one message a second."""
+
+    waiting = 0
+
+    def start(self):
+        self.set_timer("tick", 1)
+
+    def receive(self, sender, message):
+        self.sent += 1
+        self.waiting += 1
+
+    def timeout(self, name):
+        self.start()
+        if self.waiting:
+            self.waiting -= 1
+            self.send("b", "data")
+
+
+def paced():
+    return pair(Paced(True), latency=0.01, when_quiescent=[], eventually_always=[all_arrive])
+
+
 class Pool(Node):
     """Each new connection takes a handle, and the count goes down."""
 

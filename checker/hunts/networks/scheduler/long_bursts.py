@@ -15,6 +15,7 @@ from roamcheck.model.compiler.layout import BUDGET, GROUND
 from roamcheck.model.text import stable_str
 from roamcheck.nodes.analysis.origins import is_user_code
 from roamcheck.nodes.limits.gauge import attributes
+from roamcheck.nodes.limits.growth import Growth
 from roamcheck.nodes.snapshot import is_snapshot, node_class
 
 from .bursts import PROPOSALS, BurstMaker, Kind
@@ -68,7 +69,31 @@ class LongBurstMaker(BurstMaker):
             if not self.driver.is_over() and self.play(key):
                 self.sequel.append(key)
                 self.mend()
+        if isinstance(self.driver, TimedDriver):
+            self.await_backlog(self.driver)
         self.driver.rest_at_end()
+
+    def await_backlog(self, driver: TimedDriver) -> None:
+        """Wait while a property is still false, but the nodes make progress.
+
+        A node that sends one message in each period needs a thousand periods for a burst. The usual
+        end of a run would suspect it long before.
+        """
+        running = self.running
+        lapses = driver.timeline.lapses
+        growth = Growth()
+        end = (len(running.steps) + driver.max_steps) // 2
+        for waits in range(self.repeats):
+            position = len(running.steps)
+            if not lapses.current and not running.monitors.responses.awaits_response(position):
+                if waits:  # the time for the backlog must not count as a lapse
+                    lapses.restart(running.layout.now, position)
+                return
+            is_over = running.has_ended or position >= end
+            if is_over or not growth.observe(self.own_values()):
+                return
+            span = driver.rule.span_rounds * driver.rule.round_time()
+            driver.events.run_until(running.layout.now + span, 0, end)
 
     def is_late(self) -> bool:
         """Return whether the remaining steps are needed to end the run."""

@@ -54,6 +54,12 @@ def test_a_correct_twin_passes(name):
         assert not any(hunter.run(seed).failures for seed in SEEDS)
 
 
+def test_a_backlog_that_drains_slowly_is_not_suspected():
+    run = hunter_of("paced").run(SEEDS[0])
+    assert run.long_burst.length == LENGTH
+    assert not run.failures
+
+
 @SLOW
 def test_the_queue_of_a_broker_overflows():
     assert shrunk_failure(hunter_of("broker_queue")).threshold == Threshold(1001, 1000)

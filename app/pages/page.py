@@ -54,6 +54,8 @@ def svg(view: TraceView) -> str:
         f'<text x="{x}" y="16" font-weight="650">{escape(name)}</text>'
         for name, x in chart.x.items()
     )
+    if len(view.arrows) > MAX_ARROWS:
+        names += f'<text x="{chart.width // 2}" y="30">most labels are omitted</text>'
     # Move the chart down by 24 pixels, to leave room for the names.
     body = chart.svg().replace("<svg", '<svg y="24"', 1)
     size = f'width="{chart.width}" height="{chart.height + 24}"'

@@ -15,6 +15,7 @@ import re
 import sys
 from abc import ABC
 from collections import Counter, OrderedDict, defaultdict, deque
+from collections.abc import Sequence
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
@@ -44,10 +45,11 @@ from .freezing import freeze
 from .references import References
 
 MAX_DEPTH = 12  # deeper parts are left out, which also ends cycles
-MAX_ENTRY = 8  # parts of a tuple whose digest is worth keeping
-# The states of a long trace share most entries of their containers. Equal terms have equal digests,
-# since no term is a bare bool or float.
-entry_digest = lru_cache(maxsize=1 << 14)(digest)
+# The states of a long trace share most entries of their containers, so their digests are kept.
+# Equal terms have equal digests, since no term is a bare bool or float.
+MAX_ENTRIES = 1 << 14
+FEW_ENTRIES = 8
+entry_digest = lru_cache(MAX_ENTRIES)(digest)
 # The built-in content of these types is read alike in every version, as is that of containers.
 STABLE_CONTENT = frozenset(
     {
@@ -121,15 +123,21 @@ class Summarizer:
                 self.linked[key] = self.term(self.form[term[1] + 1], depth)
             return self.linked[key]
         if tag == TUPLE:
-            parts = term[1]
-            if tuple in map(type, parts):
-                parts = tuple([self.term(part, depth - 1) for part in parts])
-            return entry_digest(parts) if len(parts) <= MAX_ENTRY else digest(parts)
+            return digest(tuple(self.terms(term[1], depth - 1)))
         if tag == REFERENCE:
             return self.reference(term[1], depth)
         if tag == ENUM:
             return stable_name(term[1]), term[2]
         return self.record(term, depth) if len(term) == RECORD_LENGTH else term
+
+    def terms(self, terms: Sequence[Term], depth: int) -> list[Term]:
+        """Return `term` of each, but without a call in Python for the usual entries of a queue."""
+        if not depth or len(terms) <= FEW_ENTRIES:
+            return [self.term(term, depth) for term in terms]
+        return [
+            term if type(term) is not tuple else flat_digest(term) or self.term(term, depth)
+            for term in terms
+        ]
 
     def reference(self, name: str, depth: int) -> Term:
         value = self.references.resolve(name)
@@ -147,7 +155,7 @@ class Summarizer:
         layout = self.references.describe(self.references.resolve(name))[0]
         if style not in (SEQUENCE, MAPPING, SET) and layout.base not in STABLE_CONTENT:
             content = ()
-        parts = [self.term(p, depth - 1) if type(p) is tuple else p for p in content]
+        parts = self.terms(content, depth - 1)
         if style == MAPPING:  # the default factory, then keys and values in turn
             parts[1:] = sorted(map(entry_digest, zip(parts[1::2], parts[2::2], strict=True)))
         elif style == SET:
@@ -163,6 +171,12 @@ class Summarizer:
         if not parts and not attributes:
             return self.label(name)
         return digest((self.label(name), tuple(parts), tuple(sorted(attributes))))
+
+
+@lru_cache(MAX_ENTRIES)
+def flat_digest(term: Term) -> str:
+    """Return the digest of a tuple of atoms, or "" for any other tagged term."""
+    return digest(term[1]) if term[0] == TUPLE and tuple not in map(type, term[1]) else ""
 
 
 def has_stable_attributes(kind: type) -> bool:

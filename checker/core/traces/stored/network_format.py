@@ -26,7 +26,6 @@ from roamcheck.checker.core.storage import jsonlines
 from roamcheck.checker.core.support.hash_seed import RANDOM, sample_hash
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.core.wording.changes import remembering
 from roamcheck.model.compiler.layout import without_origin
 from roamcheck.model.formats import (
     NETWORK_TRACE,
@@ -53,6 +52,29 @@ PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
 VERSION_2_KEYS = frozenset({"lanes", "clocks", "horizon_ticks"})
 
 
+class KnownTexts:
+    """Computes the text of each object once, as the states of a trace share most of their parts.
+
+    Objects are known by address, since 1 equals True.
+    """
+
+    def __init__(self, compute: SlotText) -> None:
+        self.compute = compute
+        self.texts: dict[int, str] = {}
+        self.objects: list[Any] = []  # their addresses must stay taken
+
+    def __call__(self, value: Any) -> str:
+        if id(value) not in self.texts:
+            self.objects.append(value)
+            self.texts[id(value)] = self.compute(value)
+        return self.texts[id(value)]
+
+    def of_each(self, queue: tuple[Any, ...]) -> list[str]:
+        """Return the text of each item. Only a new item costs a call in Python."""
+        known = map(self.texts.get, map(id, queue))
+        return [text or self(item) for text, item in zip(known, queue, strict=True)]
+
+
 def short_hash(data: bytes) -> str:
     return sha256(data).hexdigest()[:16]
 
@@ -66,6 +88,16 @@ def stored_text(value: Any) -> str:
     return value.stored_digest() if isinstance(value, Digested) else digest_text(value, stored_text)
 
 
+def cached_stored_text() -> SlotText:
+    """Return a `stored_text` for the slots of one trace, which words each message only once."""
+    known = KnownTexts(stored_text)
+
+    def slot_text(value: Any) -> str:
+        return f"({', '.join(known.of_each(value))})" if type(value) is tuple else known(value)
+
+    return slot_text
+
+
 def has_private_names(state: State) -> bool:
     """Return whether the state's exact digest would change with the internals of a runtime."""
     return stored_text(state) != digest_text(state)
@@ -77,13 +109,13 @@ def exact_digest(state: State) -> str:
 
 
 def portable_digest(
-    state: State, sorts_classes: bool = True, slot_text: SlotText | None = None
+    state: State, sorts_classes: bool = True, known: KnownTexts | None = None
 ) -> str:
     """Return a coarser digest of the state, which is the same in every version of Python."""
     # An unordered channel is sorted by exact digests, so the order within a slot is left out.
-    text = slot_text or partial(portable_text, sorts_classes=sorts_classes)
+    text = known or KnownTexts(partial(portable_text, sorts_classes=sorts_classes))
     slots = [
-        sorted(map(text, value)) if type(value) is tuple else text(value)
+        sorted(text.of_each(value)) if type(value) is tuple else text(value)
         for value in without_origin(state)
     ]
     return short_hash(json.dumps(slots).encode())
@@ -128,8 +160,8 @@ def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
     is_exact = not has_private_names(trace.vectors[0])
     if not is_exact and inputs.get("hash_seed") == RANDOM:
         inputs = {**inputs, "sample_hash": sample_hash()}
-    stored = remembering(stored_text)
-    portable = remembering(partial(portable_text, sorts_classes=True))
+    stored = cached_stored_text()
+    portable = KnownTexts(partial(portable_text, sorts_classes=True))
     header = {
         "format": exact_format(trace, inputs) if is_exact else NETWORK_TRACE_3,
         **inputs,
@@ -144,7 +176,7 @@ def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
         "digest": state_digest(trace.vectors[0]),
         "exact_digests": [*map(exact_digest, trace.vectors)] if is_exact else [],
         "python": PYTHON,
-        "portable_digests": [portable_digest(state, slot_text=portable) for state in trace.vectors],
+        "portable_digests": [portable_digest(state, known=portable) for state in trace.vectors],
     }
     if trace.deviations is not None:
         header["deviations"] = [*map(deviation_record, trace.deviations)]

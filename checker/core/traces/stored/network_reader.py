@@ -6,6 +6,7 @@ import json
 import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, fields, is_dataclass, replace
+from functools import cached_property
 from pathlib import Path
 from types import NoneType
 from typing import Any
@@ -36,6 +37,8 @@ from .network_corrections import former_states, had_label, slots_beyond
 from .network_format import (
     PYTHON,
     VERSION_2_KEYS,
+    SlotText,
+    cached_stored_text,
     exact_digest,
     has_private_names,
     portable_digest,
@@ -111,8 +114,12 @@ class NetworkRecording(Recording):
         is_summarized = any(map(has_private_names, model.initial_states[:1]))
         return replace(self, omitted=omitted, is_summarized=is_summarized)
 
+    @cached_property
+    def slot_text(self) -> SlotText:
+        return cached_stored_text()
+
     def digest(self, state: State) -> str:
-        return state_digest(state)
+        return state_digest(state, self.slot_text)
 
     def has_state(self, number: int, state: State) -> bool:
         """Return whether `state` matches the digest after `number` steps, in any release's form.

@@ -49,6 +49,7 @@ FILES = {
     "sweep/6": "0.7.0/scopes/sweep.json",
     "sweep/7": "0400f56d/warned/sweep.json",
     "sweep/8": "e5df41fe/bursts/sweep.json",
+    "sweep/9": "62c91952/long/sweep.json",
     "outcomes/1": "0.6.0/deviations/jobs/part-dcd90fea-f3ea-4995-a6df-343599f9d4ec.parquet",
     "outcomes/2": "0.7.0/outcomes.parquet",
     "grid/1": "b2185363/grid/grid.json",
@@ -144,12 +145,18 @@ REPORTED = {
     "sweep/5": "sold_once violated 11",
     "sweep/6": "neighbours_agree in n2-concurrent1. Shrunk to 2 nodes, 2 moves, 3 steps",
     "sweep/8": "the limit 65,535",
+    "sweep/9": "Radio.sent still grew after 1,102 in a row",
 }
 
 
 @pytest.mark.parametrize("version", REPORTED)
 def test_report_shows_the_stored_results(version, tmp_path):
     assert REPORTED[version] in output_of("report", copy_folder(version, tmp_path), "-v")
+
+
+def test_stored_finding_keeps_the_length_of_its_burst(tmp_path):
+    report = json.loads(output_of("report", copy_folder("sweep/9", tmp_path), "--json=-"))
+    assert report["causes"][0]["burst"] == {"fails_with": 256, "passes_with": 255}
 
 
 def test_stored_warning_can_be_accepted(tmp_path):

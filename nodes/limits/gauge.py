@@ -9,7 +9,9 @@ from __future__ import annotations
 
 from collections import Counter, deque
 from collections.abc import Collection, Iterable, Iterator
+from itertools import chain, compress, repeat
 from math import inf
+from operator import is_
 from typing import Any
 
 from roamcheck.nodes.analysis.origins import is_user_code, short_path
@@ -154,8 +156,7 @@ def extent(value: Any, is_size: bool, depth: int) -> float:
     """Return the greatest length or number in a value, or `inf` if that cannot be told."""
     if is_a(value, CONTAINERS):
         parts = [*members(value)]
-        inner = (extent(p, is_size, depth - 1) for p in parts if depth and type(p) is not str)
-        return max([len(parts) if is_size else 0, *inner])
+        return max(len(parts) if is_size else 0, greatest_extent(parts, is_size, depth - 1))
     if type(value) in TEXTS:
         return len(value) if is_size else 0
     if value is None or (is_size and (depth < DEPTH or type(value) is int)):
@@ -163,3 +164,25 @@ def extent(value: Any, is_size: bool, depth: int) -> float:
     if is_size and is_user_code(type(value)) and (held := attributes(value)):  # it has a `__len__`
         return sum(extent(part, is_size, depth - 1) for part in held.values())
     return abs(value) if type(value) in (int, bool) else inf  # such as a time, or a symbolic number
+
+
+def greatest_extent(parts: list[Any], is_size: bool, depth: int) -> float:
+    """Return the greatest `extent` among the members of a container.
+
+    A long burst measures a queue of a thousand messages after each step. So the usual members,
+    which are tuples, numbers and names, are handled in bulk.
+    """
+    if depth < 0:
+        return 0
+    largest: float = 0
+    kinds = [*map(type, parts)]
+    for kind in {*kinds} - {str, *([int] if is_size else [])}:
+        alike = [*compress(parts, map(is_, kinds, repeat(kind)))]
+        if kind is int:
+            largest = max(largest, max(map(abs, alike)))
+        elif kind is tuple:
+            inner = greatest_extent([*chain.from_iterable(alike)], is_size, depth - 1)
+            largest = max(largest, inner, max(map(len, alike)) if is_size else 0)
+        else:
+            largest = max(largest, *(extent(part, is_size, depth) for part in alike))
+    return largest

@@ -42,6 +42,7 @@ from roamcheck.model.interface import (
 )
 from roamcheck.nodes.violation import Violation
 from support import naive, random_models
+from support.code_lines import code_lines
 from support.profiles import examples
 from support.toys import (
     Edge,
@@ -649,4 +650,4 @@ def test_search_result_does_not_depend_on_the_hash_seed() -> None:
 
 
 def test_reference_explorer_stays_short_enough_to_audit() -> None:
-    assert len(Path(reference.__file__).read_text(encoding="utf-8").splitlines()) < 400
+    assert code_lines(Path(reference.__file__)) <= 310

@@ -316,10 +316,10 @@ def test_bad_input_gets_one_line(command, arguments, words, tmp_path, monkeypatc
     assert not (tmp_path / "out").exists()
 
 
-def test_python_needs_the_function():
+def test_python_needs_the_function_to_draw_graphs():
     network = network_of(Counter, may=[LinkDown])({"n00": ["n01"], "n01": ["n00"]})
     for target in (network, api.load(replace(network)), None):
-        with pytest.raises(UsageError, match=r"(nodes=?|a hunt) needs"):
+        with pytest.raises(UsageError, match=r"(nodes=?|a hunt) needs|not a loaded model"):
             hunt(target)
 
 

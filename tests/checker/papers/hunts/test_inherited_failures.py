@@ -39,6 +39,7 @@ def few_copies(subscriber: Subscriber):
 dropping = when_full(8, lambda queue: queue[1:])
 repeating = when_full(256, lambda queue: queue + queue[-1:])
 harmless = when_full(400, tuple)
+without_long_bursts = when_full(2000, tuple)
 demanding = when_full(400, tuple, always=[few_copies])
 """
 # In this seed, the base queues over 400 copies of events, and fails when it replays the first two.
@@ -88,10 +89,12 @@ def test_sizes_and_lines_count_only_as_far_as_they_were_judged():
 
 def test_a_pass_without_a_judged_long_run_suggests_the_amended_readings():
     advice = "--readings amended"
-    words = "--protocol=mine.py:harmless", "--brokers=2-3", "--regressions"
+    words = "--protocol=mine.py:without_long_bursts", "--brokers=2-3", "--regressions"
     sweep = "sweep", *words, "--seeds=9", "--master=none", "--out=out"
     for line in (sweep, ("report", "out"), ("hunt", *words, "--examples=9")):
         assert advice in " ".join(command(*line).stdout.split())
     for readings in (None, "amended"):
-        result = search(protocol="mine.py:harmless", **HUNT, examples=9, readings=readings)
+        result = search(
+            protocol="mine.py:without_long_bursts", **HUNT, examples=9, readings=readings
+        )
         assert any(advice in line for line in result.omissions()) == (readings is None)

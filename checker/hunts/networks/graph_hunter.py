@@ -115,10 +115,14 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
             self.set_warnings = {scanned: self.fast.launcher.set_warnings()}
         return distinct([*self.system.warnings, *self.set_warnings[scanned], *doubts])
 
-    def run(self, seed: int) -> GraphRun:
+    def count_run(self) -> None:
+        """Now and then, release the classes that the caches have kept from earlier runs."""
         self.runs += 1
         if not self.runs % RUNS_PER_RELEASE:
             forget_classes()
+
+    def run(self, seed: int) -> GraphRun:
+        self.count_run()
         sizes = self.hunt.nodes
         if self.is_timed and has_few_nodes(seed):
             sizes = sizes[:FEW_NODES_SIZES]

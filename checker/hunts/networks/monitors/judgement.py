@@ -20,6 +20,7 @@ class Judgement:
     def __init__(self) -> None:
         self.ending: Ending | None = None  # None while the run goes on
         self.failures: list[Failure] = []
+        self.exception: HandlerError | None = None  # that has ended the run
         self.judged: set[RunProperty] = set()  # those that had a chance to fail
         # These are as in `FastRun`.
         self.loop: int | None = None
@@ -41,6 +42,7 @@ class Judgement:
             self.ending = Ending.VIOLATION
 
     def fail_with(self, error: HandlerError) -> None:
+        self.exception = error
         self.fail(Failure(NO_EXCEPTION, Violation(summarize(error))))
 
     def watch(

@@ -2,7 +2,8 @@
 
 import pytest
 
-from roamcheck.checker.papers.hunts.delivery import CONVERGED, MAX_TRIES, LossyRun, Workload
+from roamcheck.checker.delivery import MAX_TRIES, Workload
+from roamcheck.checker.papers.hunts.delivery import CONVERGED, LossyRun, universe_of
 from roamcheck.checker.papers.hunts.hunt import make_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
 
@@ -12,7 +13,7 @@ WORKLOAD = Workload(brokers=ONE, subscribers=ONE, moves=range(1), events=range(3
 
 def run_at(rate):
     hunt = make_hunt(brokers=ONE, properties=[CONVERGED], assumptions={"radio": "silent"}, losses=0)
-    return LossyRun(Hunter(hunt, scenario=WORKLOAD.universe()), WORKLOAD, seed=0, rate=rate)
+    return LossyRun(Hunter(hunt, scenario=universe_of(WORKLOAD)), WORKLOAD, seed=0, rate=rate)
 
 
 def test_an_event_takes_three_steps_through_one_broker():

@@ -4,8 +4,9 @@ from math import inf
 
 import pytest
 
+from roamcheck.checker.delivery import KINDS, Workload
 from roamcheck.checker.papers.hunts import delivery
-from roamcheck.checker.papers.hunts.delivery import CONVERGED, KINDS, LossyRun, Workload
+from roamcheck.checker.papers.hunts.delivery import CONVERGED, LossyRun, universe_of
 from roamcheck.checker.papers.hunts.hunt import make_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
 
@@ -55,7 +56,7 @@ def rows_and_skips(monkeypatch, protocol, rate):
         assumptions={"radio": "detected"},
         losses=0,
     )
-    hunter = Hunter(hunt, scenario=WORKLOAD.universe())
+    hunter = Hunter(hunt, scenario=universe_of(WORKLOAD))
     take = LossyRun.take
     taken = []
     rows = []

@@ -1,0 +1,66 @@
+"""What a measurement of delivery needs of a library whose models it can run."""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+from roamcheck.checker.delivery import DeliveryCounts, ModelWorkload, Script, Workload
+from roamcheck.checker.graphs.adjacency import Graph
+from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.nodes.notices import Notice
+
+from .execution.actions import Key
+from .execution.launcher import Launcher
+from .execution.running_network import RunningNetwork
+
+
+class FailedRun(RoamcheckError):
+    """A run cannot go on, and is left out. If a handler has raised, that error is the cause."""
+
+
+class ModelRun(Script):
+    """Executes the script on a user's network. `NetworkHooks.lossy_run` names the subclass."""
+
+    running: RunningNetwork
+    warnings: Sequence[Notice] = ()
+
+    def __init__(self, workload: ModelWorkload, seed: int, rate: float) -> None:
+        super().__init__(workload, seed, rate)
+        self.pause = workload.pause
+
+    @staticmethod
+    @abstractmethod
+    def declared_kinds(model: Any) -> set[str]:
+        """Return the kinds of move that a network is written for."""
+
+    @staticmethod
+    @abstractmethod
+    def notes_on(model: Any, workload: Workload, radio: str) -> Iterable[tuple[str, str]]:
+        """Return labels, each with what to say of the network. Raises UsageError if it is unfit."""
+
+    @abstractmethod
+    def start(self, model: Any, launcher: Launcher, radio: str) -> None:
+        """Set `running`. `model` is the network that the model's function builds for `graph()`."""
+
+    @abstractmethod
+    def counts(self) -> DeliveryCounts:
+        """Make the run, within `running.guarding()`. Raises FailedRun."""
+
+    def graph(self) -> Graph:
+        """Return the neighbours of each broker in the first tree."""
+        parents = self.first_parents
+        return {b: [c for c in parents if parents[c] == b or parents[b] == c] for b in parents}
+
+    def take(self, key: Key) -> bool:
+        """Take a step, and return whether it was enabled."""
+        is_taken = self.running.attempt(key)
+        self.length += is_taken
+        self.running.steps.clear()  # no trace is made, and a run may have a million steps
+        self.require_no_exception()
+        return is_taken
+
+    def require_no_exception(self) -> None:
+        if (failure := self.running.judgement.exception) is not None:
+            raise FailedRun(str(failure)) from failure.error

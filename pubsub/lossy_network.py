@@ -1,0 +1,148 @@
+"""Adapt a model's network to a measurement of delivery, and say what that leaves out."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import fields, replace
+from functools import partial
+from typing import Any
+
+from roamcheck.checker.delivery import Workload
+from roamcheck.model.network import AT_RANDOM, PROPERTY_LISTS, Network, kind_of
+from roamcheck.nodes.class_node import Node
+from roamcheck.nodes.errors import UsageError
+
+from . import environment as env
+from .hooks import PubSubNetwork
+from .network import FILTERS, nodes_and_links, timer_names
+from .nodes import JUDGE, line_of
+
+TOPIC = FILTERS[0]
+UNBOUNDED = 10**9
+INSTANT = 1e-6  # stands in for a missing latency, since only a timed network has deadlines
+MOVES = (
+    *(env.publish, env.attach, env.detach, env.announce, env.depart),
+    *(env.migrate, env.link_down, env.merge),
+)
+HAND_OVERS = "client-move", "announced-move", "reconnect"
+# The keywords of `Network`, by what becomes of them. Any other is reset, with a note.
+KEPT = "latency", "world", "harmless", "sealed", "time_limit", "describe"
+REBUILT = "nodes", "links", "environment", "at_most", "background", "terminates", "transport"
+MOVE_LISTS = "moves", "may", "settles", "on_rest"
+RESET = {each.name: each.default for each in fields(Network) if each.name not in (*KEPT, *REBUILT)}
+
+
+class Tally(Node):
+    """Takes the place of the judge, which keeps only one duplicate and can hold a move back.
+
+    The run collects `earlier` after each move. So this node stays small, and is cheap to copy.
+    """
+
+    def __init__(self) -> None:
+        self.earlier: list[tuple[str, Any]] = []  # (subscriber, event), up to the latest move
+        self.recent: list[tuple[str, Any]] = []
+
+    def receive(self, sender: None, message: Any) -> None:
+        if message[0] in ("moved", "published"):  # each move tells exactly one of these
+            self.earlier, self.recent = self.recent, []
+
+    def noted(self, word: tuple[str, Any]) -> None:
+        self.recent.append(word)
+
+
+def is_announced(model: PubSubNetwork) -> bool:
+    """Return whether subscribers are told of hand-overs, because the model has no silent ones."""
+    return "announced-move" in model.kinds and "client-move" not in model.kinds
+
+
+def declared_kinds(model: PubSubNetwork) -> set[str]:
+    return {"client-move" if kind in HAND_OVERS else kind for kind in model.kinds}
+
+
+def has_own_functions(value: Any) -> bool:
+    """Return whether a keyword holds a move or a property that this package has not put there."""
+    entries = value if isinstance(value, list | tuple) else [value] if value else []
+    modules = (getattr(getattr(each, "func", each), "__module__", None) for each in entries)
+    return any(not str(module).startswith(f"{__package__}.") for module in modules)
+
+
+def classes_in(model: PubSubNetwork) -> tuple[Any, Any, bool]:
+    """Return the broker's class, the subscriber's, and `direct`. Raises UsageError."""
+    world = model.initial_world()
+    nodes, *others = model.initial_nodes()
+    brokers = [b for b, _ in world.parents]
+    clients = [c.name for c in world.clients]
+    kinds = [{kind_of(nodes[name]) for name in names} for names in (brokers, clients)]
+    strangers = nodes.keys() - {JUDGE, *brokers, *clients, *map(line_of, brokers)}
+    refused = {
+        "nodes": others or strangers or any(len(each) > 1 for each in kinds),
+        "synchronous": model.synchronous,  # such a link could lose nothing
+        "transport": model.transport != "link",
+        **{name: has_own_functions(getattr(model, name)) for name in MOVE_LISTS},
+    }
+    for name in filter(refused.__getitem__, refused):
+        raise UsageError(
+            f"a measurement of delivery cannot keep the model's own `{name}`; leave that out"
+        )
+    [broker], [subscriber] = kinds
+    if model.settles:  # see reconnect.py; here each move waits until its end has been heard of
+        broker = broker.__bases__[0]
+    return broker, subscriber, line_of(brokers[0]) in nodes
+
+
+def lossy_network(
+    model: PubSubNetwork, parents: Mapping[str, str | None], clients: Sequence[str], radio: str
+) -> PubSubNetwork:
+    """Return the model on a script's tree, with unlimited moves and losses.
+
+    The model's function cannot build this: it chooses its own root, and may hide `subscribers`.
+    """
+    world = env.World(
+        parents=tuple(sorted(parents.items())),
+        clients=tuple(env.Client(name, None, "new", ((TOPIC, ()),)) for name in clients),
+        moves=UNBOUNDED,
+        overlap=UNBOUNDED,
+        events=UNBOUNDED,
+        has_racing_joins=True,
+    )
+    broker, subscriber, direct = classes_in(model)
+    parts = RESET | nodes_and_links(broker, subscriber, world, direct)
+    parts["nodes"][JUDGE] = Tally()
+    parts |= {
+        "environment": world,
+        # These only show the guards the functions. The run supplies the arguments of each move.
+        "may": [partial(move, *[""] * (move.__code__.co_argcount - 1)) for move in MOVES],
+        "at_most": UNBOUNDED,
+        "background": timer_names([*model.periodic, *model.background], [*parents, *clients]),
+        "terminates": False,
+        "latency": model.latency or INSTANT,
+        "losses": AT_RANDOM,
+        # In the real world a lost message returns in a step of its own, which the run arranges.
+        "return_lost": radio == "detected" and model.world == "ideal",
+    }
+    return replace(model, **parts)
+
+
+def notes_on(model: PubSubNetwork, workload: Workload, radio: str) -> Iterator[tuple[str, str]]:
+    """Yield labels, each with a sentence that lacks the model's name as its subject.
+
+    Raises UsageError if the model cannot be measured.
+    """
+    classes_in(model)
+    if is_announced(model) and "client-move" in workload.kinds:
+        yield "announced", "is told of each hand-over beforehand, and leaves even if not ready"
+    if undeclared := [kind for kind in workload.kinds if kind not in declared_kinds(model)]:
+        yield "undeclared", f"does not list {', '.join(undeclared)} in `kinds`"
+    sizes = "subscribers", "moves", "overlap", "events", "filters", "topics"
+    ignored = ["brokers"] if model.stated_brokers else []
+    ignored += [name for name in sizes if name not in model.unstated]
+    topics = {move.args[1] for move in list[Any](model.may) if move.func is env.publish}
+    unaffected = {*MOVE_LISTS, "topics" if topics == {TOPIC} else ""}
+    unaffected.add("return_lost" if radio == "detected" else "")
+    for name, default in RESET.items():
+        value = getattr(model, name)
+        is_set = value != default and bool(value or default)  # an empty list is as good as ()
+        if is_set and (name not in PROPERTY_LISTS or has_own_functions(value)):
+            ignored.append(name)
+    if names := [f"`{name}`" for name in ignored if name not in unaffected]:
+        yield "overridden", f"is measured without its own {', '.join(names)}"

@@ -14,12 +14,13 @@ from .sweep_page import document, errors, note, text_table
 
 def render_delivery(location: str, summary: DeliverySummary) -> str:
     tables = "".join(
-        f"<h3>{escape(title)}</h3>{text_table(wording.COLUMNS, rows)}"
+        f"<h3>{escape(title)}</h3>{text_table(wording.columns(summary), rows)}"
         for title, rows in wording.tables(summary)
     )
+    legend = "".join(map(note, wording.legend(summary)))
     sections = {
         "Limits": "".join(f"<p>{escape(fact)}</p>" for fact in wording.limits(summary)),
-        "Tables": f'<div class="delivery">{"".join(map(note, wording.LEGEND))}{tables}</div>',
+        "Tables": f'<div class="delivery">{legend}{tables}</div>',
         "Errors": errors(summary),
         "Warnings": "".join(map(note, shown_warnings(summary))),
     }

@@ -1,0 +1,99 @@
+"""What a report of delivery shows of models, and of sweeps that lack a column."""
+
+import csv
+import json
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pyarrow.parquet as pq
+import pytest
+
+from roamcheck.app import exhibits, figures
+from roamcheck.app.pages.delivery_page import render_delivery
+from roamcheck.checker.sweeps.report import delivery_wording as wording
+from roamcheck.checker.sweeps.report.kinds import DeliverySummary
+from support.commands import roamcheck
+
+NAME = "=a+$x$_&b"
+SIZES = "--brokers=1 --subscribers=1 --moves=0 --events=3 --loss=0 --seeds=2"
+# At the third event, it delivers the second, and then the first one twice.
+MODEL = """
+from roamcheck import pubsub
+
+class Broker(pubsub.Broker):
+    def start(self):
+        self.log = []
+
+    def on_publish(self, event):
+        self.log.append(event)
+        if event.startswith("e3"):
+            for each in (self.log[1], self.log[0], self.log[0], "phantom"):
+                self.broadcast(self.clients, each)
+        if len(self.log) > 500:
+            self.log.pop(0)
+
+class Subscriber(pubsub.Subscriber):
+    def on_message(self, event):
+        self.deliver(event)
+
+protocol = pubsub.model(Broker, Subscriber, topics="a")
+"""
+
+
+def measure(folder, *words):
+    command = "sweep", *words, *SIZES.split(), "--master=none", "--out=d", "--json=-"
+    result = roamcheck(*command, cwd=folder)
+    assert result.returncode == 0, result.stderr
+    return DeliverySummary(json.loads(result.stdout))
+
+
+@pytest.fixture(scope="module")
+def summary(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("curves")
+    (folder / f"{NAME}.py").write_text(MODEL)
+    return measure(folder, f"{NAME}.py", "--protocol=mft-pubsub", "--pause=2.5")
+
+
+def test_a_model_has_late_events_but_no_owed_ones(summary):
+    protocol, model = summary["cells"]
+    assert (protocol["is_model"], protocol["converged"]) == (False, 2)
+    assert [model[key] for key in ("owed", "owed_delivered", "of_owed", "converged")] == [None] * 4
+    row = wording.table_row(model)
+    shown = [row[name] for name in ("of owed", "duplicated", "late", "converged")]
+    assert shown == ["", "1.00", "1.00", ""]
+
+
+def test_the_ending_and_the_caption_state_the_rules(summary):
+    summary = DeliverySummary(summary, asked=summary["asked"] | {"kinds": ["client-move"]})
+    for text in (" ".join(wording.limits(summary)), figures.delivery_exhibit(summary).caption):
+        for rule in ("link loses nothing", "2.5 s", "is told of", "size of a message", "limit 500"):
+            assert text.count(rule) == 1
+
+
+def test_a_warning_names_its_model(summary):
+    (warning,) = summary["warnings"]
+    assert warning.startswith(f"{NAME}: ")
+
+
+def test_the_name_of_a_model_stays_text(summary):
+    pytest.importorskip("matplotlib")
+    exhibit = figures.delivery_exhibit(summary)
+    _, row = csv.DictReader(exhibits.csv_table(exhibit.table).splitlines())
+    assert (row["protocol"], row["late"], row["of owed (%)"]) == (f"'{NAME}", "1", "")
+    assert r"=a+\$x\$\_\&b &" in exhibits.latex_table(exhibit.typeset, exhibit.caption)
+    page = render_delivery("d", summary)
+    assert NAME not in page
+    start = page.rindex("<svg")
+    texts = [*ElementTree.fromstring(page[start : page.rindex("</svg>")] + "</svg>").itertext()]
+    assert NAME in texts
+    assert any("paired gain" in text for text in texts)
+
+
+def test_a_sweep_without_the_column_of_late_events_opens(tmp_path):
+    (cell,) = measure(tmp_path)["cells"]
+    for path in Path(tmp_path, "d", "jobs").glob("*.parquet"):
+        pq.write_table(pq.read_table(path).drop_columns("reordered"), path)
+    old = DeliverySummary(json.loads(roamcheck("report", "d", "--json=-", cwd=tmp_path).stdout))
+    assert old["cells"] == [cell | {"reordered": None}]
+    assert "late" not in wording.columns(old)
+    assert not any(wording.model_rules(old))

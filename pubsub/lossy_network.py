@@ -14,7 +14,7 @@ from roamcheck.nodes.errors import UsageError
 
 from . import environment as env
 from .hooks import PubSubNetwork
-from .network import FILTERS, nodes_and_links, timer_names
+from .network import FILTERS, nodes_and_links
 from .nodes import JUDGE, line_of
 
 TOPIC = FILTERS[0]
@@ -113,7 +113,7 @@ def lossy_network(
         # These only show the guards the functions. The run supplies the arguments of each move.
         "may": [partial(move, *[""] * (move.__code__.co_argcount - 1)) for move in MOVES],
         "at_most": UNBOUNDED,
-        "background": timer_names([*model.periodic, *model.background], [*parents, *clients]),
+        "background": (),
         "terminates": False,
         "latency": model.latency or INSTANT,
         "losses": AT_RANDOM,

@@ -25,6 +25,7 @@ from support.tables import sample
 SCENARIO, NETWORK = map(str, MODELS.values())
 GRAPHS = str(FOLDER / "graphs.py")
 PROGRAMS = f"{FOLDER.parents[1] / 'programs' / 'models' / 'gated.py'}:collector"
+FLOOD = f"{FOLDER.parents[1] / 'pubsub' / 'pubsub_lossy.py'}:flood"
 CONDITION = "a PUB is in flight on the link that falls"
 ENUMERATE = {"enumerate": True, "brokers": 2, "moves": 0}
 SMALLEST = {  # by kind: its verb, its targets and the options that choose it
@@ -43,6 +44,7 @@ SMALLEST = {  # by kind: its verb, its targets and the options that choose it
     "ScenarioSweep": ("sweep", [], ENUMERATE),
     "HuntSweep": ("sweep", [], {"brokers": 2, "seeds": 1}),
     "DeliverySweep": ("sweep", [], {"brokers": 2, "seeds": 1, "loss": 0.1}),
+    "ModelDeliverySweep": ("sweep", [FLOOD], {"brokers": 2, "seeds": 1, "loss": 0.1}),
     "GraphHuntSweep": ("sweep", [GRAPHS], {"nodes": 2, "seeds": 1}),
     "ScopeSweep": ("sweep", [], {"brokers": 1, "concurrent_moves": 1}),
     "GraphScopeSweep": ("sweep", [GRAPHS], {"nodes": 2, "concurrent_moves": 1}),
@@ -56,6 +58,7 @@ UNREAD = {  # what only chooses the kind, and what its `conflicts` rule out here
     "Generation": {"budget"},
     "ScopeSweep": {"losses"},
     "DeliverySweep": {"losses"},
+    "ModelDeliverySweep": {"losses"},
     "DeviationSweep": {"seconds"},
 }
 VERBS = [verb for verb in KINDS if verb != FIXTURE.verb]

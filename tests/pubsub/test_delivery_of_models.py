@@ -1,0 +1,185 @@
+"""`sweep MODEL --brokers --loss`. The expected figures come from reasoning."""
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+
+from roamcheck.app.sweeping import plan_of
+from roamcheck.checker.delivery import KINDS
+from roamcheck.checker.hunts.networks import system
+from roamcheck.checker.questions.asking import question_from
+from roamcheck.checker.questions.entries import Entry
+from roamcheck.checker.questions.question import PYTHON
+from roamcheck.checker.sweeps.jobs import Job
+from roamcheck.nodes.errors import UsageError
+from roamcheck.pubsub import delivery
+from support.commands import roamcheck
+
+MODELS = Path(__file__).with_name("pubsub_lossy.py")
+SMALLEST = {"brokers": 1, "subscribers": 1, "moves": 0, "events": 4, "loss": 0}
+COUNTS = "wanted", "delivered", "duplicates", "reordered", "sent", "lost", "restless", "error"
+
+
+@pytest.fixture(autouse=True)
+def without_rehearsal(monkeypatch):
+    """The rehearsal of a model takes twice as long as the rest of a test."""
+    monkeypatch.setattr(system, "rehearsal_warnings", lambda *_: [])
+
+
+def plan(model, **options):
+    entry = Entry("sweep", PYTHON)
+    return plan_of(question_from(entry, [f"{MODELS}:{model}"], SMALLEST | options))
+
+
+def rows_of(planned, number=0, seeds=1):
+    jobs = (Job("", number, payload=None, cost=0, seed=seed) for seed in range(seeds))
+    return [{"error": None, **row} for row in planned.execute.run_together(jobs)]
+
+
+def measure(model, seeds=1, **options):
+    return rows_of(plan(model, **options), seeds=seeds)
+
+
+def total(rows, column):
+    return sum(row[column] for row in rows)
+
+
+@pytest.mark.parametrize(
+    ("model", "options", "expected"),
+    [
+        ("hidden", {"brokers": 3, "subscribers": 2}, {"delivered": 8, "sent": 16, "warnings": []}),
+        ("direct", {"brokers": 2}, {"delivered": 4, "sent": 8}),
+        ("act", {}, {"delivered": 4}),
+        ("swap", {"events": 2}, {"delivered": 2, "reordered": 1}),
+        ("defer", {"events": 2}, {"delivered": 0, "sent": 2, "restless": False}),
+        ("defer", {"events": 2, "params": {"order": ["any"]}}, {"delivered": 2, "reordered": 0}),
+        # Three copies travel together, so the first acknowledgement comes after 20 ms.
+        ("retry", {}, {"duplicates": 8, "sent": 24}),
+        ("retry", {"params": {"latency": [0.02]}}, {"duplicates": 12, "sent": 32}),
+        ("beacon", {}, {"sent": 4 + 4 * 4, "restless": False}),
+        ("beacon", {"pause": 0}, {"sent": 4}),
+        ("beacon", {"pause": 200, "events": 1}, {"sent": 1 + 800, "restless": False}),
+        ("polite", {"moves": 3}, {"sent": 3}),
+    ],
+)
+def test_counts_without_loss(model, options, expected):
+    (row,) = measure(model, **options)
+    assert {name: row[name] for name in ("error", *expected)} == {"error": None, **expected}
+
+
+@pytest.mark.parametrize("world", ["real", "ideal"])
+def test_a_detected_loss_returns_to_its_sender(world):
+    lossy = {"brokers": 2, "events": 10, "loss": 0.5, "world": world}
+    (row,) = measure("resend", radio="detected", **lossy)
+    assert row["lost"] > 0
+    assert (row["delivered"], row["sent"]) == (10, 20 + row["lost"])
+
+
+@pytest.mark.parametrize(("model", "radio"), [("resend", "silent"), ("flood", "detected")])
+def test_nothing_else_is_resent(model, radio):
+    (row,) = measure(model, radio=radio, events=10, loss=0.5)
+    assert row["delivered"] == 10 - row["lost"] < 10
+
+
+def test_choices_are_fair():
+    assert total(measure("choose", seeds=4, events=50), "delivered") == pytest.approx(100, abs=28)
+
+
+@pytest.mark.parametrize("period", [1e-6, 0])
+def test_a_very_short_timer_ends_at_the_cap_on_steps(period, monkeypatch):
+    monkeypatch.setattr(delivery, "PAUSE_STEPS", 0)
+    monkeypatch.setattr(delivery, "PAUSE_STEPS_PER_NODE", 10)
+    (row,) = measure("beacon", params={"period": [period]}, events=1)
+    assert (row["restless"], row["delivered"]) == (True, 1)
+
+
+def test_only_the_moves_of_all_models_are_drawn():
+    planned = plan("reconnect", brokers=3, moves=4, protocol="mft-pubsub")
+    assert planned.asked["kinds"] == ["client-move", "migrate"]
+    assert [each["is_model"] for each in planned.asked["configurations"]] == [False, True]
+    assert rows_of(planned, 1)[0]["error"] is None
+
+
+@pytest.mark.parametrize(
+    ("model", "options", "label", "words"),
+    [
+        ("polite", {"moves": 1}, "announced", "is told"),
+        ("flood", {"moves": 1, "kinds": ["migrate"]}, "undeclared", "migrate"),
+        ("faulty", {}, "overridden", "`subscribers`, `duplicates`, `always`, `capacity`"),
+    ],
+)
+def test_notes(model, options, label, words):
+    [(found, text)] = plan(model, **options).asked["model_notes"]
+    assert found == label
+    assert words in text
+
+
+@pytest.mark.parametrize(
+    ("model", "options", "words"),
+    [
+        ("synchronous", {"brokers": 2}, "`synchronous`"),
+        ("injecting", {}, "`moves`"),
+        ("flood", {"params": {"events": [2]}}, "use --events"),
+        ("flood", {"pause": -1}, "expected seconds"),
+        ("flood", {"client_links": "instant"}, "beside a model"),
+    ],
+)
+def test_refusals(model, options, words):
+    with pytest.raises(UsageError, match=words):
+        plan(model, **options)
+
+
+def test_phantom_events_are_not_counted_but_warned_of():
+    (row,) = measure("invent")
+    assert (row["delivered"], row["warning_subjects"]) == (0, ["no_phantom"])
+
+
+@pytest.mark.parametrize(("events", "is_far"), [(4, True), (110, False)])
+def test_a_limit_is_named_unless_a_run_comes_near_it(events, is_far):
+    (row,) = measure("forget", events=events)
+    assert ("far_limits" in json.loads(row["gate_facts"])) == is_far
+
+
+def test_an_exception_has_its_file_and_line():
+    (row,) = measure("raises")
+    line = MODELS.read_text().splitlines().index("        raise KeyError(event)") + 1
+    assert row["exit_code"] == 3
+    assert f"pubsub_lossy.py:{line}) raises KeyError" in row["error"]
+
+
+def test_a_handler_may_not_change_a_global():
+    (row,) = measure("impure")
+    assert row["exit_code"] == 2
+    assert "SEEN" in row["error"]
+
+
+@pytest.mark.slow
+def test_an_edited_model_is_not_resumed(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    mine = Path(shutil.copy(MODELS, "mine.py"))
+    words = "sweep mine.py:flood --brokers=2 --loss=0.1 --seeds=2 --master=none --out=d --resume"
+    assert [roamcheck(*words.split()).returncode for _ in range(2)] == [0, 0]
+    assert roamcheck(*words.split(), "--pause=2").returncode == 2
+    mine.write_text(mine.read_text().replace("if n != sender]", "if n not in [sender]]"))
+    assert roamcheck(*words.split()).returncode == 2
+
+
+@pytest.mark.parametrize("radio", ["silent", "detected"])
+@pytest.mark.parametrize(
+    ("model", "protocol", "seeds"),
+    [
+        ("repair", "mft-pubsub-r", 2),
+        pytest.param("repair", "mft-pubsub-r", 50, marks=pytest.mark.slow),
+        pytest.param("printed", "mft-pubsub", 50, marks=pytest.mark.slow),
+    ],
+)
+def test_both_executors_give_the_same_counts(model, protocol, seeds, radio):
+    sizes = {"brokers": 8, "subscribers": 4, "moves": 10, "events": 20, "kinds": [*KINDS]}
+    planned = plan(model, protocol=protocol, radio=radio, loss=0.2, **sizes)
+    papers, models = (rows_of(planned, number, seeds) for number in (0, 1))
+    assert total(papers, "lost") > 0
+    assert [[row[name] for name in COUNTS] for row in models] == [
+        [row[name] for name in COUNTS] for row in papers
+    ]

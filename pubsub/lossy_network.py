@@ -13,9 +13,9 @@ from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.errors import UsageError
 
 from . import environment as env
-from .hooks import PubSubNetwork
-from .network import FILTERS, nodes_and_links
 from .nodes import JUDGE, line_of
+from .parts import FILTERS, nodes_and_links
+from .rubric import ComparableNetwork
 
 TOPIC = FILTERS[0]
 UNBOUNDED = 10**9
@@ -29,7 +29,9 @@ HAND_OVERS = "client-move", "announced-move", "reconnect"
 KEPT = "latency", "world", "harmless", "sealed", "time_limit", "describe"
 REBUILT = "nodes", "links", "environment", "at_most", "background", "terminates", "transport"
 MOVE_LISTS = "moves", "may", "settles", "on_rest"
-RESET = {each.name: each.default for each in fields(Network) if each.name not in (*KEPT, *REBUILT)}
+RESET: dict[str, Any] = {
+    each.name: each.default for each in fields(Network) if each.name not in (*KEPT, *REBUILT)
+}
 
 
 class Tally(Node):
@@ -50,12 +52,12 @@ class Tally(Node):
         self.recent.append(word)
 
 
-def is_announced(model: PubSubNetwork) -> bool:
+def is_announced(model: ComparableNetwork) -> bool:
     """Return whether subscribers are told of hand-overs, because the model has no silent ones."""
     return "announced-move" in model.kinds and "client-move" not in model.kinds
 
 
-def declared_kinds(model: PubSubNetwork) -> set[str]:
+def declared_kinds(model: ComparableNetwork) -> set[str]:
     return {"client-move" if kind in HAND_OVERS else kind for kind in model.kinds}
 
 
@@ -66,7 +68,7 @@ def has_own_functions(value: Any) -> bool:
     return any(not str(module).startswith(f"{__package__}.") for module in modules)
 
 
-def classes_in(model: PubSubNetwork) -> tuple[Any, Any, bool]:
+def classes_in(model: ComparableNetwork) -> tuple[Any, Any, bool]:
     """Return the broker's class, the subscriber's, and `direct`. Raises UsageError."""
     world = model.initial_world()
     nodes, *others = model.initial_nodes()
@@ -91,8 +93,8 @@ def classes_in(model: PubSubNetwork) -> tuple[Any, Any, bool]:
 
 
 def lossy_network(
-    model: PubSubNetwork, parents: Mapping[str, str | None], clients: Sequence[str], radio: str
-) -> PubSubNetwork:
+    model: ComparableNetwork, parents: Mapping[str, str | None], clients: Sequence[str], radio: str
+) -> ComparableNetwork:
     """Return the model on a script's tree, with unlimited moves and losses.
 
     The model's function cannot build this: it chooses its own root, and may hide `subscribers`.
@@ -123,7 +125,7 @@ def lossy_network(
     return replace(model, **parts)
 
 
-def notes_on(model: PubSubNetwork, workload: Workload, radio: str) -> Iterator[tuple[str, str]]:
+def notes_on(model: ComparableNetwork, workload: Workload, radio: str) -> Iterator[tuple[str, str]]:
     """Yield labels, each with a sentence that lacks the model's name as its subject.
 
     Raises UsageError if the model cannot be measured.

@@ -18,6 +18,11 @@ WORDS = {"no_loss": "lost", "no_duplicate": "doubled", "in_order": "reordered"}
 
 
 class ComparableNetwork(Network, Rubric):
+    # Fields of `PubSubNetwork`, which a measurement of delivery reads.
+    kinds: tuple[str, ...]
+    unstated: tuple[str, ...]
+    stated_brokers: int | None
+
     def initial_world(self) -> env.World:
         assert isinstance(self.environment, env.World)
         return self.environment

@@ -1,0 +1,41 @@
+"""The nodes, links and timers that every network of a protocol has, whatever its moves."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from itertools import product
+from typing import Any
+
+from roamcheck.nodes.errors import UsageError
+
+from . import environment as env
+from . import judge
+from .nodes import JUDGE, Broker, Line, Subscriber, line_of
+
+FILTERS = "a", "b"  # a subscriber starts with the first
+
+
+def nodes_and_links(
+    broker: type[Broker], subscriber: type[Subscriber], world: env.World, direct: bool
+) -> dict[str, Any]:
+    clients = tuple(c.name for c in world.clients)
+    # This only serves an error message, so a protocol's own `__init__` need not pass it on.
+    lines = {"has_lines": direct} if broker.__init__ is Broker.__init__ else {}
+    brokers = {
+        b: broker(parent, world.neighbours(b), clients, **lines) for b, parent in world.parents
+    }
+    others: dict[str, Any] = {name: subscriber(FILTERS[:1]) for name in clients}
+    others[JUDGE] = judge.Judge(clients, FILTERS[0])
+    links = [(b, parent) for b, parent in world.parents if parent]
+    if direct:
+        others |= {line_of(b): Line(b) for b in brokers}
+        links += product(brokers, map(line_of, brokers))
+    if taken := brokers.keys() & others.keys():
+        raise UsageError(f"graph: rename the broker {min(taken)!r}, since that name is reserved")
+    # As in the papers, a link has no connections that could overlap.
+    return {"nodes": brokers | others, "links": links, "transport": "link"}
+
+
+def timer_names(patterns: Iterable[str], nodes: Sequence[str]) -> tuple[str, ...]:
+    """A hunt names the brokers, so a timer for each peer cannot be listed without a `*`."""
+    return tuple(sorted({pattern.replace("*", node) for pattern in patterns for node in nodes}))

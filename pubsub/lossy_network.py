@@ -20,7 +20,7 @@ from .rubric import ComparableNetwork
 TOPIC = FILTERS[0]
 UNBOUNDED = 10**9
 INSTANT = 1e-6  # stands in for a missing latency, since only a timed network has deadlines
-MOVES = (
+MOVES: tuple[Any, ...] = (
     *(env.publish, env.attach, env.detach, env.announce, env.depart),
     *(env.migrate, env.link_down, env.merge),
 )

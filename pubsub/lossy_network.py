@@ -134,7 +134,7 @@ def notes_on(model: ComparableNetwork, workload: Workload, radio: str) -> Iterat
     if is_announced(model) and "client-move" in workload.kinds:
         yield "announced", "is told of each hand-over beforehand, and leaves even if not ready"
     if undeclared := [kind for kind in workload.kinds if kind not in declared_kinds(model)]:
-        yield "undeclared", f"does not list {', '.join(undeclared)} in `kinds`"
+        yield "unlisted", f"does not list {', '.join(undeclared)} in `kinds`"
     sizes = "subscribers", "moves", "overlap", "events", "filters", "topics"
     ignored = ["brokers"] if model.stated_brokers else []
     ignored += [name for name in sizes if name not in model.unstated]
@@ -147,4 +147,4 @@ def notes_on(model: ComparableNetwork, workload: Workload, radio: str) -> Iterat
         if is_set and (name not in PROPERTY_LISTS or has_own_functions(value)):
             ignored.append(name)
     if names := [f"`{name}`" for name in ignored if name not in unaffected]:
-        yield "overridden", f"is measured without its own {', '.join(names)}"
+        yield "replaced", f"is measured without its own {', '.join(names)}"

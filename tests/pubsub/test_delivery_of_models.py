@@ -106,8 +106,8 @@ def test_only_the_moves_of_all_models_are_drawn():
     ("model", "options", "label", "words"),
     [
         ("polite", {"moves": 1}, "announced", "is told"),
-        ("flood", {"moves": 1, "kinds": ["migrate"]}, "undeclared", "migrate"),
-        ("faulty", {}, "overridden", "`subscribers`, `duplicates`, `always`, `capacity`"),
+        ("flood", {"moves": 1, "kinds": ["migrate"]}, "unlisted", "migrate"),
+        ("faulty", {}, "replaced", "`subscribers`, `duplicates`, `always`, `capacity`"),
     ],
 )
 def test_notes(model, options, label, words):

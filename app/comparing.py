@@ -11,12 +11,12 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.cluster.failures import SparkJobError
-from roamcheck.checker.core.storage.files import write_text
-from roamcheck.checker.core.storage.scratch import exclusive
 from roamcheck.checker.questions.comparisons import Compare
 from roamcheck.checker.questions.sweeps import NO_SPARK
+from roamcheck.checker.support.storage.files import write_text
+from roamcheck.checker.support.storage.scratch import exclusive
 
-from .sweep_options import local_folder, require_extra
+from .sweep_setup import local_folder, require_extra
 
 if TYPE_CHECKING:
     from roamcheck.checker.sweeps.comparison.result import Comparison
@@ -35,7 +35,7 @@ def run_comparison(question: Compare, on_progress: Callable[[str], None]) -> Com
     from roamcheck.checker.sweeps.comparison.verdict import judge
     from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 
-    from .comparison_files import write_files
+    from .pages.sweeps.comparison_files import write_files
 
     protocol: Any = question.target
     listed = question.scenarios or "bundled"

@@ -10,15 +10,7 @@ from time import monotonic
 from typing import Any
 
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.support.facts import detail, labelled
-from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
-from roamcheck.checker.core.support.options import DEFAULT_RUNS
-from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.verdicts.ending import Ending, Word
-from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.core.verdicts.gate import warnings_json
-from roamcheck.checker.core.verdicts.stats import Stats
-from roamcheck.checker.explorer.sampling.sampler import PROGRESS_INTERVAL, SamplingProgress
+from roamcheck.checker.explorer.sampler import PROGRESS_INTERVAL, SamplingProgress
 from roamcheck.checker.hunts.search import seeds_from
 from roamcheck.checker.papers.hunts import cost_wording
 from roamcheck.checker.papers.hunts.costs import summarize_costs
@@ -26,6 +18,14 @@ from roamcheck.checker.papers.hunts.pairs import Pair, Pairing
 from roamcheck.checker.papers.hunts.system import HuntSystem, review_mutants
 from roamcheck.checker.questions.question import Listener
 from roamcheck.checker.questions.samples import Costs
+from roamcheck.checker.support.facts import detail, labelled
+from roamcheck.checker.support.interrupts import check_interrupt, defer_interrupts
+from roamcheck.checker.support.options import DEFAULT_RUNS
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.verdicts.ending import Ending, Word
+from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.checker.verdicts.gate import warnings_json
+from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.notices import Code, Notice
 from roamcheck.simulator.radio.frames import message_size

@@ -15,10 +15,10 @@ from roamcheck.model.classes.live import Chooser, LiveNode
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.compiler.validation import validate_network
 from roamcheck.model.network import Network
+from roamcheck.nodes.calls.frozen_calls import handler_outcomes
 from roamcheck.nodes.class_node import Blueprint, has_handler
 from roamcheck.nodes.clock import GAIN, SECOND, ClockSource
 from roamcheck.nodes.errors import HandlerError, UsageError
-from roamcheck.nodes.frozen_calls import handler_outcomes
 from roamcheck.nodes.handlers import ACTION_PARAMETERS, METHODS, QUERIES, REQUIRED_HANDLERS
 from roamcheck.nodes.interface import call_query, method_of
 from roamcheck.nodes.outcomes import CONNECTION_EVENTS, LATER, HandlerCall

@@ -22,8 +22,8 @@ from typing import Any
 
 from roamcheck.checker.papers.config import ScenarioConfig, make_config
 from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
-from roamcheck.model.encoding import is_omitted
 from roamcheck.model.interface import Disabled, Model, State, fire
+from roamcheck.model.papers.encoding import is_omitted
 from roamcheck.model.papers.scenario import Scenario
 from roamcheck.spec.messages import EVENT_MESSAGES, Message, Pub
 

@@ -19,8 +19,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from roamcheck.app.commands.papers.evaluate import group_by_cell, save_figures
-from roamcheck.app.commands.papers.radio_simulation import medians
+from roamcheck.app.cli.commands.papers.evaluate import group_by_cell, save_figures
+from roamcheck.app.cli.commands.papers.radio_simulation import medians
 from roamcheck.checker.sweeps.report.migration import read_grid_lines
 
 ROOT = Path(__file__).parent.parent

@@ -11,10 +11,10 @@ import argparse
 from statistics import geometric_mean
 from typing import Any
 
-from roamcheck.checker.core.support.options import STRATEGIES
 from roamcheck.checker.hunts.search import seeds_from
 from roamcheck.checker.papers.hunts.hunt import DEFAULT_MOVES, make_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
+from roamcheck.checker.support.options import STRATEGIES
 
 BROKERS = range(2, 9)
 # Chosen by how often `swarm` finds them: from every second run to every twentieth.

@@ -16,11 +16,11 @@ from functools import cache
 from itertools import pairwise, product
 from pathlib import Path
 
-from roamcheck.checker.core.engines.auto import explore
-from roamcheck.checker.core.verdicts.verdict import Holds, Violated
+from roamcheck.checker.engines.auto import explore
 from roamcheck.checker.papers.config import ScenarioConfig, make_config
 from roamcheck.checker.papers.mutants import MUTANTS, Kill, Mutant, apply, protocols_of
 from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.checker.verdicts.verdict import Holds, Violated
 from roamcheck.spec.readings import NAMED_SETS, PHOENIX
 
 FILE = Path(__file__).parent.parent / "checker" / "papers" / "kills.toml"

@@ -26,11 +26,11 @@ from typing import Any, NamedTuple
 from harness import RESULTS, ROOT, conditions, round_count, save_results
 
 from roamcheck import check, load
-from roamcheck.checker.core.support.options import SamplingOptions
-from roamcheck.checker.core.system.system import System, Uses
-from roamcheck.checker.explorer.sampling.live_runs import Memory, live_runs, sampling_of
-from roamcheck.checker.explorer.sampling.sampler import SampledRun, Sampler, StopSampling
-from roamcheck.checker.explorer.sampling.search import import_hypothesis_guide, run_strategy
+from roamcheck.checker.core.system import System, Uses
+from roamcheck.checker.explorer.live_runs import Memory, live_runs, sampling_of
+from roamcheck.checker.explorer.sampler import SampledRun, Sampler, StopSampling
+from roamcheck.checker.explorer.search import import_hypothesis_guide, run_strategy
+from roamcheck.checker.support.options import SamplingOptions
 from roamcheck.model.interface import Model
 
 MODELS = ROOT / "benchmarks" / "models"

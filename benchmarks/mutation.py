@@ -68,16 +68,16 @@ TARGETS = {
         checker/papers/hunts/test_shrunk_runs.py
         checker/sweeps/plans/test_delivery.py
     """,
-    "checker/core/verdicts/{gate,verdict,vacuity}.py checker/core/results/assembly.py": """
-        checker/core/{verdicts,results/test_assembly.py} agreement/test_gate.py
+    "checker/verdicts/{gate,verdict,vacuity}.py checker/core/results/assembly.py": """
+        checker/{verdicts,core/results/test_assembly.py} agreement/test_gate.py
         app/test_{plain_results,strict_summaries}.py
     """,
-    "checker/core/liveness/{fairness,properties}.py": """
-        checker/core/liveness/test_{cycles_of_moves,lateness,networks,optimizations}.py
-        checker/core/liveness/test_{fairness_classes,random_models,restless_cycles}.py
+    "checker/engines/liveness/{fairness,properties}.py": """
+        checker/engines/liveness/test_{cycles_of_moves,lateness,networks,optimizations}.py
+        checker/engines/liveness/test_{fairness_classes,random_models,restless_cycles}.py
     """,
-    "checker/core/engines/memoized/partial_order/stubborn.py": """
-        checker/core/engines/memoized/partial_order
+    "checker/engines/memoized/partial_order/stubborn.py": """
+        checker/engines/memoized/partial_order
     """,
     "checker/hunts/networks/monitors/{loops,properties}.py": """
         checker/hunts/networks/{monitors,test_network_hunts.py,test_timed_hunts.py}

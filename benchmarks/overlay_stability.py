@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from roamcheck.app.commands.papers.radio_simulation import parse_readings
+from roamcheck.app.cli.commands.papers.radio_simulation import parse_readings
 from roamcheck.simulator.radio.experiment import Experiment
 from roamcheck.simulator.radio.parameters import CONFIGURATIONS, RadioParameters
 from roamcheck.spec.readings import REPAIRED

@@ -18,7 +18,7 @@ from pathlib import Path
 from statistics import mean, median
 from typing import Any, NamedTuple
 
-from roamcheck.app.commands.papers.radio_simulation import parse_config, run_experiment
+from roamcheck.app.cli.commands.papers.radio_simulation import parse_config, run_experiment
 from roamcheck.simulator.radio.parameters import CONFIGURATIONS
 from roamcheck.simulator.radio.published import MFT_PUBSUB
 

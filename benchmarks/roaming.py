@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import Any
 
 from roamcheck import check
-from roamcheck.checker.core.verdicts.verdict import Violated
 from roamcheck.checker.papers.config import ScenarioConfig, make_config
 from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.papers.scenario import Scenario
 from roamcheck.spec.readings import PHOENIX
 

@@ -17,11 +17,11 @@ from tempfile import TemporaryDirectory
 from time import perf_counter
 
 from roamcheck import load
-from roamcheck.app.commands.run import execute_runs
-from roamcheck.checker.core.storage.files import FileError
+from roamcheck.app.cli.commands.run import execute_runs
 from roamcheck.checker.logs.validation import Conformance, validate_logs
 from roamcheck.checker.papers.mutants import MUTANTS
 from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.support.storage.files import FileError
 from roamcheck.nodes.errors import ModelError
 from roamcheck.server.driver import RunTiming
 

@@ -21,9 +21,9 @@ PACKAGES = ("raftos==0.2.6", "msgpack", "detangle==0.1.0")
 RANDOM_RUNS = """
 import sys
 import roamcheck
-from roamcheck.checker.core.support.collector import collect_rarely
-from roamcheck.checker.core.support.options import SamplingOptions
-from roamcheck.checker.explorer.sampling.search import search_system
+from roamcheck.checker.support.collector import collect_rarely
+from roamcheck.checker.support.options import SamplingOptions
+from roamcheck.checker.explorer.search import search_system
 
 collect_rarely()
 options = SamplingOptions(examples=500, max_steps=120, deviates=False)

@@ -16,8 +16,8 @@ from pathlib import Path
 from typing import Any
 
 from roamcheck import check, load
-from roamcheck.checker.core.verdicts.verdict import Violated
 from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.papers.scenario import WORLDS
 from roamcheck.spec.protocols import OVERLAY, PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS

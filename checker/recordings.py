@@ -8,23 +8,23 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.checker.core.support.text import shell_command
-from roamcheck.model import formats
 from roamcheck.model.interface import State
 from roamcheck.model.network import Network
+from roamcheck.model.support import formats
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 
 from .core.hooks import OTHER_NODES, CheckerHooks
 from .core.loading.factories import stored_params
 from .core.networks.stored_settings import LOG_MANIFEST
 from .core.networks.system import NetworkSystem
-from .core.storage.files import FileError, read_text
-from .core.system.system import System
+from .core.system import System
 from .core.traces.stored.folder import read_header
 from .core.traces.trace import Trace, TraceStep
-from .core.verdicts.failures import NO_EXCEPTION
 from .loader import Target, load
+from .support.storage.files import FileError, read_text
+from .support.text import shell_command
 from .targets import is_python
+from .verdicts.failures import NO_EXCEPTION
 
 if TYPE_CHECKING:
     from .core.traces.stored.network_reader import NetworkRecording
@@ -196,7 +196,7 @@ def load_for_logs(folder: Path, target: Target | None = None, **options: Any) ->
 
     Reading logs never runs code, so the logs of a network need their `target`.
     """
-    from .core.storage.manifests import read_manifest
+    from .support.storage.manifests import read_manifest
 
     if not folder.is_dir():
         raise FileError(f"{folder}: not a folder; expected a folder with one NAME.ndjson per node")

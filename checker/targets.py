@@ -12,8 +12,8 @@ from roamcheck.nodes.errors import UsageError
 
 from .core.loading.projects import FILE_TARGET
 from .core.networks.loading import LocatedTarget, without_unset
-from .core.storage.files import exists
-from .core.support.options import require_integer, require_known
+from .support.options import require_integer, require_known
+from .support.storage.files import exists
 
 MODULE_TARGET = re.compile(r"(?=.*[.:])([^\W\d]\w*(?:\.[^\W\d]\w*)*)(?::(\w+))?")
 LOAD_OPTIONS = (

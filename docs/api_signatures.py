@@ -15,7 +15,9 @@ AS_DATACLASS = griffe.Decorator(
 class Signatures(griffe.Extension):
     def on_class_instance(self, *, cls: griffe.Class, **_: Any) -> None:
         """Give a `record` or a named tuple the constructor of a dataclass with its fields."""
-        is_record = any(d.callable_path == "roamcheck.nodes.records.record" for d in cls.decorators)
+        is_record = any(
+            d.callable_path == "roamcheck.nodes.support.records.record" for d in cls.decorators
+        )
         if is_record or "NamedTuple" in map(str, cls.bases):
             cls.decorators.append(AS_DATACLASS)
 

@@ -14,7 +14,7 @@ from operator import attrgetter
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.learned import Learned, RebuildWith, grown
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.records import record
 
 from .interface import (
     Disabled,

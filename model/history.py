@@ -31,7 +31,7 @@ from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.objects.thawing import thaw
 from roamcheck.nodes.values.sets import CHOICE_SETS
 
-from .text import stable_repr
+from .support.text import stable_repr
 
 
 @dataclass(frozen=True, init=False, repr=False)

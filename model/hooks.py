@@ -31,7 +31,7 @@ class ModelHooks(Hooks):
 
     def can_repeat(self, model: Model, steps: Sequence[Step], first: State, last: State) -> bool:
         """Return whether steps between two unequal states can be taken for ever; see `Model`."""
-        from .growing_cycles import can_grow
+        from .counters.growing_cycles import can_grow
 
         return can_grow(model, steps, first, last)
 

@@ -1,4 +1,4 @@
-# The inner loop of the memoized search (checker/core/engines/memoized/), on that search's own data.
+# The inner loop of the memoized search (checker/engines/memoized/), on that search's own data.
 #
 # Rows stay tuples and tables stay dicts, so nothing is converted or kept in step, and any callback
 # finds the search exactly as the Python loop would have left it. Only table hits are handled here.

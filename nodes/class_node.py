@@ -28,11 +28,11 @@ from .handlers import HANDLERS, MAY_BRANCH, QUERIES, fits_handler, has_method, s
 from .learned import Caveats
 from .notices import Code, Notice
 from .outcomes import LATER, HandlerCall, take_bounded
-from .per_thread import PerThread
 from .recording import traced
 from .runtime import PLAIN_RUNTIME, Runtime
 from .sends import IN_RANGE, Close, Note, Open, ResetTimer, Send, connection_error
 from .snapshot import Packet
+from .support.per_thread import PerThread
 from .values.identity import attributes, canonical, is_atomic
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ from types import CodeType
 from typing import Any
 
 from .errors import ModelError
-from .per_thread import PerThread
+from .support.per_thread import PerThread
 
 COUNTING = PerThread[Any]()  # the `Ledger` of the running search, whose module imports this one
 COUNTER_FIELDS = "__counters__"  # of a class whose body calls `counter`: the family by attribute

@@ -25,8 +25,8 @@ from .analysis.origins import Origin, module_origin, origin_of
 from .analysis.syntax_trees import Def, parse_functions
 from .class_node import Blueprint, Node
 from .handlers import ACTION_PARAMETERS, HANDLERS
-from .records import record
 from .runtime import runtime_of
+from .support.records import record
 from .values.identity import attributes
 
 CONSTRUCTORS = ("__init__", "__post_init__")

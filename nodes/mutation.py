@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Protocol
 
 from .notices import Notice
-from .per_thread import PerThread
+from .support.per_thread import PerThread
 
 
 class CodeGuards(Protocol):

@@ -9,7 +9,7 @@ from __future__ import annotations
 from enum import Enum, StrEnum, auto
 from typing import Any, Self
 
-from roamcheck.nodes.quoting import printable
+from .support.quoting import printable
 
 
 class Effect(Enum):

@@ -23,7 +23,7 @@ from weakref import WeakSet
 
 from roamcheck import native
 
-from .per_thread import PerThread
+from .support.per_thread import PerThread
 
 if native.is_built():
     from roamcheck.native import extension

@@ -12,10 +12,9 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import field
 from typing import Any, Protocol, Self
 
-from roamcheck.nodes.inspection import stored_attribute
-
 from .learned import Learned
-from .records import record
+from .support.inspection import stored_attribute
+from .support.records import record
 
 # A runtime adds its own code to these, so that stack frames can be attributed.
 RUNTIME_PACKAGES: set[str] = set()  # each ends in a dot; what they call counts as the model's code

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from typing import Any, Final, NamedTuple
 
-from .records import record
+from .support.records import record
 from .values.identity import encode_tuple, encoders, identity
 
 # A plain string passes wherever a name does. No link has this name, so only a send that has found

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import field
 
-from .records import record
+from .support.records import record
 
 
 @record(frozen=True, slots=True)

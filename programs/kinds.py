@@ -1,7 +1,7 @@
 """Tells programs from the plain nodes that may share their network."""
 
-from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.runtime import PLAIN_RUNTIME, runtime_of
+from roamcheck.nodes.support.class_caches import class_cache
 
 # Append any new one: stored digests have the first three by position, and leave out the rest.
 OWN_ATTRIBUTES = ("_loop", "_settings", "_overlaps")

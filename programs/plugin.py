@@ -20,8 +20,8 @@ from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.guards import watches
 from roamcheck.nodes.learned import FORMER_SOCKETS, Learned
 from roamcheck.nodes.objects.references import FreezerHooks, References
-from roamcheck.nodes.overriding import override
 from roamcheck.nodes.runtime import Runtime
+from roamcheck.nodes.support.overriding import override
 
 from .crashes import run_cut_step
 from .disk.libraries import DISK_STUBS
@@ -232,7 +232,7 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
     @override
     def running(self) -> AbstractContextManager[object]:
         """Hide output: a program runs again for nearly every question, and logs each time."""
-        from roamcheck.checker.core.support.output import output_hidden
+        from roamcheck.checker.support.output import output_hidden
 
         return output_hidden()
 

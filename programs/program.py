@@ -13,13 +13,13 @@ from functools import partial
 from inspect import iscoroutinefunction
 from typing import Any, ClassVar, TypeVar
 
-from roamcheck.checker.core.support.windows import refuse_on_windows
-from roamcheck.nodes.class_caches import class_cache
+from roamcheck.checker.support.windows import refuse_on_windows
 from roamcheck.nodes.class_node import Effects, Node, handler_effects
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import HANDLERS, has_method
-from roamcheck.nodes.overriding import override
 from roamcheck.nodes.runtime import ELAPSE
+from roamcheck.nodes.support.class_caches import class_cache
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.runtime.precision import precision_of
 from roamcheck.programs.timing import JOB, PAUSED, RESUMING, SPINNING
 

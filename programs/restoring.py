@@ -48,7 +48,7 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.objects.freezing import Form, Frozen, digest
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.identity import canonical
 from roamcheck.programs.runtime.precision import precision_of
 

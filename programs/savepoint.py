@@ -14,10 +14,10 @@ from typing import Any
 
 from roamcheck.model.runtime.containers import CONTAINERS
 from roamcheck.nodes.class_node import Node
-from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.objects.references import References
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.inspection import is_a
+from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.identity import SCALARS, attributes
 
 from .disk.tree import Inode

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import ClassVar, Literal
 
-from roamcheck.nodes.overriding import override
-from roamcheck.nodes.records import record
 from roamcheck.nodes.sends import Open
+from roamcheck.nodes.support.overriding import override
+from roamcheck.nodes.support.records import record
 
 Kind = Literal[
     # The handshake. A dial gets exactly one of the three answers.

@@ -24,7 +24,7 @@ from roamcheck.nodes.analysis.usage import Iteration
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.guards.sets.blind_uses import only_cancels
 from roamcheck.nodes.notices import Code, Notice
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 
 from .entropy.draws import RUNNING
 from .runtime.fidelity import is_faithful

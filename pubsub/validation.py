@@ -10,8 +10,8 @@ from dataclasses import fields
 from difflib import get_close_matches
 from types import FunctionType
 
-from roamcheck.model.keywords import suggestion
 from roamcheck.model.network import FORMER_KEYWORDS, Network
+from roamcheck.model.support.keywords import suggestion
 from roamcheck.nodes.errors import ModelError, UsageError
 
 # The hooks that each handler of the base classes calls.

@@ -29,8 +29,8 @@ from roamcheck.model.runtime.log import RAISED, NodeConfig
 from roamcheck.model.runtime.node import NodeRunner, StepOutput, timer_ranges
 from roamcheck.model.runtime.object_codec import network_codec
 from roamcheck.nodes.errors import HandlerError, ModelError
-from roamcheck.nodes.quoting import printable, show
 from roamcheck.nodes.sends import Close
+from roamcheck.nodes.support.quoting import printable, show
 from roamcheck.nodes.values.identity import identity
 from roamcheck.spec.pubsub import Wish
 

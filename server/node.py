@@ -10,7 +10,7 @@ from typing import Any
 
 from roamcheck.model.network import Change
 from roamcheck.model.runtime.faults import has_faults
-from roamcheck.nodes.quoting import show
+from roamcheck.nodes.support.quoting import show
 
 from .auth import dial
 from .event_loop import NodeLoop

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.quoting import printable, show
+from roamcheck.nodes.support.quoting import printable, show
 
 Address = tuple[str, int]  # host and port
 MAX_FILE_BYTES = 1 << 20

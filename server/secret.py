@@ -7,7 +7,7 @@ import os
 from pathlib import Path
 
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.quoting import printable
+from roamcheck.nodes.support.quoting import printable
 
 VARIABLE = "ROAMCHECK_SECRET"
 MIN_BYTES = 16

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
-from roamcheck.nodes.quoting import printable
+from roamcheck.nodes.support.quoting import printable
 
 MAX_LINE_BYTES = 1 << 26
 MAX_UNSENT_BYTES = 1 << 27  # per connection, when the peer does not read

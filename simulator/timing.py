@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass, replace
 from random import Random
 
-from roamcheck.model.percentages import as_rate
+from roamcheck.model.support.percentages import as_rate
 from roamcheck.nodes.errors import UsageError
 
 Span = tuple[float, float]  # (low, high) in seconds

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass, fields, replace
 from typing import Any
 
-from roamcheck.nodes.answers import parse_outcomes
+from roamcheck.nodes.calls.answers import parse_outcomes
 from roamcheck.nodes.interface import Answer, Sends
 
 from .aodv import LIFE, Packet, Rerr, Route, Router, Rrep, Rreq

@@ -24,7 +24,7 @@ from itertools import pairwise
 from typing import Any, Literal, get_args
 
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.quoting import show
+from roamcheck.nodes.support.quoting import show
 
 Value = str | int | float | bool
 Attributes = tuple[tuple[str, Value], ...]

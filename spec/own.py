@@ -8,8 +8,8 @@ from enum import Enum
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
-from roamcheck.nodes.class_caches import class_cache
-from roamcheck.nodes.quoting import printable
+from roamcheck.nodes.support.class_caches import class_cache
+from roamcheck.nodes.support.quoting import printable
 
 OWN = "own"  # the module of a linked variant that has its handlers and properties
 # The kind of each message class that some variant has declared. Only for display: what a protocol

@@ -90,7 +90,7 @@ def no_leaked_tracer():
 @pytest.fixture(params=["reference", "memoized", "compiled"])
 def engine(request, monkeypatch):
     """The `engine` argument that selects each local engine in turn."""
-    from roamcheck.checker.core.engines import auto
+    from roamcheck.checker.engines import auto
 
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 0 if request.param == "compiled" else 10**9)
     return "reference" if request.param == "reference" else "tabled"

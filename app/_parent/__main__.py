@@ -1,6 +1,6 @@
 """Entry point of `python -m roamcheck`."""
 
-from roamcheck.app.launcher import main
+from roamcheck.app.cli.launcher import main
 
 if __name__ == "__main__":
     main()

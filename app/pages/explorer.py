@@ -20,7 +20,6 @@ from threading import Lock
 from typing import Any
 from urllib.parse import urlencode
 
-from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.results.assembly import failure_of
 from roamcheck.checker.core.results.rebuilt import indices_in, path_in, position_in
 from roamcheck.checker.core.results.replay import (
@@ -31,16 +30,17 @@ from roamcheck.checker.core.results.replay import (
     with_violation,
 )
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.system.system import T
+from roamcheck.checker.core.system import T
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.outlook import LIVENESS_KINDS, SUPPORTED_KINDS
 from roamcheck.checker.core.traces.trace import Trace, TraceStep, live_node, with_times
 from roamcheck.checker.core.traces.widened import ImpossibleTiming, extended
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.core.verdicts.verdict import Violated
+from roamcheck.checker.engines import auto
+from roamcheck.checker.explorer.lazy_graph import LazyGraph
 from roamcheck.checker.explorer.outlook import Lookahead, Prospect
-from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.interface import (
     Disabled,
     Model,

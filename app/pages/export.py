@@ -6,9 +6,9 @@ import webbrowser
 from collections.abc import Sequence
 from pathlib import Path
 
-from roamcheck.checker.core.storage.files import read_text, write_text
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.papers.presenter.trace import PubSubPresenter
+from roamcheck.checker.support.storage.files import read_text, write_text
 from roamcheck.pubsub.wording import StoryPresenter
 
 from . import page, shiviz

@@ -3,8 +3,8 @@
 import re
 from uuid import uuid4
 
-from roamcheck.checker.core.support.html import NO_MATH, escape
 from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.support.html import NO_MATH, escape
 
 from . import page
 from .chart import MARKERS

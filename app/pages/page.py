@@ -10,8 +10,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import astuple
 from importlib.resources import files
 
-from roamcheck.checker.core.support.html import escape
-from roamcheck.checker.core.support.text import escape_controls
+from roamcheck.checker.support.html import escape
+from roamcheck.checker.support.text import escape_controls
 
 from .chart import MARKERS, MAX_ARROWS, Chart, fit_chart
 from .folding import folded_view

@@ -11,11 +11,11 @@ from pathlib import Path
 from textwrap import wrap
 from typing import NamedTuple
 
-from roamcheck.checker.core.storage.files import require_writable_file
 from roamcheck.checker.probability.rates import Loss, rates_by_label
 from roamcheck.checker.probability.result import ProbabilityResult, ProbabilityTable
+from roamcheck.checker.support.storage.files import require_writable_file
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.quoting import printable
+from roamcheck.nodes.support.quoting import printable
 
 from .chart import Box, Point, draw_text
 

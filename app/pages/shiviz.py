@@ -11,8 +11,8 @@ import re
 from collections import defaultdict
 from urllib.parse import quote
 
-from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.traces.fates import DELIVERED
+from roamcheck.checker.support.text import escape_controls
 
 from .view import TraceView
 

@@ -8,7 +8,7 @@ from itertools import accumulate
 
 from roamcheck.checker.core.traces.links import ConnectionEnd
 from roamcheck.checker.core.traces.tracking import TrackedMessage
-from roamcheck.checker.core.verdicts.ending import Clue
+from roamcheck.checker.verdicts.ending import Clue
 
 Table = list[tuple[str, list[str]]]  # each field's name, and a line per item in it
 

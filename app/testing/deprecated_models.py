@@ -12,11 +12,11 @@ from typing import Any
 
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.system.system import T
-from roamcheck.model.deprecated import Effect, SelectedFootprint
+from roamcheck.checker.core.system import T
 from roamcheck.model.interface import Disabled, Footprint, Model, Step, StepContext, fire
 from roamcheck.model.network import Network
-from roamcheck.nodes.answers import require_hashable
+from roamcheck.model.support.deprecated import Effect, SelectedFootprint
+from roamcheck.nodes.calls.answers import require_hashable
 from roamcheck.nodes.errors import ModelError
 
 

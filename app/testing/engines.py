@@ -12,13 +12,13 @@ from warnings import WarningMessage, warn
 import pytest
 
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.system.system import System
-from roamcheck.checker.core.verdicts.gate import accepted_labels
+from roamcheck.checker.core.system import System
 from roamcheck.checker.loader import Target
 from roamcheck.checker.questions.asking import question_from
 from roamcheck.checker.questions.checks import StoresStates
 from roamcheck.checker.questions.entries import FIXTURE
 from roamcheck.checker.questions.question import PYTEST, LocalQuestion, OfModel
+from roamcheck.checker.verdicts.gate import accepted_labels
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 
 from .names import suite_flag

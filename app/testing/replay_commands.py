@@ -14,11 +14,10 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck.app.next_steps import replay_options
 from roamcheck.checker.core.networks.loading import split_target
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.support.windows import program_command
-from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.system import System
+from roamcheck.checker.support.windows import program_command
 
 from .engines import suite_defaults
 from .names import suite_flag
@@ -39,7 +38,7 @@ def spare_folder(config: pytest.Config) -> Path:
 
 def replay_command(item: pytest.Item, system: System, path: Path) -> str:
     """Return it on one line, with absolute paths, since a test may have changed its directory."""
-    options = replay_options(system)
+    options = system.trace_files.replay_options()
     if is_patched(item) or not is_loadable(system):
         return program_command(pytest_words(item, path))
     folders = [*map(str, item.config.getini("pythonpath"))] if options else []

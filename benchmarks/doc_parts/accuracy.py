@@ -4,7 +4,7 @@ from collections.abc import Collection, Sequence
 from itertools import product
 from typing import NamedTuple
 
-from roamcheck.app.commands.papers.radio_simulation import published_metrics
+from roamcheck.app.cli.commands.papers.radio_simulation import published_metrics
 from roamcheck.simulator.radio.parameters import CONFIGURATIONS, RadioParameters
 
 from .tables import Record, load_results, table

@@ -1,6 +1,6 @@
 """Tables of how often the bundled protocols fail, in radio simulation and over TCP."""
 
-from roamcheck.app.commands.papers.radio_simulation import published_metrics
+from roamcheck.app.cli.commands.papers.radio_simulation import published_metrics
 
 from .tables import Record, code, load_results, table
 

@@ -14,9 +14,9 @@ import sys
 from collections import Counter
 from collections.abc import Iterator
 
-from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.papers.config import make_config
 from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.support.storage.files import FileError
 from roamcheck.model.papers.overlay import Overlay, initial_overlay
 from roamcheck.model.papers.scenario import Assumptions, Free, Scenario, ScenarioError
 from roamcheck.spec.filters import matches

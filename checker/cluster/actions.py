@@ -19,7 +19,7 @@ from time import monotonic, sleep
 from typing import Any, Generic, TypeVar
 from uuid import uuid4
 
-from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
+from roamcheck.checker.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.nodes.errors import EngineSetupError
 
 from .failures import SparkJobError, translate_spark_error

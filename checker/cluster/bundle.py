@@ -19,7 +19,7 @@ from itertools import islice
 from pathlib import Path
 
 from roamcheck.checker.core.loading.projects import NEVER_HIDDEN, find_module, imported_names
-from roamcheck.checker.core.system.system import json_digest
+from roamcheck.checker.core.system import json_digest
 from roamcheck.nodes.analysis.origins import is_user_path, top_level
 
 from .failures import PACKAGES

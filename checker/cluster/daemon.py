@@ -34,7 +34,7 @@ def warm_up_worker() -> None:
 
     package_versions()  # hash the sources as they were imported, not as they may be later
     if is_built():
-        import_module("roamcheck.checker.core.engines.compiled.engine")
+        import_module("roamcheck.checker.engines.compiled.engine")
     gc.collect()
     gc.freeze()
 

@@ -9,7 +9,7 @@ from functools import cache
 from importlib import metadata
 
 from roamcheck import __version__, native
-from roamcheck.checker.core.storage import sources
+from roamcheck.checker.support.storage import sources
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
 
 # These must have the same version on driver and executors, as must Python and roamcheck.

@@ -18,8 +18,8 @@ from pathlib import Path
 from shutil import which
 from time import monotonic, sleep
 
-from roamcheck.checker.core.support.extras import install_hint
-from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.support.extras import install_hint
+from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.nodes.errors import EngineSetupError
 
 MIN_JAVA_VERSION = 17  # required by Spark 4

@@ -25,7 +25,7 @@ from typing import Any
 from pyspark import cloudpickle
 from pyspark.cloudpickle.cloudpickle import _DYNAMIC_CLASS_TRACKER_BY_CLASS as CLASS_IDS
 
-from roamcheck.checker.core.verdicts.failures import summarize
+from roamcheck.checker.verdicts.failures import summarize
 from roamcheck.nodes.analysis.origins import is_user_path, top_level
 
 from .bundle import DYNAMIC_IMPORT, NEVER_SHIPPED, Bundle, BundleBuilder

@@ -17,11 +17,11 @@ from typing import TYPE_CHECKING, Any, cast
 from urllib.parse import urlsplit
 from uuid import uuid4
 
-from roamcheck.checker.core.storage.scratch import scratch
-from roamcheck.checker.core.support.extras import install_hint
-from roamcheck.checker.core.support.interrupts import defer_interrupts
-from roamcheck.checker.core.support.time_limit import never_forced
-from roamcheck.checker.core.support.windows import refuse_on_windows
+from roamcheck.checker.support.extras import install_hint
+from roamcheck.checker.support.interrupts import defer_interrupts
+from roamcheck.checker.support.storage.scratch import scratch
+from roamcheck.checker.support.time_limit import never_forced
+from roamcheck.checker.support.windows import refuse_on_windows
 from roamcheck.nodes.errors import EngineSetupError, UsageError
 
 from .failures import summarize_error

@@ -19,7 +19,7 @@ from types import ModuleType
 from typing import Any, NoReturn
 
 from roamcheck.checker.core.loading.projects import Project
-from roamcheck.checker.core.storage.scratch import scratch
+from roamcheck.checker.support.storage.scratch import scratch
 from roamcheck.nodes.analysis.origins import top_level
 
 from .bundle import MAX_DATA_BYTES, Bundle

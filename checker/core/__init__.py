@@ -1,1 +1,1 @@
-"""The general checker, which knows none of the features. Start at `check.py`."""
+"""One check, from the input through an engine to a confirmed `Result`. Start at `check.py`."""

@@ -8,14 +8,14 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext, supp
 from pathlib import Path
 from typing import Any
 
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.support.storage.files import FileError
+from roamcheck.checker.support.storage.scratch import exclusive
+from roamcheck.checker.support.storage.sources import version
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel, UsageError
 
-from .storage.files import FileError
-from .storage.scratch import exclusive
-from .storage.sources import version
-from .support.options import EngineOptions
-from .system.system import ModelBuilder
+from .system import ModelBuilder
 
 LOG = logging.getLogger("roamcheck")
 BRANCHING = "branch limits"
@@ -25,7 +25,7 @@ def checkpoint_inputs(
     builder: ModelBuilder, model: Model, reduce: bool, bits: int
 ) -> dict[str, Any]:
     """Return everything that the stored states depend on."""
-    from .storage.branch_limits import as_branch_limits
+    from roamcheck.checker.support.storage.branch_limits import as_branch_limits
 
     system = builder.system
     return {
@@ -44,7 +44,7 @@ def checkpoint_file(options: EngineOptions) -> Path | None:
     """Return the manifest in the checkpoint folder, or None if there is none."""
     if options.checkpoint is None:
         return None
-    from .engines.compiled.storage.manifest import MANIFEST
+    from roamcheck.checker.engines.compiled.storage.manifest import MANIFEST
 
     path = Path(options.checkpoint) / MANIFEST
     return path if path.exists() else None
@@ -53,8 +53,8 @@ def checkpoint_file(options: EngineOptions) -> Path | None:
 def stored_checkpoint(options: EngineOptions) -> dict[str, Any]:
     """Return the contents of the checkpoint's manifest; empty if it is missing or damaged."""
     if (path := checkpoint_file(options)) is not None:
-        from .engines.compiled.storage.manifest import read_checkpoint
-        from .engines.compiled.storage.store import StoreError
+        from roamcheck.checker.engines.compiled.storage.manifest import read_checkpoint
+        from roamcheck.checker.engines.compiled.storage.store import StoreError
 
         with suppress(FileError, StoreError):  # the engine reports a damaged checkpoint
             return read_checkpoint(path)[1]
@@ -77,7 +77,7 @@ def prepare_checkpoint(builder: ModelBuilder, options: EngineOptions, is_local: 
             " 'package.module:function' instead of an object"
         )
     if checkpoint_file(options) is not None:
-        from .storage.branch_limits import from_branch_limits
+        from roamcheck.checker.support.storage.branch_limits import from_branch_limits
 
         limits = stored_checkpoint(options).get("about", {}).get(BRANCHING) or {}
         builder.system = system.with_learned(from_branch_limits(limits))

@@ -11,16 +11,15 @@ from functools import partial
 from pathlib import Path
 from typing import ClassVar, TypeAlias
 
+from roamcheck.checker.engines import auto, reference
+from roamcheck.checker.engines.context import SearchContext
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.verdict import RECURRENCE_KINDS, Exploration, Progress
 from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.nodes.errors import UsageError
 
-from .engines import auto
-from .search import reference
-from .search.context import SearchContext
-from .support.options import EngineOptions
-from .system.system import ModelBuilder
-from .verdicts.failures import NO_EXCEPTION
-from .verdicts.verdict import RECURRENCE_KINDS, Exploration, Progress
+from .system import ModelBuilder
 
 LOG = logging.getLogger("roamcheck")
 Observer: TypeAlias = Callable[[Progress], None]
@@ -64,12 +63,12 @@ def explore(
         context=context,
     )
     if context.symmetry is not None:
-        from .engines.symmetry.reduction import as_reduced
+        from roamcheck.checker.engines.symmetry.reduction import as_reduced
 
         # The two reductions are not combined.
         return as_reduced(search(model, reduce=False), model, context.symmetry)
     if model.semantics.declares_premises:
-        from .verdicts import vacuity
+        from roamcheck.checker.verdicts import vacuity
 
         return vacuity.explore_with_vacuity(search, model)
     return search(model)
@@ -107,8 +106,9 @@ class TabledEngine(Engine):
                     raise UsageError(problem)
                 LOG.warning("warning: %s", problem)
         elif options.checkpoint is not None:
+            from roamcheck.checker.engines.compiled.checkpoint import Checkpoint  # loads numpy
+
             from .checkpoints import checkpoint_inputs
-            from .engines.compiled.checkpoint import Checkpoint  # loads numpy
             from .networks.observations import Observations
 
             is_reduced = reduce and model.semantics.declares_independence  # else the kernels do not

@@ -15,7 +15,13 @@ from itertools import combinations, combinations_with_replacement, product
 from math import gcd
 from typing import TYPE_CHECKING, NoReturn
 
-from roamcheck.checker.core.verdicts.conflict import Duration
+from roamcheck.checker.engines import auto
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.verdicts.conflict import Conflict, Duration
+from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.checker.verdicts.failures import UserCodeError
+from roamcheck.checker.verdicts.findings import Finding
+from roamcheck.checker.verdicts.verdict import Holds, Mistimed, Progress
 from roamcheck.model.compiler.faults.ticks import (
     FEW_TICKS,
     Scale,
@@ -25,24 +31,17 @@ from roamcheck.model.compiler.faults.ticks import (
 from roamcheck.model.interface import Model, Predicate, Property, PropertyKind
 from roamcheck.nodes.errors import RebuildModel, ReplayMismatch, RoamcheckError
 from roamcheck.nodes.learned import RebuildWith
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.records import record
 from roamcheck.nodes.violation import Violation
 
-from .engines import auto
 from .networks.buildable import BuildableNetwork
 from .results.replay import Execution, build_trace
 from .results.result import PropertyResult, Result
-from .support.options import EngineOptions
-from .system.system import ModelBuilder
+from .system import ModelBuilder
 from .traces.widened import ImpossibleTiming
-from .verdicts.conflict import Conflict
-from .verdicts.exit_code import ExitCode
-from .verdicts.failures import UserCodeError
-from .verdicts.findings import Finding
-from .verdicts.verdict import Holds, Mistimed, Progress
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.verdicts.conflict import Duration
+    from roamcheck.checker.verdicts.conflict import Duration
 
 
 # A widened search may be cut short for a finer scale once it has this many states. A smaller one

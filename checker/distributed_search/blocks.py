@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from roamcheck.checker.core.engines.compiled.storage.arrays import (
+from roamcheck.checker.engines.compiled.storage.arrays import (
     I32,
     I64,
     U8,

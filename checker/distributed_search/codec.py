@@ -19,7 +19,7 @@ from dataclasses import is_dataclass
 from enum import Enum, Flag
 from typing import Any
 
-from roamcheck.checker.core.engines.compiled.tables.content_keys import Fingerprints, keys
+from roamcheck.checker.engines.compiled.tables.content_keys import Fingerprints, keys
 from roamcheck.model.interface import Value
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import NodeState

@@ -15,12 +15,12 @@ from typing import TYPE_CHECKING
 import numpy as np
 import pyarrow.parquet as pq
 
-from roamcheck.checker.core.engines.compiled import cycle_candidates
-from roamcheck.checker.core.engines.compiled.cycle_candidates import SlotChanges
-from roamcheck.checker.core.engines.compiled.graphs import scc
-from roamcheck.checker.core.engines.compiled.reconstruct import chunk_from_rows
-from roamcheck.checker.core.engines.compiled.storage.arrays import I64, U64, StateVectors
-from roamcheck.checker.core.engines.compiled.termination import Cycles, classify_cycles, no_cycles
+from roamcheck.checker.engines.compiled import cycle_candidates
+from roamcheck.checker.engines.compiled.cycle_candidates import SlotChanges
+from roamcheck.checker.engines.compiled.graphs import scc
+from roamcheck.checker.engines.compiled.reconstruct import chunk_from_rows
+from roamcheck.checker.engines.compiled.storage.arrays import I64, U64, StateVectors
+from roamcheck.checker.engines.compiled.termination import Cycles, classify_cycles, no_cycles
 
 from .files import Change, read_frontier
 from .task_errors import raise_reported

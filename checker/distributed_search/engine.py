@@ -12,17 +12,17 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from roamcheck.checker.core.engines.compiled.engine import collision_bound
-from roamcheck.checker.core.engines.compiled.storage.manifest import CheckpointError
-from roamcheck.checker.core.engines.compiled.storage.store import StoreError
-from roamcheck.checker.core.engines.compiled.termination import Cycles, no_cycles
-from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
-from roamcheck.checker.core.search.reference import StopSearch
-from roamcheck.checker.core.storage.scratch import scratch
-from roamcheck.checker.core.support.extras import install_hint
-from roamcheck.checker.core.support.interrupts import defer_interrupts
-from roamcheck.checker.core.system.system import ModelBuilder
-from roamcheck.checker.core.verdicts.verdict import (
+from roamcheck.checker.core.system import ModelBuilder
+from roamcheck.checker.engines.compiled.engine import collision_bound
+from roamcheck.checker.engines.compiled.storage.manifest import CheckpointError
+from roamcheck.checker.engines.compiled.storage.store import StoreError
+from roamcheck.checker.engines.compiled.termination import Cycles, no_cycles
+from roamcheck.checker.engines.context import NO_CONTEXT, SearchContext
+from roamcheck.checker.engines.reference import StopSearch
+from roamcheck.checker.support.extras import install_hint
+from roamcheck.checker.support.interrupts import defer_interrupts
+from roamcheck.checker.support.storage.scratch import scratch
+from roamcheck.checker.verdicts.verdict import (
     BASIC_KINDS,
     LIVENESS_KINDS,
     NETWORK_KINDS,

@@ -15,15 +15,15 @@ from dataclasses import replace
 
 import numpy as np
 
-from roamcheck.checker.core.engines.compiled.commit import build_new_states
-from roamcheck.checker.core.engines.compiled.constraint import prune_candidates
-from roamcheck.checker.core.engines.compiled.engine import invariants_only
-from roamcheck.checker.core.engines.compiled.graphs.quiescence import QuiescenceChecker
-from roamcheck.checker.core.engines.compiled.search import CompiledSearch
-from roamcheck.checker.core.engines.compiled.storage.arrays import I64, U32, U64, StateVectors
-from roamcheck.checker.core.engines.compiled.storage.store import Chunk
-from roamcheck.checker.core.search.context import NO_CACHE
-from roamcheck.checker.core.search.reference import PER_STATE_KINDS
+from roamcheck.checker.engines.compiled.commit import build_new_states
+from roamcheck.checker.engines.compiled.constraint import prune_candidates
+from roamcheck.checker.engines.compiled.engine import invariants_only
+from roamcheck.checker.engines.compiled.graphs.quiescence import QuiescenceChecker
+from roamcheck.checker.engines.compiled.search import CompiledSearch
+from roamcheck.checker.engines.compiled.storage.arrays import I64, U32, U64, StateVectors
+from roamcheck.checker.engines.compiled.storage.store import Chunk
+from roamcheck.checker.engines.context import NO_CACHE
+from roamcheck.checker.engines.reference import PER_STATE_KINDS
 from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.native import extension as kernels
 from roamcheck.nodes.errors import ModelError

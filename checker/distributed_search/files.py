@@ -21,10 +21,10 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from roamcheck.checker.core.engines.compiled.storage.arrays import U64
-from roamcheck.checker.core.engines.compiled.storage.manifest import FOLDERS, MANIFEST, Manifest
-from roamcheck.checker.core.engines.compiled.storage.store import as_store_error
-from roamcheck.model import formats
+from roamcheck.checker.engines.compiled.storage.arrays import U64
+from roamcheck.checker.engines.compiled.storage.manifest import FOLDERS, MANIFEST, Manifest
+from roamcheck.checker.engines.compiled.storage.store import as_store_error
+from roamcheck.model.support import formats
 
 from .blocks import BLOCK_COLUMNS, Block, block_from_columns
 from .codec import CorruptDataError

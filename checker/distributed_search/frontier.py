@@ -20,12 +20,12 @@ from uuid import uuid4
 import numpy as np
 
 from roamcheck.checker.cluster.failures import package_versions
-from roamcheck.checker.core.engines.compiled.estimate import estimate_total_states
-from roamcheck.checker.core.engines.compiled.storage.manifest import CheckpointError
-from roamcheck.checker.core.liveness.properties import finite_counterexample
-from roamcheck.checker.core.search.reference import StopSearch
-from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.core.verdicts.verdict import (
+from roamcheck.checker.engines.compiled.estimate import estimate_total_states
+from roamcheck.checker.engines.compiled.storage.manifest import CheckpointError
+from roamcheck.checker.engines.liveness.properties import finite_counterexample
+from roamcheck.checker.engines.reference import StopSearch
+from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.verdicts.verdict import (
     Counterexample,
     Progress,
     StepFailed,

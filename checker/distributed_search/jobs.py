@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from roamcheck.checker.cluster.actions import run_with_progress, task_slots
 from roamcheck.checker.cluster.failures import SparkJobError, package_versions
-from roamcheck.checker.core.engines.compiled.storage.store import StoreError, as_store_error
+from roamcheck.checker.engines.compiled.storage.store import StoreError, as_store_error
 from roamcheck.nodes.errors import EngineSetupError
 
 from .tasks import (

@@ -7,15 +7,15 @@ from itertools import accumulate
 
 import numpy as np
 
-from roamcheck.checker.core.engines.compiled.graphs.array_graph import ArrayGraph
-from roamcheck.checker.core.engines.compiled.graphs.edge_arrays import EdgeArrays
-from roamcheck.checker.core.engines.compiled.graphs.recording import RecordedGraph
-from roamcheck.checker.core.engines.compiled.liveness import has_liveness
-from roamcheck.checker.core.engines.compiled.storage.arrays import U64
-from roamcheck.checker.core.engines.compiled.storage.store import Chunk
-from roamcheck.checker.core.liveness.properties import LivenessResult, check_liveness
-from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.core.support.system_memory import available
+from roamcheck.checker.engines.compiled.graphs.array_graph import ArrayGraph
+from roamcheck.checker.engines.compiled.graphs.edge_arrays import EdgeArrays
+from roamcheck.checker.engines.compiled.graphs.recording import RecordedGraph
+from roamcheck.checker.engines.compiled.liveness import has_liveness
+from roamcheck.checker.engines.compiled.storage.arrays import U64
+from roamcheck.checker.engines.compiled.storage.store import Chunk
+from roamcheck.checker.engines.liveness.properties import LivenessResult, check_liveness
+from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.support.system_memory import available
 from roamcheck.nodes.errors import ModelError
 
 from .files import BLOCK_STATES, read_frontier

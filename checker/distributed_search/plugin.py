@@ -10,13 +10,11 @@ from pathlib import Path
 
 from roamcheck.checker.core.checkpoints import checkpoint_file, checkpoint_inputs, stored_checkpoint
 from roamcheck.checker.core.dispatch import Engine, Explore
-from roamcheck.checker.core.engines.memoized import engine as memoized
-from roamcheck.checker.core.search import reference
-from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.core.system.system import ModelBuilder
-from roamcheck.checker.core.verdicts.verdict import (
-    StepFailed,
-)
+from roamcheck.checker.core.system import ModelBuilder
+from roamcheck.checker.engines import reference
+from roamcheck.checker.engines.memoized import engine as memoized
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.verdicts.verdict import StepFailed
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel, UsageError
 

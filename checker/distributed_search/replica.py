@@ -13,9 +13,9 @@ from roamcheck.checker.core.loading.libraries import require_libraries
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.networks.observations import Observations
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.search.context import NO_CONTEXT, SearchContext
-from roamcheck.checker.core.system.system import ModelBuilder, System, Uses, json_digest
-from roamcheck.checker.core.verdicts import vacuity
+from roamcheck.checker.core.system import ModelBuilder, System, Uses, json_digest
+from roamcheck.checker.engines.context import NO_CONTEXT, SearchContext
+from roamcheck.checker.verdicts import vacuity
 from roamcheck.model.interface import Model
 from roamcheck.model.network import Network
 from roamcheck.nodes.objects.forms import digest

@@ -29,7 +29,7 @@ from roamcheck.checker.core.loading.factories import as_params
 from roamcheck.checker.core.loading.projects import Project, model_errors
 from roamcheck.checker.core.networks.loading import LocatedTarget, locate, split_target
 from roamcheck.checker.core.networks.system import ASSUMPTIONS, NetworkSystem
-from roamcheck.checker.core.system.system import System, json_digest
+from roamcheck.checker.core.system import System, json_digest
 from roamcheck.checker.targets import takes_params
 from roamcheck.model.papers.scenario import Scenario, as_data
 from roamcheck.nodes.analysis.origins import is_user_path

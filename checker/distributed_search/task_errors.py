@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
 
-from roamcheck.checker.core.engines.compiled.storage.store import StoreError
-from roamcheck.checker.core.verdicts.failures import UserCodeError, format_error
+from roamcheck.checker.engines.compiled.storage.store import StoreError
+from roamcheck.checker.verdicts.failures import UserCodeError, format_error
 from roamcheck.nodes.errors import RebuildModel, RoamcheckError
 
 from .codec import CorruptDataError

@@ -20,7 +20,7 @@ import numpy as np
 import pyarrow as pa
 
 from roamcheck.checker.cluster.failures import require_same_versions
-from roamcheck.checker.core.engines.compiled.storage.arrays import U16, U64
+from roamcheck.checker.engines.compiled.storage.arrays import U16, U64
 from roamcheck.native import extension as kernels
 
 from .blocks import BLOCK_COLUMNS, Block, block_from_columns, concatenate_blocks

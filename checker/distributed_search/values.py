@@ -15,9 +15,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from roamcheck.checker.core.engines.compiled.storage.arrays import I32, I64, U8
-from roamcheck.checker.core.engines.compiled.tables.content_keys import keys
-from roamcheck.checker.core.engines.compiled.tables.model_tables import Tables
+from roamcheck.checker.engines.compiled.storage.arrays import I32, I64, U8
+from roamcheck.checker.engines.compiled.tables.content_keys import keys
+from roamcheck.checker.engines.compiled.tables.model_tables import Tables
 from roamcheck.model.interface import Slot
 
 from .codec import CorruptDataError, ValueCodec

@@ -9,14 +9,14 @@ from roamcheck.nodes.runtime import Hooks
 if TYPE_CHECKING:
     from roamcheck.checker.core.networks.system import NetworkSystem
 
-    from .sampling.forward_runs import ForwardRuns
-    from .sampling.live_runs import Sampling
+    from .forward_runs import ForwardRuns
+    from .live_runs import Sampling
 
 
 class ExplorerHooks(Hooks):
     def sampling(self) -> Sampling:
         """Return what draws, shrinks and confirms the runs of one `search`."""
-        from .sampling.live_runs import Sampling
+        from .live_runs import Sampling
 
         return Sampling()
 

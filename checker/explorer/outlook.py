@@ -8,13 +8,13 @@ from __future__ import annotations
 from dataclasses import replace
 from enum import StrEnum
 
-from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.traces.outlook import LIVENESS_KINDS, Outlook, OutlookSearch
-from roamcheck.checker.core.verdicts.verdict import Holds, Violated
+from roamcheck.checker.engines import auto
+from roamcheck.checker.verdicts.verdict import Holds, Violated
 from roamcheck.model.interface import Model, Property, State
 from roamcheck.nodes.errors import RebuildModel
 
-from .sampling.lazy_graph import HandlerRaised, LazyGraph, StateNode
+from .lazy_graph import HandlerRaised, LazyGraph, StateNode
 
 MAX_STATES = 3_000  # per look-ahead
 

@@ -12,7 +12,7 @@ from typing import NamedTuple, TypeVar
 
 import networkx as nx
 
-from roamcheck.checker.core.support.halving import blocks
+from roamcheck.checker.support.halving import blocks
 
 from .adjacency import Graph, Link, dead_ends, editable, links_of, literal, named, node_names
 from .topology import Topology

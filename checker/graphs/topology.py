@@ -16,7 +16,7 @@ from random import Random
 
 import networkx as nx
 
-from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.support.text import plural
 from roamcheck.nodes.notices import Notice
 
 from .adjacency import Graph, dead_ends, editable, links_of

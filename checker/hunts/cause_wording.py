@@ -6,7 +6,7 @@ success. They are released, and they are all that `report` has. So the sentence 
 
 from __future__ import annotations
 
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 
 REMOVED_BY = "removed by "
 WITHOUT_MOVES = " in a network that does not change"

@@ -13,13 +13,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.verdicts.unreached import (
-    MissedRange,
-    Unreached,
-    far_limit,
-    missed_by_both,
-)
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.verdicts.unreached import MissedRange, Unreached, far_limit, missed_by_both
 from roamcheck.model.compiler.durations import format_microseconds
 from roamcheck.nodes.limits.reading import Limit
 from roamcheck.nodes.notices import Code, Notice

@@ -14,14 +14,14 @@ from pathlib import Path
 from typing import Any, Generic, NamedTuple, Self, TypeVar
 
 from roamcheck.checker.core.results.result import Discovery, PropertyResult, Result
-from roamcheck.checker.core.support.facts import Coverage, Fact
-from roamcheck.checker.core.support.text import wrap_lines
-from roamcheck.checker.core.support.winding_up import confirming
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.wording.display import display_name
+from roamcheck.checker.support.facts import Coverage, Fact
+from roamcheck.checker.support.text import wrap_lines
+from roamcheck.checker.support.winding_up import confirming
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.notices import Notice
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.violation import Violation
 
 from .cause_wording import cause_sentence

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from roamcheck.checker.core.support.interrupts import check_interrupt, never
-from roamcheck.checker.core.support.winding_up import shrinking
+from roamcheck.checker.support.interrupts import check_interrupt, never
+from roamcheck.checker.support.winding_up import shrinking
 from roamcheck.nodes.limits.growth import Growth
 from roamcheck.nodes.limits.reading import MAX_LIMIT, MAX_LONG_LIMIT, Limit
 

@@ -7,8 +7,8 @@ from functools import lru_cache
 from operator import ne
 from random import Random
 
-from roamcheck.checker.explorer.sampling.plans import DIGIT_BITS
-from roamcheck.checker.explorer.sampling.search import import_hypothesis_guide
+from roamcheck.checker.explorer.plans import DIGIT_BITS
+from roamcheck.checker.explorer.search import import_hypothesis_guide
 
 ROUND_EXAMPLES = 32  # of one Hypothesis test
 ROUND_SEEDS = 128 * ROUND_EXAMPLES  # an example takes Hypothesis as long as a few runs

@@ -8,11 +8,11 @@ from pathlib import Path
 from typing import Any, Generic
 
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.support.facts import Coverage, as_coverage, coverage_line, detail
-from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.verdicts.ending import Ending, Word
-from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.wording.display import display_heading, display_name
+from roamcheck.checker.support.facts import Coverage, as_coverage, coverage_line, detail
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.verdicts.ending import Ending, Word
+from roamcheck.checker.verdicts.stats import Stats
 
 from .interface import F, FindingFiles, best_finding
 from .samples import Sample

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
-from roamcheck.checker.core.verdicts.gate import Gate
+from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.nodes.notices import Notice
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import StrEnum
 from typing import NamedTuple
 
-from roamcheck.checker.core.verdicts.verdict import HoldsWithin, Unknown
+from roamcheck.checker.verdicts.verdict import HoldsWithin, Unknown
 
 
 class Seen(StrEnum):

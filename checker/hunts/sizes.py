@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from roamcheck.checker.core.support.facts import Coverage
+from roamcheck.checker.support.facts import Coverage
 from roamcheck.nodes.errors import UsageError
 
 MAX_SPANS = 5  # more would not fit into a heading

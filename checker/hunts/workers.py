@@ -31,8 +31,8 @@ from itertools import islice
 from time import monotonic
 from typing import Any, Generic, NamedTuple
 
-from roamcheck.checker.core.support import output
-from roamcheck.checker.core.support.forks import (
+from roamcheck.checker.support import output
+from roamcheck.checker.support.forks import (
     CAN_FORK,
     POLL_SECONDS,
     ForkedFunction,
@@ -40,8 +40,8 @@ from roamcheck.checker.core.support.forks import (
     ProcessDiedError,
     WorkerDied,
 )
-from roamcheck.checker.core.support.interrupts import check_time_limit, defer_interrupts
-from roamcheck.checker.core.support.winding_up import StopRelay
+from roamcheck.checker.support.interrupts import check_time_limit, defer_interrupts
+from roamcheck.checker.support.winding_up import StopRelay
 from roamcheck.nodes.errors import ModelError, UsageError
 
 from .interface import R, SeedHunter

@@ -18,11 +18,11 @@ from itertools import count, islice
 from math import inf
 from time import monotonic
 
-from roamcheck.checker.core.verdicts.failures import summarize
-from roamcheck.checker.explorer.sampling.lazy_graph import StateNode
+from roamcheck.checker.explorer.lazy_graph import StateNode
+from roamcheck.checker.verdicts.failures import summarize
 from roamcheck.model.interface import Disabled, State, StepKind, fire, state_after
 from roamcheck.model.papers.world import World
-from roamcheck.model.text import ADDRESS
+from roamcheck.model.support.text import ADDRESS
 from roamcheck.nodes.values.identity import ExactTuple
 
 from .matching import Cursor, Match, MonitorFailure, copy_cursor, is_single_node_step

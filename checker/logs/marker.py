@@ -9,10 +9,10 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from roamcheck.checker.core.storage.files import detect_encoding
-from roamcheck.checker.core.storage.jsonlines import is_comment, parse_object
-from roamcheck.checker.core.storage.manifests import reject_newer
-from roamcheck.model import formats
+from roamcheck.checker.support.storage.files import detect_encoding
+from roamcheck.checker.support.storage.jsonlines import is_comment, parse_object
+from roamcheck.checker.support.storage.manifests import reject_newer
+from roamcheck.model.support import formats
 
 KEY = "x-format"
 VERSION_2_EVENTS = ("act", "open_failed")

@@ -14,7 +14,7 @@ from itertools import chain
 from operator import eq
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from roamcheck.checker.core.verdicts.failures import format_error, summarize
+from roamcheck.checker.verdicts.failures import format_error, summarize
 from roamcheck.model.compiler.channels import Removal
 from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.layout import GROUND, NodeLayout

@@ -13,7 +13,7 @@ from typing import Any, NoReturn
 
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.storage.filenames import TraceFiles
+from roamcheck.checker.support.storage.filenames import TraceFiles
 from roamcheck.model.classes.calls import NodeDefinition, ScriptedCall
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.classes.table import Derivation, LocalState, LocalStateTable, Ran
@@ -27,7 +27,7 @@ from roamcheck.nodes.clock import ClockSource
 from roamcheck.nodes.errors import RebuildModel, UsageError
 from roamcheck.nodes.learned import RebuildWith
 from roamcheck.nodes.objects.freezing import Frozen
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.records import record
 
 from .reader import NodeLog
 

@@ -14,12 +14,12 @@ from math import isfinite
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.storage.filenames import LOG_SUFFIX, log_file_name
-from roamcheck.checker.core.storage.files import FileError, detect_encoding, read_text
-from roamcheck.checker.core.storage.jsonlines import parse_object, without_comments
+from roamcheck.checker.support.storage.filenames import LOG_SUFFIX, log_file_name
+from roamcheck.checker.support.storage.files import FileError, detect_encoding, read_text
+from roamcheck.checker.support.storage.jsonlines import parse_object, without_comments
 from roamcheck.model.runtime.log import ACTION_KEYS, CONNECTION_HANDLERS
 from roamcheck.nodes.guards.external import SERVED_CLOCKS
-from roamcheck.nodes.quoting import show
+from roamcheck.nodes.support.quoting import show
 
 from .marker import reject_newer_log
 

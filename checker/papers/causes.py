@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from roamcheck.checker.core.verdicts.verdict import Counterexample
+from roamcheck.checker.verdicts.verdict import Counterexample
 from roamcheck.model.interface import Disabled, Model, State, Step, fire, step_input
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 

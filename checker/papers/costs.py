@@ -22,12 +22,12 @@ from time import monotonic
 from types import UnionType
 from typing import Any, NamedTuple, Union, cast, get_args, get_origin
 
-from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.core.engines.memoized.memo_tables import Row
-from roamcheck.checker.core.liveness.graph import Adjacency
-from roamcheck.checker.core.liveness.sccs import cyclic_sccs
-from roamcheck.checker.core.search.reference import PROGRESS_INTERVAL
-from roamcheck.checker.core.verdicts.verdict import Progress
+from roamcheck.checker.engines.liveness.graph import Adjacency
+from roamcheck.checker.engines.liveness.sccs import cyclic_sccs
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.engines.memoized.memo_tables import Row
+from roamcheck.checker.engines.reference import PROGRESS_INTERVAL
+from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.model.interface import Slot, State, Step, fire
 from roamcheck.model.papers.build import build
 from roamcheck.nodes.errors import UsageError

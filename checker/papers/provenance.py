@@ -12,8 +12,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from roamcheck.checker.core.support.text import shell_command
-from roamcheck.checker.core.support.windows import relative_path
+from roamcheck.checker.support.text import shell_command
+from roamcheck.checker.support.windows import relative_path
 from roamcheck.model.papers.scenario import Scenario
 from roamcheck.model.papers.scenario.tables import is_text_character
 from roamcheck.nodes.notices import Code, Notice

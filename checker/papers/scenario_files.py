@@ -6,9 +6,9 @@ import difflib
 import re
 from importlib import resources
 
-from roamcheck.checker.core.storage.files import FileError, exists, read_text
+from roamcheck.checker.support.storage.files import FileError, exists, read_text
 from roamcheck.model.papers.scenario import Scenario, parse_scenario
-from roamcheck.nodes.quoting import printable
+from roamcheck.nodes.support.quoting import printable
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 from .config import KNOWN_READINGS

@@ -11,9 +11,7 @@ from typing import TYPE_CHECKING, Any, Self
 
 from roamcheck.checker.core.loading.projects import model_errors
 from roamcheck.checker.core.loading.watchdog import watch_user_code
-from roamcheck.checker.core.storage.filenames import TraceFiles
-from roamcheck.checker.core.support.facts import Fact, labelled
-from roamcheck.checker.core.system.system import (
+from roamcheck.checker.core.system import (
     Deployment,
     ModelBuilder,
     Review,
@@ -23,11 +21,12 @@ from roamcheck.checker.core.system.system import (
     json_digest,
 )
 from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, format_error
-from roamcheck.checker.core.verdicts.verdict import Exploration, NotApplicable, Verdict
 from roamcheck.checker.core.wording.display import display_heading
+from roamcheck.checker.support.facts import Fact, labelled
+from roamcheck.checker.support.storage.filenames import TraceFiles
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION, format_error
+from roamcheck.checker.verdicts.verdict import Exploration, NotApplicable, Verdict
 from roamcheck.model.compiler.layout import Channel, NodeLayout
-from roamcheck.model.formats import SCENARIO_MANIFEST, VARIANT_COMMENT
 from roamcheck.model.interface import Measure, Model, State, Step, StepKind
 from roamcheck.model.papers.build import build
 from roamcheck.model.papers.initial import initial_state
@@ -36,6 +35,7 @@ from roamcheck.model.papers.scenario import as_data, to_toml
 from roamcheck.model.papers.scenario import warnings as scenario_warnings
 from roamcheck.model.papers.world import World, effective_assumptions
 from roamcheck.model.runtime.log import NodeConfig, log_codec
+from roamcheck.model.support.formats import SCENARIO_MANIFEST, VARIANT_COMMENT
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.nodes.notices import Code, Notice
@@ -51,7 +51,7 @@ from .presenter.labels import assumed, readings_label, readings_text
 from .presenter.trace import PubSubPresenter
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.verdicts.unreached import Unreached
+    from roamcheck.checker.verdicts.unreached import Unreached
 
     from .variants.usage import VariantUsage
 

@@ -16,17 +16,21 @@ from functools import cached_property
 from typing import Any, Final, NoReturn
 
 from roamcheck import __version__
-from roamcheck.checker.core.storage.jsonlines import content_lines, encode_line, without_comments
-from roamcheck.checker.core.support.text import shell_command
 from roamcheck.checker.core.traces.stored.recording import RecordedHeader, RecordedStep, Recording
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.traces.violations import is_same_violation
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.model import formats
-from roamcheck.model.encoding import DIGEST, Digester, InvalidMessage, message_from_data, to_data
-from roamcheck.model.format_versions import newer_version_problem, parse_release
+from roamcheck.checker.support.storage.jsonlines import content_lines, encode_line, without_comments
+from roamcheck.checker.support.text import shell_command
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.interface import State
 from roamcheck.model.papers.bounds import possible_links, possible_visitors
+from roamcheck.model.papers.encoding import (
+    DIGEST,
+    Digester,
+    InvalidMessage,
+    message_from_data,
+    to_data,
+)
 from roamcheck.model.papers.scenario import (
     ASSUMPTIONS,
     JSON,
@@ -40,8 +44,10 @@ from roamcheck.model.papers.scenario import (
 )
 from roamcheck.model.papers.scenario.data import BROKERS_APART, LocatedError
 from roamcheck.model.papers.scenario.tables import FieldError, Table, format_path
+from roamcheck.model.support import formats
+from roamcheck.model.support.format_versions import newer_version_problem, parse_release
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.quoting import printable, show
+from roamcheck.nodes.support.quoting import printable, show
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec.filters import NAME
 from roamcheck.spec.properties import PROPERTIES, RUN

@@ -12,19 +12,19 @@ from roamcheck import native
 from roamcheck.checker.core.audit.lockstep import MAX_LENGTH, Claims
 from roamcheck.checker.core.audit.run import DISAGREES, default_budget, lockstep_for, outcome
 from roamcheck.checker.core.dispatch import Observer
-from roamcheck.checker.core.engines.handover import SLOT_BYTES, STATE_BYTES
-from roamcheck.checker.core.engines.memoized.resumption import adopt
-from roamcheck.checker.core.search.reference import PROGRESS_INTERVAL
-from roamcheck.checker.core.support.collector import gc_disabled
-from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
-from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.core.support.system_memory import OUT_OF_MEMORY
-from roamcheck.checker.core.system.system import ModelBuilder, System, Uses
-from roamcheck.checker.core.verdicts.audit_report import Audit
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
-from roamcheck.checker.core.verdicts.stats import Stats
-from roamcheck.checker.core.verdicts.unreached import unjudged_deadline_warnings
-from roamcheck.checker.core.verdicts.verdict import Holds, NotApplicable, Progress
+from roamcheck.checker.core.system import ModelBuilder, System, Uses
+from roamcheck.checker.engines.handover import SLOT_BYTES, STATE_BYTES
+from roamcheck.checker.engines.memoized.resumption import adopt
+from roamcheck.checker.engines.reference import PROGRESS_INTERVAL
+from roamcheck.checker.support.collector import gc_disabled
+from roamcheck.checker.support.interrupts import check_interrupt, defer_interrupts
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.support.system_memory import OUT_OF_MEMORY
+from roamcheck.checker.verdicts.audit_report import Audit
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
+from roamcheck.checker.verdicts.stats import Stats
+from roamcheck.checker.verdicts.unreached import unjudged_deadline_warnings
+from roamcheck.checker.verdicts.verdict import Holds, NotApplicable, Progress
 from roamcheck.model.compiler.layout import Channel, NodeLayout
 from roamcheck.model.interface import Model, Property, PropertyKind
 from roamcheck.nodes.errors import UsageError

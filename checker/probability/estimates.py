@@ -7,7 +7,7 @@ from typing import TypeAlias
 
 import numpy as np
 
-from roamcheck.checker.core.engines.compiled.storage.arrays import Mask
+from roamcheck.checker.engines.compiled.storage.arrays import Mask
 from roamcheck.model.interface import Property
 
 from .graph import UNEXPLORED, LossGraph, Process

@@ -14,19 +14,19 @@ from typing import Self
 
 import numpy as np
 
-from roamcheck.checker.core.engines.compiled.graphs.array_graph import (
+from roamcheck.checker.engines.compiled.graphs.array_graph import (
     CLASS_BITS,
     ArrayGraph,
     distinct,
     is_member,
     pairs,
 )
-from roamcheck.checker.core.engines.compiled.graphs.edge_arrays import EdgeArrays, run_bounds
-from roamcheck.checker.core.engines.compiled.storage.arrays import Integers, Mask
-from roamcheck.checker.core.liveness.fairness import Fairness
-from roamcheck.checker.core.liveness.graph import PRUNED
-from roamcheck.checker.core.liveness.properties import is_satisfiable
-from roamcheck.checker.core.verdicts.unreached import vacuity_warning
+from roamcheck.checker.engines.compiled.graphs.edge_arrays import EdgeArrays, run_bounds
+from roamcheck.checker.engines.compiled.storage.arrays import Integers, Mask
+from roamcheck.checker.engines.liveness.fairness import Fairness
+from roamcheck.checker.engines.liveness.graph import PRUNED
+from roamcheck.checker.engines.liveness.properties import is_satisfiable
+from roamcheck.checker.verdicts.unreached import vacuity_warning
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Predicate, Property, PropertyKind, StepContext, StepKind
 from roamcheck.nodes.errors import UsageError

@@ -10,7 +10,7 @@ from typing import TypeAlias
 
 import numpy as np
 
-from roamcheck.checker.core.engines.compiled.storage.arrays import I64, Integers, Mask
+from roamcheck.checker.engines.compiled.storage.arrays import I64, Integers, Mask
 from roamcheck.native.extension import iterate_intervals
 
 from .interval import Interval

@@ -7,7 +7,7 @@ from functools import cached_property
 
 import numpy as np
 
-from roamcheck.checker.core.engines.compiled.storage.arrays import I64, Integers, Mask
+from roamcheck.checker.engines.compiled.storage.arrays import I64, Integers, Mask
 from roamcheck.native.extension import attract, find_components
 
 # A search for a closed set gives up after so many states, and is retried with the next limit.

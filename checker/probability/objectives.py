@@ -14,8 +14,8 @@ from functools import cached_property
 
 import numpy as np
 
-from roamcheck.checker.core.engines.compiled.storage.arrays import Mask
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.engines.compiled.storage.arrays import Mask
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.nodes.violation import Violation
 

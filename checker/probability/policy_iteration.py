@@ -21,7 +21,7 @@ from itertools import pairwise
 
 import numpy as np
 
-from roamcheck.checker.core.support.collector import gc_disabled
+from roamcheck.checker.support.collector import gc_disabled
 
 from .elimination import Budget, EliminatedChain, OutOfWork
 from .iteration import ROUNDING, UNDERFLOW, Bounds

@@ -16,7 +16,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from roamcheck.checker.core.engines.compiled.storage.arrays import Mask
+from roamcheck.checker.engines.compiled.storage.arrays import Mask
 
 from .bisection import bisect_scc
 from .interval import Interval

@@ -10,28 +10,28 @@ from roamcheck.checker.core.results.result import (
     PropertyName,
     property_name,
 )
-from roamcheck.checker.core.support.facts import Fact, detail, labelled
-from roamcheck.checker.core.support.html import html_table
-from roamcheck.checker.core.support.text import (
+from roamcheck.checker.core.system import System
+from roamcheck.checker.core.wording.closing import closing_text
+from roamcheck.checker.core.wording.keywords import as_keywords
+from roamcheck.checker.support.facts import Fact, detail, labelled
+from roamcheck.checker.support.html import html_table
+from roamcheck.checker.support.text import (
     format_table,
     plural,
     text_width,
     without_lists,
     wrap_lines,
 )
-from roamcheck.checker.core.system.system import System
-from roamcheck.checker.core.verdicts.audit_report import Audit
-from roamcheck.checker.core.verdicts.ending import Ending, Word
-from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.core.verdicts.gate import NOT_STRICT, Gate, warnings_json
-from roamcheck.checker.core.verdicts.stats import Stats
-from roamcheck.checker.core.wording.closing import closing_text
-from roamcheck.checker.core.wording.keywords import as_keywords
-from roamcheck.model.percentages import as_rate
+from roamcheck.checker.verdicts.audit_report import Audit
+from roamcheck.checker.verdicts.ending import Ending, Word
+from roamcheck.checker.verdicts.exit_code import ExitCode, worst
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.gate import NOT_STRICT, Gate, warnings_json
+from roamcheck.checker.verdicts.stats import Stats
+from roamcheck.model.support.percentages import as_rate
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.notices import Notice
-from roamcheck.nodes.quoting import printable
+from roamcheck.nodes.support.quoting import printable
 
 from .interval import Interval, format_interval, is_tight
 from .rates import Loss, format_rate, format_rates, rates_by_label

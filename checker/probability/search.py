@@ -13,12 +13,12 @@ from collections.abc import Iterator, Sequence
 from time import monotonic
 
 from roamcheck.checker.core.dispatch import Observer
-from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.core.engines.memoized.memo_tables import Case, Row, make_precondition
-from roamcheck.checker.core.liveness.graph import PRUNED
-from roamcheck.checker.core.search.context import SearchContext
-from roamcheck.checker.core.search.reference import PROGRESS_INTERVAL
-from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.engines.context import SearchContext
+from roamcheck.checker.engines.liveness.graph import PRUNED
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.engines.memoized.memo_tables import Case, Row, make_precondition
+from roamcheck.checker.engines.reference import PROGRESS_INTERVAL
+from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 
 from .coins import Coins

@@ -7,9 +7,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import fields, replace
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from roamcheck.checker.core.support.options import ENGINES, SCOPE_BOUNDS, EngineOptions
+from roamcheck.checker.support.options import ENGINES, SCOPE_BOUNDS, EngineOptions
 from roamcheck.model.worlds import WORLDS
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.records import record
 
 from .question import (
     BOTH_WORLDS,
@@ -34,11 +34,11 @@ from .sizes import CLIENT_SIZES, GeneratedSizes, ScopeSizes
 if TYPE_CHECKING:
     from roamcheck.checker.core.dispatch import Engine
     from roamcheck.checker.core.results.result import Result
-    from roamcheck.checker.core.support.time_limit import TimeLimit
     from roamcheck.checker.papers.scopes.result import ResultOfScopes
     from roamcheck.checker.papers.scopes.scopes import ScopesSystem
     from roamcheck.checker.scopes.networks.check import ResultOfGraphScopes
     from roamcheck.checker.scopes.networks.system import GraphScopesSystem
+    from roamcheck.checker.support.time_limit import TimeLimit
 
 ENGINES_BY_OPTION = {  # the options that only some engines have
     "checkpoint": ("tabled", "spark"),
@@ -86,7 +86,7 @@ class Exhaustive(Traced):
     )
 
     def limits(self) -> EngineOptions:
-        from roamcheck.checker.core.verdicts.gate import accepted_labels
+        from roamcheck.checker.verdicts.gate import accepted_labels
 
         shared = self.values(*(each.name for each in fields(EngineOptions)))
         shared["accept"] = accepted_labels(self.accept)

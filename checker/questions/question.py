@@ -8,14 +8,14 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 from roamcheck.model.worlds import ASSUMPTIONS, WORLDS
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.records import record
 
 if TYPE_CHECKING:
     from roamcheck.checker.core.results.result import PropertyName, Result
-    from roamcheck.checker.core.support.time_limit import TimeLimit
-    from roamcheck.checker.core.system.system import System
+    from roamcheck.checker.core.system import System
     from roamcheck.checker.loader import Target
     from roamcheck.checker.papers.variants.variant import ProtocolChoice
+    from roamcheck.checker.support.time_limit import TimeLimit
 
 COMMAND, PYTHON, PYTEST = DOORS = ("command", "python", "pytest")
 BOTH_WORLDS = "both"
@@ -154,7 +154,7 @@ class LocalQuestion(Question):
         return load(self.target, **self.load_keywords()).select(self.selected)
 
     def time_limit(self) -> TimeLimit:
-        from roamcheck.checker.core.support.time_limit import TimeLimit
+        from roamcheck.checker.support.time_limit import TimeLimit
 
         return TimeLimit(self.seconds, only_if_stalled=self.shrinks_after_limit)
 
@@ -165,7 +165,7 @@ class LocalQuestion(Question):
         raise NotImplementedError
 
     def answer(self, progress: Listener = None) -> Result:
-        from roamcheck.checker.core.support.output import output_hidden, with_output_shown
+        from roamcheck.checker.support.output import output_hidden, with_output_shown
 
         limit = self.time_limit()
         system = limit.run(self.load)  # what the model prints while it is loaded is not hidden

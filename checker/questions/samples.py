@@ -8,7 +8,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, cast
 
-from roamcheck.checker.core.support.options import (
+from roamcheck.checker.support.options import (
     COMPARED_PROGRAM_STATES,
     COMPARED_STATES,
     DEFAULT_RUN_LENGTH,
@@ -18,7 +18,7 @@ from roamcheck.checker.core.support.options import (
     STRATEGIES,
     SamplingOptions,
 )
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.records import record
 
 from .checks import Exhaustive
 from .question import (
@@ -44,11 +44,11 @@ if TYPE_CHECKING:
     import networkx as nx
 
     from roamcheck.checker.core.results.result import Result
-    from roamcheck.checker.core.support.time_limit import TimeLimit
-    from roamcheck.checker.core.verdicts.gate import Gate
     from roamcheck.checker.hunts.networks.system import GraphSystem
     from roamcheck.checker.hunts.result import SeedResult
     from roamcheck.checker.papers.hunts.system import HuntSystem
+    from roamcheck.checker.support.time_limit import TimeLimit
+    from roamcheck.checker.verdicts.gate import Gate
 
     from .hunt_verdict import HuntVerdict
 
@@ -115,7 +115,7 @@ class Sample(Runs, Traced, OfModel):
         self, system: Any, limit: TimeLimit, progress: Listener = None, on_found: Listener = None
     ) -> Result:
         from roamcheck.checker.core.results.out_of_time import result_in_time
-        from roamcheck.checker.explorer.sampling.search import search_system
+        from roamcheck.checker.explorer.search import search_system
 
         options = SamplingOptions(
             **self.values("strategy", "targets", "examples", "seed", "compare", "first"),
@@ -141,12 +141,12 @@ class AnyHunt(Runs, Traced):
 
     @property
     def gate(self) -> Gate:
-        from roamcheck.checker.core.verdicts.gate import Gate
+        from roamcheck.checker.verdicts.gate import Gate
 
         return Gate.of(self.strict, self.accept, is_hunt=True)
 
     def validate(self) -> None:
-        from roamcheck.checker.core.verdicts.gate import accepted_labels
+        from roamcheck.checker.verdicts.gate import accepted_labels
 
         accepted_labels(self.accept)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.records import record
 
 from .question import SWITCH, Question, Sizes, command_option, option
 

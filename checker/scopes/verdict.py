@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Generic, Protocol, TypeVar
 
-from roamcheck.checker.core.support.facts import coverage_line, detail
-from roamcheck.checker.core.support.options import require_integer
-from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.verdicts.stats import Stats
-from roamcheck.checker.core.verdicts.verdict import HoldsWithin, Unknown, Verdict
 from roamcheck.checker.hunts.result import SeedResult
+from roamcheck.checker.support.facts import coverage_line, detail
+from roamcheck.checker.support.options import require_integer
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.verdicts.stats import Stats
+from roamcheck.checker.verdicts.verdict import HoldsWithin, Unknown, Verdict
 from roamcheck.nodes.errors import UsageError
 
 STORED_NAME = "closure"  # what released JSON, digests and saved findings call a check of scopes

@@ -10,7 +10,7 @@ from roamcheck.nodes.runtime import Hooks
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from roamcheck.checker.core.system.system import System
+    from roamcheck.checker.core.system import System
 
     from .runners.answers import SweptSearch
     from .stores.store import Store

@@ -15,8 +15,8 @@ from time import monotonic, time
 from typing import Any, Generic, TypeVar
 
 from roamcheck.checker.cluster.workspace import with_driver_paths
-from roamcheck.checker.core.support.winding_up import hurry_when, unfinished_shrinkings
 from roamcheck.checker.probability.rates import Loss
+from roamcheck.checker.support.winding_up import hurry_when, unfinished_shrinkings
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
 
 from .schema import JobRow, Row

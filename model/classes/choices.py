@@ -12,11 +12,11 @@ from functools import partial
 from itertools import product
 from typing import Any, NamedTuple, TypeVar
 
-from roamcheck.nodes.built_sets import BuiltOrders
+from roamcheck.nodes.calls.built_sets import BuiltOrders
+from roamcheck.nodes.calls.reordering import results_in_all_orders
 from roamcheck.nodes.objects.forms import Form
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.reordering import results_in_all_orders
 from roamcheck.nodes.sends import IN_RANGE, Note, as_pair
 from roamcheck.nodes.values.identity import identity
 

@@ -8,13 +8,13 @@ from typing import Any
 
 from roamcheck.nodes.counting import Symbolic
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.objects.forms import former_form
 from roamcheck.nodes.objects.freezing import Form, UnsupportedState, digest, freeze
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.objects.text import format_form
 from roamcheck.nodes.objects.thawing import thaw
 from roamcheck.nodes.snapshot import Packet
+from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.values.identity import attributes, is_atomic
 from roamcheck.nodes.values.sets import CHOICE_SETS
 

@@ -17,7 +17,7 @@ from types import CellType, FunctionType, MethodType, ModuleType
 from typing import Any
 
 from roamcheck.model.runtime.containers import CONTAINERS, content_of, refill
-from roamcheck.nodes.inspection import (
+from roamcheck.nodes.support.inspection import (
     MISSING,
     contents_of,
     is_a,

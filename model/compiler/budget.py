@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.model.interface import Disabled
 from roamcheck.model.network import ALL, Network, RandomLosses
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.records import record
 from roamcheck.nodes.values.identity import serialized_as
 
 KEYED_BUDGETS = ("losses", "duplicates", "disconnects", "crashes")

@@ -7,8 +7,8 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from roamcheck.model.interface import Value
-from roamcheck.model.text import digest_text
-from roamcheck.nodes.records import record
+from roamcheck.model.support.text import digest_text
+from roamcheck.nodes.support.records import record
 from roamcheck.nodes.values.identity import distinct, identity, index_of, memoize
 
 

@@ -18,10 +18,10 @@ from roamcheck.nodes.handlers import MAY_BRANCH, MAY_ORDER, too_many_alternative
 from roamcheck.nodes.interface import NodeState, unmarked
 from roamcheck.nodes.learned import NOTHING_LEARNED
 from roamcheck.nodes.recording import Recorder
-from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import PLAIN_RUNTIME, Runtime, shared_runtime
 from roamcheck.nodes.sends import ResetTimer
 from roamcheck.nodes.snapshot import NO_OBJECTS, Snapshot
+from roamcheck.nodes.support.records import record
 from roamcheck.nodes.values.identity import serialized_as
 
 from .link_orders import LinkOrders

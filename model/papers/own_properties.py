@@ -10,7 +10,7 @@ from typing import Any
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Net
-from roamcheck.nodes.quoting import printable
+from roamcheck.nodes.support.quoting import printable
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec.own import Link, OwnProperty
 from roamcheck.spec.state import Broker, Publisher, Subscriber

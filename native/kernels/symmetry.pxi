@@ -1,4 +1,4 @@
-# The kernel that fingerprints canonical forms; see `checker/core/engines/symmetry/canonical.py`.
+# The kernel that fingerprints canonical forms; see `checker/engines/symmetry/canonical.py`.
 
 
 def canonical_fingerprints(

@@ -19,7 +19,7 @@ from itertools import islice
 from types import ModuleType
 from typing import Any
 
-from roamcheck.nodes.inspection import stored_attribute
+from roamcheck.nodes.support.inspection import stored_attribute
 
 from . import import_values as known
 from .import_values import (

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 
-from roamcheck.nodes.inspection import stored_attribute
+from roamcheck.nodes.support.inspection import stored_attribute
 
 from .import_flow import ImportFlow, assigned
 from .import_values import (

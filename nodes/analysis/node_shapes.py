@@ -12,7 +12,7 @@ from itertools import combinations, pairwise, permutations, product
 from types import CodeType
 from typing import Any, TypeAlias
 
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.records import record
 
 
 class Escapes(Exception):

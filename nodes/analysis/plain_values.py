@@ -14,7 +14,7 @@ from enum import Enum, EnumType
 from types import FrameType, MemberDescriptorType
 from typing import Any
 
-from roamcheck.nodes.class_caches import class_cache
+from roamcheck.nodes.support.class_caches import class_cache
 
 SCALARS = {type(None), bool, int, float, str, bytes}
 CONTAINERS = (tuple, list, dict, set, frozenset)

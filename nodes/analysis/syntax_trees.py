@@ -11,7 +11,7 @@ from functools import lru_cache
 from types import CodeType
 from typing import Any, TypeAlias
 
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.records import record
 
 from .bytecode import imports
 from .origins import top_level

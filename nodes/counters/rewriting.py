@@ -13,10 +13,10 @@ from types import CodeType, FrameType, FunctionType, ModuleType, NoneType
 from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin
-from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.counting import COUNTING
 from roamcheck.nodes.objects.class_layout import class_layout
 from roamcheck.nodes.snapshot import Digested
+from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.nodes.values.identity import attributes
 
 from .number import Number

@@ -17,7 +17,7 @@ from operator import eq
 from types import MappingProxyType
 from typing import Any
 
-from roamcheck.nodes.inspection import is_a, is_dataclass_type
+from roamcheck.nodes.support.inspection import is_a, is_dataclass_type
 from roamcheck.nodes.values.identity import attributes
 
 from .number import Number

@@ -23,8 +23,8 @@ from roamcheck.nodes.analysis.operands import CALL, Operands, operands_in
 from roamcheck.nodes.analysis.origins import Origin, origin_of, top_level
 from roamcheck.nodes.counting import COUNTING
 from roamcheck.nodes.guards.reachability import Scan
-from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.objects.class_layout import is_native
+from roamcheck.nodes.support.inspection import is_a
 
 from . import tables
 from .number import Number

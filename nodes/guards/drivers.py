@@ -20,7 +20,7 @@ from types import FrameType, ModuleType
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
-from roamcheck.nodes.inspection import is_a
+from roamcheck.nodes.support.inspection import is_a
 
 from .external import lookup
 from .interception import IMMUTABLE_TYPE

@@ -13,7 +13,7 @@ from mmap import mmap
 from types import BuiltinFunctionType, ModuleType
 from typing import Any
 
-from roamcheck.nodes.inspection import is_a
+from roamcheck.nodes.support.inspection import is_a
 
 from .model_values import reachable_values
 from .outside import FUNCTIONS, Harm, Rule

@@ -15,7 +15,7 @@ from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.guards.set_slots import diverted_iterations
 from roamcheck.nodes.handlers import HANDLERS, QUERIES
 from roamcheck.nodes.notices import Notice
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.set_order import SOME_ORDERS
 
 from .sets.flow import SetUse

@@ -15,8 +15,8 @@ from types import BuiltinFunctionType, FrameType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.analysis.bytecode import argument_count
-from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.support.inspection import is_a
 
 from .reachability import GLOBAL_RANDOM
 

@@ -25,10 +25,10 @@ from roamcheck.nodes.analysis.origins import (
 from roamcheck.nodes.analysis.syntax_trees import Compiled
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.counting import COUNTING
-from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.mutation import ACTIVE
 from roamcheck.nodes.notices import Notice
 from roamcheck.nodes.objects.class_layout import is_native
+from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.values.identity import MUTABLE, SERIAL, is_standard, referent
 from roamcheck.nodes.values.set_order import AgreeingOrders, sample_warning
 

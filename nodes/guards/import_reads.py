@@ -25,8 +25,8 @@ from roamcheck.nodes.analysis.syntax_trees import (
     Function,
     callable_name,
 )
-from roamcheck.nodes.inspection import is_a, stored_attribute
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.inspection import is_a, stored_attribute
+from roamcheck.nodes.support.overriding import override
 
 
 def node_code(

@@ -23,11 +23,10 @@ from types import CellType, CodeType, FunctionType, GeneratorType, MemberDescrip
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.analysis.bytecode import nested_code
+from roamcheck.nodes.analysis.connection_parameter import Passing, connection_passing
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.analysis.syntax_trees import parse_functions
-from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.class_node import Node, names_attributes
-from roamcheck.nodes.connection_parameter import Passing, connection_passing
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import (
     ACTION_PARAMETERS,
@@ -45,6 +44,7 @@ from roamcheck.nodes.handlers import (
 from roamcheck.nodes.notices import Code, Notice
 from roamcheck.nodes.outcomes import CONNECTION_EVENTS
 from roamcheck.nodes.runtime import runtime_of
+from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.nodes.values.identity import attributes
 
 from .reachability import Scan

@@ -17,7 +17,7 @@ from roamcheck.nodes.analysis.origins import (
     top_level,
 )
 from roamcheck.nodes.class_node import Node
-from roamcheck.nodes.inspection import is_a, own_dict, stored_attribute
+from roamcheck.nodes.support.inspection import is_a, own_dict, stored_attribute
 
 from .interception import Diversions
 from .reachability import DYNAMIC_IMPORT, REFLECTION

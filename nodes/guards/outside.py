@@ -13,7 +13,7 @@ from enum import Enum
 from stat import S_ISREG
 from typing import Any, NamedTuple
 
-from roamcheck.nodes.inspection import is_a, own_dict, stored_attribute
+from roamcheck.nodes.support.inspection import is_a, own_dict, stored_attribute
 
 WRITE_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
 WRITE_FLAGS |= getattr(os, "O_TEMPORARY", 0)  # Windows deletes such a file when it is closed

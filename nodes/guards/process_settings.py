@@ -19,7 +19,7 @@ from types import ModuleType
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of
 from roamcheck.nodes.analysis.set_usage import MUTATORS, called_name, is_logging, is_of_log_package
 from roamcheck.nodes.analysis.syntax_trees import Function
-from roamcheck.nodes.inspection import is_a
+from roamcheck.nodes.support.inspection import is_a
 
 LOGGERS = "logging"  # stands for the settings of all loggers
 LOG_FIELDS = frozenset({"level", "disabled", "propagate", "filters", "handlers"})

@@ -44,7 +44,7 @@ from roamcheck.nodes.analysis.origins import (
     origin_of,
     top_level,
 )
-from roamcheck.nodes.inspection import is_a, own_dict
+from roamcheck.nodes.support.inspection import is_a, own_dict
 
 from .watches import ATOMS, UNSET, AttributeWatch, GlobalsWatch, Watch, read_cell, watches_for
 

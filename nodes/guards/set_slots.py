@@ -17,8 +17,8 @@ from typing import Any
 
 from roamcheck.nodes.analysis.usage import Iteration
 from roamcheck.nodes.guards.interception import force_attribute
-from roamcheck.nodes.per_thread import PerThread
 from roamcheck.nodes.recording import untraced
+from roamcheck.nodes.support.per_thread import PerThread
 
 # Gets a set of several members, and the frame that iterates. It may return them in another order.
 SetListener = Callable[[Any, FrameType], list[Any] | None]

@@ -8,8 +8,8 @@ from inspect import isabstract
 
 from roamcheck.nodes.class_node import Node, names_attributes
 from roamcheck.nodes.handlers import HANDLERS, fits_method, has_method, has_user_method
-from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.values.identity import attributes
 
 from .lint import (

@@ -28,10 +28,16 @@ from types import (
 from typing import Any, NamedTuple, TypeAlias
 
 from roamcheck import native
-from roamcheck.nodes.class_caches import class_cache
-from roamcheck.nodes.inspection import MISSING, dict_reader, is_a, store_attribute, stored_attribute
 from roamcheck.nodes.objects.adapters import is_sealed_iterator
 from roamcheck.nodes.objects.class_layout import is_native
+from roamcheck.nodes.support.class_caches import class_cache
+from roamcheck.nodes.support.inspection import (
+    MISSING,
+    dict_reader,
+    is_a,
+    store_attribute,
+    stored_attribute,
+)
 
 if native.is_built():
     from roamcheck.native import extension

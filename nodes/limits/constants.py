@@ -22,7 +22,7 @@ from roamcheck.nodes.analysis.syntax_trees import Function, callable_name, parse
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards.reachability import defaults
 from roamcheck.nodes.guards.watches import read_cell
-from roamcheck.nodes.inspection import is_a, stored_attribute, tuple_fields
+from roamcheck.nodes.support.inspection import is_a, stored_attribute, tuple_fields
 
 from .screening import is_users, scan_of, whole_number
 

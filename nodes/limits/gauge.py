@@ -15,14 +15,14 @@ from operator import is_
 from typing import Any
 
 from roamcheck.nodes.analysis.origins import is_user_code, short_path
-from roamcheck.nodes.inspection import (
+from roamcheck.nodes.recording import Recorder, WatchedFunction
+from roamcheck.nodes.support.inspection import (
     contents_of,
     is_a,
     own_dict,
     stored_attribute,
     tuple_fields,
 )
-from roamcheck.nodes.recording import Recorder, WatchedFunction
 
 from .reading import Limit
 from .screening import LARGE

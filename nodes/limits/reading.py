@@ -17,7 +17,7 @@ from roamcheck.nodes.analysis.bytecode import global_names
 from roamcheck.nodes.analysis.origins import is_user_code, short_path
 from roamcheck.nodes.analysis.syntax_trees import Function
 from roamcheck.nodes.class_node import Blueprint
-from roamcheck.nodes.inspection import is_a
+from roamcheck.nodes.support.inspection import is_a
 
 from .constants import Constants, Expression, fields, last_name
 from .screening import C_INTEGERS, LEAST_LIMIT

@@ -15,7 +15,7 @@ from typing import Any
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards.reachability import Scan, defaults
-from roamcheck.nodes.inspection import contents_of, is_a, stored_attribute
+from roamcheck.nodes.support.inspection import contents_of, is_a, stored_attribute
 
 LEAST_LIMIT = 3  # usual runs pass smaller numbers
 LARGE = 64  # a smaller constant counts only if it is an `int` that clearly bounds something

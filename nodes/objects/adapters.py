@@ -17,7 +17,7 @@ from itertools import chain
 from types import FrameType
 from typing import Any
 
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.records import record
 
 from .forms import MAPPING, NATIVE, OBJECT, SEQUENCE, SET, UnsupportedState
 from .hash_tables import CHANGED_KEY, has_current_hashes

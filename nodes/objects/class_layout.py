@@ -11,11 +11,11 @@ from logging import Logger
 from struct import calcsize
 from typing import Any, NewType, TypeVar
 
-from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.counting import Symbolic
-from roamcheck.nodes.inspection import MISSING, NATIVE_FIELDS, class_member
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.class_caches import class_cache
+from roamcheck.nodes.support.inspection import MISSING, NATIVE_FIELDS, class_member
+from roamcheck.nodes.support.records import record
 from roamcheck.nodes.values.identity import ExactTuple, is_standard
 from roamcheck.nodes.values.sets import PLAIN_SETS
 

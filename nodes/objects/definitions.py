@@ -11,7 +11,7 @@ from typing import Any
 
 from roamcheck.nodes.analysis.bytecode import global_names, nested_code
 from roamcheck.nodes.analysis.origins import is_roamcheck, is_user_code
-from roamcheck.nodes.inspection import contents_of, is_a, stored_attribute
+from roamcheck.nodes.support.inspection import contents_of, is_a, stored_attribute
 from roamcheck.nodes.values.identity import SCALARS, attributes, canonical_key
 
 Scope = Callable[[Any], bool]

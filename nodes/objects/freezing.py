@@ -6,8 +6,8 @@ from collections.abc import Collection
 from functools import cached_property
 
 from roamcheck import native
-from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import runtime_of
+from roamcheck.nodes.support.records import record
 
 from .forms import Form, UnsupportedState, digest
 from .hash_tables import has_current_hashes

@@ -9,7 +9,7 @@ from __future__ import annotations
 from enum import Enum
 from typing import Any
 
-from roamcheck.nodes.inspection import is_a
+from roamcheck.nodes.support.inspection import is_a
 
 from .forms import ATOMS
 

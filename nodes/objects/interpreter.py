@@ -20,7 +20,7 @@ from struct import calcsize, unpack_from
 from types import FrameType
 from typing import Any
 
-from roamcheck.nodes.inspection import is_a
+from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.values.identity import distinct
 
 from .forms import UnsupportedState

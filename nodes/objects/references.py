@@ -31,10 +31,10 @@ from roamcheck.nodes.analysis.origins import (
 )
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.counting import Symbolic
-from roamcheck.nodes.inspection import is_a, own_dict
-from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import Hashes, Hooks, runtime_of
 from roamcheck.nodes.snapshot import PropertyCall
+from roamcheck.nodes.support.inspection import is_a, own_dict
+from roamcheck.nodes.support.records import record
 from roamcheck.nodes.values.identity import SCALARS, canonical_key, is_standard
 
 from .class_layout import ClassLayout, class_layout, is_native

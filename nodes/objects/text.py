@@ -9,8 +9,8 @@ from contextlib import suppress
 from types import BuiltinMethodType, CellType, FunctionType, MethodType, MethodWrapperType
 
 from roamcheck.nodes.counting import Symbolic
-from roamcheck.nodes.inspection import stored_attribute, tuple_fields
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.inspection import stored_attribute, tuple_fields
+from roamcheck.nodes.support.records import record
 
 from .class_layout import CACHED_HASH, PYTHON_VALUE_MODULES, class_layout, package
 from .forms import (

@@ -25,7 +25,7 @@ from types import MappingProxyType, MethodType
 from typing import Any
 
 from roamcheck import native
-from roamcheck.nodes.inspection import own_dict
+from roamcheck.nodes.support.inspection import own_dict
 
 from .class_layout import ClassLayout, class_layout
 from .forms import (

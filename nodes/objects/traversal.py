@@ -19,8 +19,8 @@ from types import FunctionType
 from typing import Any
 
 from roamcheck import native
-from roamcheck.nodes.inspection import own_dict
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.inspection import own_dict
+from roamcheck.nodes.support.records import record
 
 from .adapters import FRAMES, frame_variables
 from .class_layout import CACHED_HASH, ClassLayout

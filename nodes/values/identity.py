@@ -40,9 +40,9 @@ from typing import Any, NamedTuple, TypeVar
 from roamcheck import native
 from roamcheck.nodes.analysis.origins import is_standard as is_standard
 from roamcheck.nodes.analysis.origins import is_user_code
-from roamcheck.nodes.class_caches import class_cache, on_forget
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.inspection import (
+from roamcheck.nodes.support.class_caches import class_cache, on_forget
+from roamcheck.nodes.support.inspection import (
     dict_reader,
     is_a,
     is_dataclass_type,

@@ -11,11 +11,11 @@ from typing import Any, TypeVar
 
 from roamcheck.nodes.analysis.origins import format_places
 from roamcheck.nodes.analysis.usage import Usage
-from roamcheck.nodes.class_caches import on_forget
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.inspection import is_a, is_dataclass_type
 from roamcheck.nodes.mutation import ACTIVE
 from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.support.class_caches import on_forget
+from roamcheck.nodes.support.inspection import is_a, is_dataclass_type
 
 from .identity import (
     MUTABLE,

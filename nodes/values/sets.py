@@ -7,7 +7,7 @@ and only a complete iteration costs n!.
 
 A class node's orders are among the choices of its script (`ScriptedOrders`). Any other code is
 simply called once per order (`all_orders.py`). Sets that are not views are left to
-`nodes/built_sets.py`, which tries their orders in a handler, and to `nodes/guards/sets/flow.py`,
+`calls/built_sets.py`, which tries their orders in a handler, and to `nodes/guards/sets/flow.py`,
 which finds the places to warn of.
 """
 
@@ -23,8 +23,8 @@ from typing import Any
 
 from roamcheck.nodes.analysis.origins import location, origin_of
 from roamcheck.nodes.analysis.usage import Usage
-from roamcheck.nodes.per_thread import PerThread
 from roamcheck.nodes.recording import untraced
+from roamcheck.nodes.support.per_thread import PerThread
 
 from .identity import encoders, identity
 

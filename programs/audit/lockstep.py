@@ -16,11 +16,11 @@ from typing import Any
 
 from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
 from roamcheck.checker.core.live.structure import Difference
-from roamcheck.checker.core.verdicts.audit_report import Disagreement
+from roamcheck.checker.verdicts.audit_report import Disagreement
 from roamcheck.model.classes.live import InputLog
 from roamcheck.model.classes.table import call_key
 from roamcheck.model.network import sealed_packages
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.live.network import ProgramExecutor, is_program
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.time.clock import Clock

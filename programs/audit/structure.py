@@ -19,9 +19,9 @@ from types import AsyncGeneratorType, BuiltinMethodType, CoroutineType, FrameTyp
 from typing import Any
 
 from roamcheck.checker.core.live.structure import Shape, shape_of
-from roamcheck.nodes.class_caches import class_cache
-from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.objects.adapters import frame_variables
+from roamcheck.nodes.support.class_caches import class_cache
+from roamcheck.nodes.support.inspection import is_a
 from roamcheck.programs.mounting import DISK_READERS
 from roamcheck.programs.runtime.readers import READERS as FREEZER_READERS
 from roamcheck.programs.runtime.readers import Reader

@@ -11,10 +11,8 @@ from roamcheck.checker.core.diagnosis.run import diagnostician, log_note, watchi
 from roamcheck.checker.core.dispatch import Observer
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.verdicts.diagnosis import Diagnosis
-from roamcheck.checker.core.verdicts.verdict import (
-    Progress,
-)
+from roamcheck.checker.verdicts.diagnosis import Diagnosis
+from roamcheck.checker.verdicts.verdict import Progress
 
 SECONDS_BEFORE_NOTE = 2
 # The work to find something that grows. Services of three programs have needed 1,300 calls.

@@ -39,14 +39,14 @@ from roamcheck.checker.core.diagnosis.sizes import MIN_FACTOR
 from roamcheck.checker.core.live.structure import SINGLETONS, parts_of
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.verdicts.diagnosis import GrowingCycle
+from roamcheck.checker.verdicts.diagnosis import GrowingCycle
 from roamcheck.model.classes.table import LocalState, LocalStateTable
 from roamcheck.model.interface import Model
 from roamcheck.model.network import ALL
 from roamcheck.nodes.analysis.origins import is_standard
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.objects.freezing import freeze
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.audit.structure import program_shape
 from roamcheck.programs.restoring import ProgramTable
 from roamcheck.programs.runtime.discarded import COPIES

@@ -28,7 +28,7 @@ from stat import S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, S_IMODE, S_ISDIR, S_ISLNK, S
 from typing import Any, TypeVar
 
 from roamcheck.nodes.guards.outside import is_real
-from roamcheck.nodes.redirection import unredirected
+from roamcheck.nodes.support.redirection import unredirected
 from roamcheck.programs.runtime.lasting import lasting
 from roamcheck.programs.runtime.refusals import refuse
 from roamcheck.programs.runtime.time.stand_ins import revealed

@@ -24,7 +24,7 @@ from importlib import import_module
 from typing import Any
 
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.runtime.refusals import RUNNING, UNSEEN_DISK
 
 from . import calls

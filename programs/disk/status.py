@@ -14,7 +14,7 @@ import stat
 from contextlib import suppress
 from typing import Any
 
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.runtime.time.timeline import EPOCH, SECOND
 
 from .tree import REAL, Folder, Inode, own_disk

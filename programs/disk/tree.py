@@ -32,7 +32,7 @@ from typing import Any, NamedTuple, NoReturn, Protocol, TypeVar
 
 from roamcheck.nodes.guards.barrier import find_caller
 from roamcheck.nodes.guards.outside import FIRST_VIRTUAL_DESCRIPTOR, OUTPUT_PATHS, is_real
-from roamcheck.nodes.redirection import unredirected
+from roamcheck.nodes.support.redirection import unredirected
 from roamcheck.programs.runtime.lasting import lasting
 from roamcheck.programs.runtime.refusals import RUNNING, USE_REAL_FILES, refuse, stop
 from roamcheck.programs.runtime.time.clock import Clock

@@ -45,7 +45,7 @@ SOURCES = (
     "secrets.",
     "uuid.",
     "roamcheck.programs.entropy.",
-    "roamcheck.nodes.redirection.",
+    "roamcheck.nodes.support.redirection.",
     "roamcheck.nodes.guards.stubs.",
 )
 EXTREMES = "only the extremes of the random number {place} are tried in {{}}"

@@ -28,7 +28,7 @@ from weakref import WeakValueDictionary
 
 from roamcheck.nodes.guards.reachability import GLOBAL_RANDOM
 from roamcheck.nodes.guards.seeds import WORDS, has_short_seed
-from roamcheck.nodes.redirection import Change, class_change, code_change
+from roamcheck.nodes.support.redirection import Change, class_change, code_change
 from roamcheck.programs.runtime.time.readings import ABSOLUTE
 
 from .draws import IDENTIFIERS, MAX_OPTIONS, Draws, current_draws

@@ -16,7 +16,7 @@ from functools import partial
 from hashlib import shake_128
 from typing import Any
 
-from roamcheck.nodes.redirection import Change, code_change
+from roamcheck.nodes.support.redirection import Change, code_change
 
 from .draws import Draws, current_draws
 

@@ -23,8 +23,8 @@ from roamcheck.nodes.analysis.bytecode import global_names, imports, nested_code
 from roamcheck.nodes.analysis.origins import Origin, origin_of, top_level
 from roamcheck.nodes.guards.reachability import CachedFunction
 from roamcheck.nodes.guards.shared_state import cached_results, is_value
-from roamcheck.nodes.inspection import is_a, stored_attribute
 from roamcheck.nodes.objects.interpreter import WORD
+from roamcheck.nodes.support.inspection import is_a, stored_attribute
 
 from .containers import words
 

@@ -20,12 +20,12 @@ from weakref import ref
 
 from roamcheck.nodes.guards.reachability import CachedFunction, TupleField
 from roamcheck.nodes.guards.watches import INTERPRETER_CACHES
-from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.objects.adapters import Adapter
 from roamcheck.nodes.objects.class_layout import HEAP_TYPE, ClassLayout
 from roamcheck.nodes.objects.definitions import WRAPPERS
 from roamcheck.nodes.objects.forms import OPAQUE
 from roamcheck.nodes.objects.references import References
+from roamcheck.nodes.support.inspection import is_a
 
 from .caches import has_known_layout, read_entries
 

@@ -17,8 +17,8 @@ from typing import Any, NamedTuple
 from roamcheck.nodes.analysis.origins import Origin, is_user_code, origin_of
 from roamcheck.nodes.guards.process_settings import LOG_READERS, LOGGERS
 from roamcheck.nodes.guards.reachability import Scan
-from roamcheck.nodes.inspection import is_a
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.inspection import is_a
+from roamcheck.nodes.support.overriding import override
 
 from .variables import Global, Store
 

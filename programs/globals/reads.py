@@ -32,7 +32,7 @@ from roamcheck.nodes.analysis.bytecode import global_names, imports, nested_code
 from roamcheck.nodes.analysis.origins import Origin, is_user_code, module_origin, origin_of
 from roamcheck.nodes.guards.reachability import WRAPPERS, defaults
 from roamcheck.nodes.guards.watches import ATOMS, native_base
-from roamcheck.nodes.inspection import own_dict
+from roamcheck.nodes.support.inspection import own_dict
 from roamcheck.nodes.values.identity import attributes
 
 from .loggers import Loggers, leads_to_loggers, names_reader

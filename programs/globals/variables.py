@@ -38,7 +38,7 @@ from roamcheck.nodes.guards.watches import (
     read_cell,
     read_dict,
 )
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 
 from .caches import is_pure, object_at, read_entries, write_entries
 from .containers import EXCHANGES, exchange_fields, words

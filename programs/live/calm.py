@@ -17,7 +17,7 @@ from roamcheck.model.classes.live import MAX_RECORDED_INPUTS
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.interface import Property, PropertyKind
 from roamcheck.nodes.errors import ModelError, RebuildModel
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 
 from .ending import EXECUTION, LAST_QUARTER, SETTLING, seconds_to_outlast
 from .replays import LiveRun

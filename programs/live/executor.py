@@ -29,8 +29,8 @@ from roamcheck.model.compiler.steps import CUTTING
 from roamcheck.model.interface import Disabled, State, fire
 from roamcheck.model.runtime.live import RandomScripts
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
-from roamcheck.nodes.overriding import override
 from roamcheck.nodes.snapshot import is_snapshot
+from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.timing import PATIENT_CLOCK

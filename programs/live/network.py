@@ -19,8 +19,8 @@ from roamcheck.model.classes.live import LiveNode
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.overriding import override
 from roamcheck.nodes.snapshot import node_class
+from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.sets import CHOICE_SETS
 from roamcheck.programs.kinds import is_program_type
 from roamcheck.programs.segments import Segment

@@ -15,11 +15,11 @@ from functools import partial
 from typing import Any
 
 from roamcheck.checker.core.live.observer import Group, Instance, Observer
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.classes.calls import place_of
 from roamcheck.model.interface import Property
-from roamcheck.nodes.overriding import override
 from roamcheck.nodes.snapshot import is_snapshot
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.entropy.serving import with_observed_clocks
 from roamcheck.programs.globals.properties import PropertyGlobals
 

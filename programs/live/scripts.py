@@ -13,7 +13,7 @@ from roamcheck.model.classes.calls import Script
 from roamcheck.model.classes.live import PAUSE_OPTIONS
 from roamcheck.model.runtime.live import RandomScripts, RandomSource
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 
 
 class ScriptedStart(NamedTuple):

@@ -15,7 +15,7 @@ from roamcheck.model.classes.live import LiveCall, LiveNode
 from roamcheck.nodes.objects.freezing import UnsupportedState, freeze
 from roamcheck.nodes.objects.thawing import thaw
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.sets import CHOICE_SETS, ORDERS, ScriptedOrders
 
 

@@ -16,16 +16,16 @@ from typing import Any
 
 from roamcheck.checker.core.networks.assumptions import assumed as network_assumptions
 from roamcheck.checker.core.networks.system import NetworkSystem, RuntimeFacts
-from roamcheck.checker.core.support.facts import Fact, labelled
-from roamcheck.checker.core.support.hash_seed import RANDOM, hash_seed
-from roamcheck.checker.core.support.text import ITEM
 from roamcheck.checker.core.traces.elapsed import format_seconds
+from roamcheck.checker.support.facts import Fact, labelled
+from roamcheck.checker.support.hash_seed import RANDOM, hash_seed
+from roamcheck.checker.support.text import ITEM
 from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.model.network import ALL, Network, sealed_packages
 from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.class_node import Blueprint
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.disk.tree import NEVER_LOST, WHOLE_INIT
 from roamcheck.programs.gaps import datagram_orders, start_orders
 from roamcheck.programs.kinds import is_program_class

@@ -27,7 +27,7 @@ from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.notices import Code, Notice
 from roamcheck.nodes.objects.freezing import freeze
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.globals.guards import OwningGuards
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.restoring import ProgramTable

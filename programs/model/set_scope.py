@@ -9,7 +9,7 @@ from roamcheck.model.compiler.user_code import function_moves, property_function
 from roamcheck.model.network import Network
 from roamcheck.nodes.guards.holes import Scope
 from roamcheck.nodes.guards.reachability import Scan
-from roamcheck.nodes.inspection import is_a
+from roamcheck.nodes.support.inspection import is_a
 from roamcheck.programs.globals.properties import Reach
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.holes import MixedScope, ProgramScope

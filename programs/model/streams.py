@@ -47,9 +47,9 @@ from roamcheck.model.interface import Disabled, Predicate, Step
 from roamcheck.model.network import ALL, DefaultBudget, Network, Walk
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.learned import Learned
-from roamcheck.nodes.overriding import override
 from roamcheck.nodes.sends import Close, Open
 from roamcheck.nodes.snapshot import node_class
+from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.violation import Violation
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.discarded import COPIES

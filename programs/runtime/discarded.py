@@ -26,10 +26,10 @@ from types import FrameType
 from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, origin_of
-from roamcheck.nodes.class_caches import on_forget
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.barrier import contained
 from roamcheck.nodes.guards.external import SUSPECT_NAMES, external_name
+from roamcheck.nodes.support.class_caches import on_forget
 
 from .refusals import refusing
 

@@ -15,7 +15,7 @@ from roamcheck.nodes.analysis.origins import (
     origin_of,
     short_path,
 )
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 
 # The prefixes of the attributes of coroutines, asynchronous generators and generators.
 SUSPENDED = {"cr": "await", "ag": "await", "gi": "yieldfrom"}

@@ -30,11 +30,11 @@ from typing import Any
 
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.guards.interception import IMMUTABLE_TYPE
-from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.objects.class_layout import TWIN_OF
 from roamcheck.nodes.objects.forms import ATOMS
 from roamcheck.nodes.objects.references import References
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.inspection import is_a
+from roamcheck.nodes.support.overriding import override
 
 from .frames import is_program_code, is_users
 from .set_watch import SetWatch

@@ -16,7 +16,7 @@ from roamcheck.nodes.guards import holes
 from roamcheck.nodes.guards.process_settings import LOGGERS
 from roamcheck.nodes.guards.sets.flow import SetUse
 from roamcheck.nodes.notices import Code, Notice
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 
 from .set_watch import SetWatch, visible_iterations
 

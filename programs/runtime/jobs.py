@@ -30,9 +30,9 @@ from queue import Queue
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from roamcheck.nodes.class_node import CURRENT, Effects, Node, handler_effects, reachable
-from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.objects.freezing import freeze
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.inspection import is_a
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.timing import JOB
 
 from .addresses import Address

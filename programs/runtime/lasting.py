@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import Literal, Protocol
 
-from roamcheck.nodes.per_thread import PerThread
+from roamcheck.nodes.support.per_thread import PerThread
 
 Effect = Literal["send", "note", "disk write"]
 UNWATCHED = nullcontext()

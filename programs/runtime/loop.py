@@ -24,7 +24,7 @@ from operator import attrgetter, methodcaller
 from typing import TYPE_CHECKING, Any, Literal
 
 from roamcheck.nodes.class_node import CURRENT, refers_to
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 
 from .describe import note_timer
 from .discarded import COPIES, address_of

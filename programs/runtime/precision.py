@@ -25,7 +25,7 @@ from roamcheck.nodes.learned import (
     SettingKey,
 )
 from roamcheck.nodes.notices import Code, Notice
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.calls import NodeDefinition

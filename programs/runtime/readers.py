@@ -30,7 +30,7 @@ from roamcheck.nodes.objects.adapters import Adapter
 from roamcheck.nodes.objects.class_layout import ClassLayout, class_layout, python_slots
 from roamcheck.nodes.objects.forms import OPAQUE, UnsupportedState
 from roamcheck.nodes.objects.interpreter import WORD, read_bytes
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.records import record
 from roamcheck.programs.sealing import is_opaque, opaque_layout
 
 from .time.clock import Clock

@@ -26,7 +26,7 @@ from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.class_node import Effects
 from roamcheck.nodes.guards.barrier import THIS_THREAD, find_caller, install_audit_hook
 from roamcheck.nodes.guards.external import declaration
-from roamcheck.nodes.progress import PROGRESS
+from roamcheck.nodes.support.progress import PROGRESS
 
 THREAD = "threads are not modelled; use asyncio.to_thread or an executor, or stub the call"
 PROCESS = "subprocesses are not modelled; make it another Program, or stub the call"

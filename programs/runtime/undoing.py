@@ -19,8 +19,8 @@ from weakref import ProxyTypes, ReferenceType
 from roamcheck.model.classes.savepoint import Savepoint
 from roamcheck.model.runtime.containers import CONTAINERS, content_of, refill
 from roamcheck.nodes.class_node import Effects
-from roamcheck.nodes.inspection import is_a
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.inspection import is_a
+from roamcheck.nodes.support.overriding import override
 
 from .discarded import COPIES
 from .precision import Precision

@@ -12,8 +12,8 @@ from dataclasses import replace
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.results.assembly import stopped_by
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.system.system import Uses
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.system import Uses
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.learned import FATAL_LOGS, Learned
 from roamcheck.programs.model.nodes import precision_in

@@ -9,10 +9,10 @@ from roamcheck.checker.core.check import Check, Procedure
 from roamcheck.checker.core.dispatch import Observer
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.search.context import SearchContext
-from roamcheck.checker.core.verdicts.verdict import Exploration
+from roamcheck.checker.engines.context import SearchContext
+from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.interface import Model
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.diagnosis.early_note import explaining
 
 from .crash_traces import with_crash_trace

@@ -21,24 +21,24 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.networks.warnings import hop_claims
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.support.halving import blocks
-from roamcheck.checker.core.support.winding_up import shrinking
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.core.verdicts.stats import Stats
-from roamcheck.checker.core.verdicts.unreached import unjudged_deadline_warnings
-from roamcheck.checker.core.verdicts.verdict import Unknown
-from roamcheck.checker.explorer.sampling.forward_runs import ForwardReport
-from roamcheck.checker.explorer.sampling.live_runs import fails_to_start
-from roamcheck.checker.explorer.sampling.monitor import INVARIANTS
-from roamcheck.checker.explorer.sampling.sampler import NeedsGraph, RunLedger
-from roamcheck.checker.explorer.sampling.search import with_discoveries
+from roamcheck.checker.explorer.forward_runs import ForwardReport
+from roamcheck.checker.explorer.live_runs import fails_to_start
+from roamcheck.checker.explorer.monitor import INVARIANTS
+from roamcheck.checker.explorer.sampler import NeedsGraph, RunLedger
+from roamcheck.checker.explorer.search import with_discoveries
+from roamcheck.checker.support.halving import blocks
+from roamcheck.checker.support.winding_up import shrinking
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.stats import Stats
+from roamcheck.checker.verdicts.unreached import unjudged_deadline_warnings
+from roamcheck.checker.verdicts.verdict import Unknown
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.compiler.faults.common_clock import LONGEST_SECONDS
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Model, Property, PropertyKind, Value
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.notices import Code, Notice
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.live.confirmation.confirmer import Confirmer
 from roamcheck.programs.live.confirmation.leads import Lead, Leads
 from roamcheck.programs.live.model import LiveModel, OwnRandom

@@ -23,7 +23,7 @@ from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.results.assembly import has_claim, stopped_by
 from roamcheck.checker.core.results.kept import aborted_search
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.verdicts.verdict import Exploration
+from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.classes.table import LocalState
 from roamcheck.model.effects import BranchLimitExceeded
 from roamcheck.model.interface import Model

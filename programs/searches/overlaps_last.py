@@ -22,10 +22,10 @@ from roamcheck.checker.core.dispatch import Observer
 from roamcheck.checker.core.networks.builder import NetworkBuilder, place_of
 from roamcheck.checker.core.results.assembly import failure_of
 from roamcheck.checker.core.results.kept import aborted_search, confirm
-from roamcheck.checker.core.search.context import SearchContext
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.core.verdicts.findings import Finding
-from roamcheck.checker.core.verdicts.verdict import (
+from roamcheck.checker.engines.context import SearchContext
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.findings import Finding
+from roamcheck.checker.verdicts.verdict import (
     Counterexample,
     Exploration,
     Violated,

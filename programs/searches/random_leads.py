@@ -13,8 +13,8 @@ from math import inf
 
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.observer import STATE_KINDS
-from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.core.support.winding_up import shrinking
+from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.support.winding_up import shrinking
 from roamcheck.model.interface import Property
 from roamcheck.nodes.analysis.none_results import TruthyResult
 from roamcheck.nodes.errors import HandlerError

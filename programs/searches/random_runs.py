@@ -12,14 +12,14 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.explorer.sampling import live_runs
-from roamcheck.checker.explorer.sampling.live_runs import Ending, LiveRuns, Memory, Walk
-from roamcheck.checker.explorer.sampling.sampler import NeedsGraph, Sampler
-from roamcheck.checker.explorer.sampling.weights import Periods, Weigh, Weights
+from roamcheck.checker.explorer import live_runs
+from roamcheck.checker.explorer.live_runs import Ending, LiveRuns, Memory, Walk
+from roamcheck.checker.explorer.sampler import NeedsGraph, Sampler
+from roamcheck.checker.explorer.weights import Periods, Weigh, Weights
+from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.model.interface import State
 from roamcheck.nodes.errors import HandlerError
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.live.confirmation.confirmer import Confirmer
 from roamcheck.programs.live.confirmation.leads import Lead, Leads
 from roamcheck.programs.live.executor import SamplingExecutor

@@ -8,12 +8,12 @@ from roamcheck.checker.core.networks.buildable import BuildableNetwork
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.results.early import ViolationListener
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.support.options import COMPARED_PROGRAM_STATES, SamplingOptions
-from roamcheck.checker.core.system.system import System
-from roamcheck.checker.explorer.sampling.live_runs import LiveRuns, Memory, Sampling
-from roamcheck.checker.explorer.sampling.sampler import Sampler
-from roamcheck.checker.explorer.sampling.search import search_with
-from roamcheck.nodes.overriding import override
+from roamcheck.checker.core.system import System
+from roamcheck.checker.explorer.live_runs import LiveRuns, Memory, Sampling
+from roamcheck.checker.explorer.sampler import Sampler
+from roamcheck.checker.explorer.search import search_with
+from roamcheck.checker.support.options import COMPARED_PROGRAM_STATES, SamplingOptions
+from roamcheck.nodes.support.overriding import override
 
 from .alternation import Alternation
 from .crash_traces import with_crash_trace

@@ -21,11 +21,11 @@ from collections import Counter
 from collections.abc import Sequence
 from random import Random
 
-from roamcheck.checker.explorer.sampling.plans import Planner
-from roamcheck.checker.explorer.sampling.weights import LazyWeights, Periods, constant
+from roamcheck.checker.explorer.plans import Planner
+from roamcheck.checker.explorer.weights import LazyWeights, Periods, constant
 from roamcheck.model.compiler.durations import WAIT
 from roamcheck.model.interface import Model
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 
 # By the first digit of a plan.
 STRATEGIES = ("uniform", "uniform", "uniform", "stalls", "stalls", "stalls", "swarm", "swarm")

@@ -35,7 +35,7 @@ from itertools import chain, islice
 from typing import Any, NoReturn
 
 from roamcheck.nodes.guards.outside import NAMES_ANOTHER_FILE, names_a_file
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.disk import calls
 from roamcheck.programs.disk.tree import Detail, own_disk, portable, refuse_real
 from roamcheck.programs.runtime.jobs import ShowsContents

@@ -16,7 +16,7 @@ from datetime import UTC, datetime
 from functools import partial
 from typing import Any
 
-from roamcheck.nodes.redirection import unredirected
+from roamcheck.nodes.support.redirection import unredirected
 
 Function = Callable[..., Any]
 CONNECT = unredirected(sqlite3.connect)

@@ -18,7 +18,7 @@ import threading
 from inspect import CO_OPTIMIZED
 from types import FrameType
 
-from roamcheck.nodes.inspection import own_dict
+from roamcheck.nodes.support.inspection import own_dict
 from roamcheck.programs.disk.callers import Role, role_of
 from roamcheck.programs.disk.tree import own_disk, running_disk
 from roamcheck.programs.runtime.fidelity import is_faithful

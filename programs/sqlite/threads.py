@@ -18,7 +18,7 @@ from collections.abc import Callable
 from contextvars import Context
 from typing import Any
 
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.runtime.jobs import Job, Workers
 from roamcheck.programs.runtime.refusals import RUNNING
 

@@ -22,8 +22,8 @@ from typing import Any, NamedTuple
 from roamcheck.checker.core.wording.changes import SourceLine
 from roamcheck.checker.core.wording.line_watch import LineWatch, address, is_container, line_of
 from roamcheck.nodes.analysis.origins import Origin, origin_of
-from roamcheck.nodes.inspection import is_a
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.inspection import is_a
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.runtime.describe import Witness
 from roamcheck.programs.runtime.ending import cancel_tasks
 from roamcheck.programs.runtime.lasting import lasting

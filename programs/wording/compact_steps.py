@@ -23,8 +23,8 @@ from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.printing import Fold
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.traces.tracking import TrackedMessage, track_messages
-from roamcheck.checker.core.verdicts.failures import INDENT
 from roamcheck.checker.core.wording.changes import SourceLine
+from roamcheck.checker.verdicts.failures import INDENT
 
 from .folding import kept_steps, library_moves
 from .natural_steps import changes_data, is_job, jobs_text

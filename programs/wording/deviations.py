@@ -13,12 +13,7 @@ from roamcheck.checker.core.presenter.choices import initial_choices
 from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
 from roamcheck.checker.core.traces.fates import DELIVERIES
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.verdicts.deviation import (
-    Deviation,
-    DeviationKind,
-    DeviationText,
-    Postponed,
-)
+from roamcheck.checker.verdicts.deviation import Deviation, DeviationKind, DeviationText, Postponed
 from roamcheck.programs.runtime.describe import timer_name
 from roamcheck.programs.timing import JOB, RESUMING
 

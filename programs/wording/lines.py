@@ -6,8 +6,8 @@ from traceback import walk_tb
 from weakref import WeakKeyDictionary
 
 from roamcheck.checker.core.traces.trace import TraceStep
-from roamcheck.checker.core.verdicts.failures import Cause, original, summarize
 from roamcheck.checker.core.wording.changes import SlotChange
+from roamcheck.checker.verdicts.failures import Cause, original, summarize
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.programs.runtime.frames import is_users

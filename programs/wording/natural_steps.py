@@ -17,11 +17,11 @@ from collections.abc import Collection, Hashable, Iterator, Sequence
 from itertools import groupby
 
 from roamcheck.checker.core.presenter.tcp_text import step_end
-from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
 from roamcheck.checker.core.traces.printing import Fold
 from roamcheck.checker.core.traces.trace import Trace, TraceStep, numbers_of
 from roamcheck.checker.core.wording.changes import slot_differences
+from roamcheck.checker.support.text import plural
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.values.identity import identity
 

@@ -20,14 +20,14 @@ from types import CoroutineType, FrameType, FunctionType, MethodType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
-from roamcheck.nodes.inspection import (
+from roamcheck.nodes.objects.text import Verbatim
+from roamcheck.nodes.support.inspection import (
     contents_of,
     is_a,
     store_attribute,
     stored_attribute,
     tuple_fields,
 )
-from roamcheck.nodes.objects.text import Verbatim
 from roamcheck.nodes.values.identity import SCALARS, attributes
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.settings import RULES

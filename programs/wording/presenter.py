@@ -20,25 +20,25 @@ from roamcheck.checker.core.presenter.fault_text import cut_phrases
 from roamcheck.checker.core.presenter.presenter import NodePresenter
 from roamcheck.checker.core.presenter.slot_text import node_lines
 from roamcheck.checker.core.presenter.tcp_text import LinkLine, step_end
-from roamcheck.checker.core.support.collector import gc_disabled
-from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.traces.connection_events import End
 from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.printing import UNFOLDING, Fold, note_lines
 from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep
-from roamcheck.checker.core.verdicts.deviation import DeviationText
-from roamcheck.checker.core.verdicts.failures import INDENT, Cause
 from roamcheck.checker.core.wording.changes import NodeWording, SlotChange, SourceLine
 from roamcheck.checker.core.wording.object_diff import diff_objects
+from roamcheck.checker.support.collector import gc_disabled
+from roamcheck.checker.support.text import escape_controls
+from roamcheck.checker.verdicts.deviation import DeviationText
+from roamcheck.checker.verdicts.failures import INDENT, Cause
 from roamcheck.model.compiler.dialling import sends_of
 from roamcheck.model.interface import SlotSpec, State, Value
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import Close, NodeState
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.overriding import override
-from roamcheck.nodes.records import record
 from roamcheck.nodes.snapshot import Snapshot
+from roamcheck.nodes.support.overriding import override
+from roamcheck.nodes.support.records import record
 from roamcheck.programs.runtime.describe import bytes_text, segment_text
 from roamcheck.programs.segments import Post, Segment
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, Self
 
 from roamcheck.nodes.errors import RoamcheckError, UsageError
-from roamcheck.nodes.quoting import show
+from roamcheck.nodes.support.quoting import show
 from roamcheck.server.peers_file import format_address
 from roamcheck.server.secret import read_secret
 from roamcheck.spec.algorithms import clients

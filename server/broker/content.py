@@ -16,7 +16,7 @@ from math import isfinite
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.quoting import show
+from roamcheck.nodes.support.quoting import show
 from roamcheck.spec import filters
 from roamcheck.spec.messages import EventId, FilterId
 from roamcheck.spec.pubsub import family

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.quoting import show
+from roamcheck.nodes.support.quoting import show
 from roamcheck.server.peers_file import EXAMPLE, Address, parse_address, read_peers_file
 from roamcheck.spec.filters import NAME, NAME_RULE
 

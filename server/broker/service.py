@@ -7,7 +7,7 @@ import socket
 from collections.abc import Callable
 from typing import Any
 
-from roamcheck.nodes.quoting import show
+from roamcheck.nodes.support.quoting import show
 from roamcheck.server import auth
 from roamcheck.server.peers_file import format_address
 from roamcheck.server.wire import MAX_LINE_BYTES, Connection

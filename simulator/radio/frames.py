@@ -7,7 +7,7 @@ from dataclasses import fields, is_dataclass, replace
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from roamcheck.model.encoding import is_omitted
+from roamcheck.model.papers.encoding import is_omitted
 from roamcheck.spec.aodv import Packet
 from roamcheck.spec.heartbeats import Heartbeat
 from roamcheck.spec.messages import Ack, Pub, PubFor, Rep

@@ -15,7 +15,7 @@ from itertools import count
 from random import Random
 from typing import Any, Protocol
 
-from roamcheck.nodes.answers import parse_outcomes
+from roamcheck.nodes.calls.answers import parse_outcomes
 from roamcheck.nodes.interface import LATER, Close, Note, Open, Sends
 from roamcheck.spec.aodv import Packet
 from roamcheck.spec.heartbeats import Heartbeat, Member, Station

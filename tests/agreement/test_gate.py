@@ -10,7 +10,7 @@ from typing import NamedTuple
 import pytest
 
 import roamcheck as api
-from roamcheck.checker.core.verdicts.ending import Word
+from roamcheck.checker.verdicts.ending import Word
 from roamcheck.nodes.errors import UsageError
 from support.commands import roamcheck as command
 from support.endings import closing

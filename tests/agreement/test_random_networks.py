@@ -8,8 +8,8 @@ from itertools import pairwise
 import pytest
 
 from roamcheck import ALL, Timing, check, replay, search, simulate
-from roamcheck.checker.core.engines import auto
-from roamcheck.checker.core.engines.memoized.partial_order import attempt
+from roamcheck.checker.engines import auto
+from roamcheck.checker.engines.memoized.partial_order import attempt
 from support.commands import roamcheck
 from support.random_networks import PLAIN, Style, random_network
 from support.tables import sample

@@ -7,15 +7,13 @@ from random import Random
 import pytest
 
 from roamcheck import check
-from roamcheck.checker.core.engines import auto
-from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.core.engines.memoized.partial_order import attempt
-from roamcheck.checker.core.engines.memoized.partial_order.reduced_search import (
-    search_to_fixed_point,
-)
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.verdicts.verdict import path_of
 from roamcheck.checker.distributed_search import engine as spark
+from roamcheck.checker.engines import auto
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.engines.memoized.partial_order import attempt
+from roamcheck.checker.engines.memoized.partial_order.reduced_search import search_to_fixed_point
+from roamcheck.checker.verdicts.verdict import path_of
 from roamcheck.model.interface import Disabled, fire
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.snapshot import is_snapshot

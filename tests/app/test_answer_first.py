@@ -7,12 +7,11 @@ from dataclasses import replace
 import pytest
 
 from roamcheck import ALL, Network, Node, check, search
-from roamcheck.app.results import Reporter
-from roamcheck.checker.core.engines import auto, handover
+from roamcheck.app.cli.reporter import Reporter
 from roamcheck.checker.core.results import early
-from roamcheck.checker.core.search import reference
-from roamcheck.checker.core.verdicts.findings import Findings
-from roamcheck.checker.explorer.sampling import sampler
+from roamcheck.checker.engines import auto, handover, reference
+from roamcheck.checker.explorer import sampler
+from roamcheck.checker.verdicts.findings import Findings
 from support.commands import roamcheck
 from support.endings import COMMAND, closing
 from support.fault_traces import pair

@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 
 from roamcheck import check
-from roamcheck.app.results import Reporter
-from roamcheck.checker.core.support.facts import Coverage, Fact, as_fact
-from roamcheck.checker.core.verdicts.ending import Command, Ending, Word
+from roamcheck.app.cli.reporter import Reporter
 from roamcheck.checker.core.wording.closing import SCREEN_ROWS, closing_lines, height
 from roamcheck.checker.core.wording.keywords import VALUE_FLAGS, as_keywords
 from roamcheck.checker.questions.entries import FIXTURE
+from roamcheck.checker.support.facts import Coverage, Fact, as_fact
+from roamcheck.checker.verdicts.ending import Command, Ending, Word
 from support.commands import roamcheck
 from support.endings import closing, flat
 

@@ -7,10 +7,10 @@ from xml.etree import ElementTree
 
 import pytest
 
-from roamcheck.app import exhibits
-from roamcheck.app.comparison_files import plot_measures, write_files
-from roamcheck.app.figures import costs_exhibit
-from roamcheck.app.pages.comparison_page import MAX_DRAWN, changes
+from roamcheck.app.pages import exhibits
+from roamcheck.app.pages.figures import costs_exhibit
+from roamcheck.app.pages.sweeps.comparison import MAX_DRAWN, changes
+from roamcheck.app.pages.sweeps.comparison_files import plot_measures, write_files
 from roamcheck.checker.sweeps.comparison.result import Change, Comparison, Measure
 from roamcheck.checker.sweeps.report.matrix import CostPlot
 from support.commands import roamcheck

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import check, search, simulate
-from roamcheck.app.commands.sweep_tables import print_fault_models
+from roamcheck.app.cli.commands.sweeps.tables import print_fault_models
 from support.commands import roamcheck
 from support.fault_traces import pair
 

@@ -5,8 +5,8 @@ import shlex
 
 import pytest
 
-from roamcheck.app.commands.papers.evaluate import plot_metric
-from roamcheck.app.commands.papers.radio_simulation import medians
+from roamcheck.app.cli.commands.papers.evaluate import plot_metric
+from roamcheck.app.cli.commands.papers.radio_simulation import medians
 from roamcheck.checker.probability.rates import parse_losses
 from roamcheck.nodes.errors import UsageError
 from support.commands import roamcheck

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from roamcheck import Network, Node, check, hunt, probability, search
-from roamcheck.checker.core.support.output import output_hidden
+from roamcheck.checker.support.output import output_hidden
 from roamcheck.nodes.analysis.origins import portable_path, short_path
 
 PAIR = {"a": ["b"], "b": ["a"]}

@@ -5,8 +5,8 @@ from dataclasses import dataclass, replace
 import pytest
 
 from roamcheck import Inject, Network, Node, Walk, check
-from roamcheck.checker.core.verdicts.gate import Gate
 from roamcheck.checker.core.wording.shortening import abridged, format_change
+from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.nodes.notices import Code, Notice
 
 

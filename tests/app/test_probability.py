@@ -153,6 +153,6 @@ def test_plot_is_logarithmic_has_room_for_zero_and_needs_no_matplotlib(monkeypat
 
 @pytest.mark.parametrize("losses", ["0", "1"])
 def test_check_points_to_probability_if_a_counterexample_loses_a_message(losses, monkeypatch):
-    monkeypatch.setattr("roamcheck.app.report.is_terminal", lambda: True)
+    monkeypatch.setattr("roamcheck.app.cli.terminal.report.is_terminal", lambda: True)
     done = roamcheck("check", MODEL, "--losses", losses)
     assert ("`roamcheck probability`" in done.stderr) == (losses == "1")

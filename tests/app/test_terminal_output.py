@@ -11,11 +11,11 @@ import pytest
 from phone import Phone
 
 from roamcheck import Network, Tell, check
-from roamcheck.app import report
-from roamcheck.app.commands import check as check_command
-from roamcheck.app.commands.papers import lists
-from roamcheck.app.output import CheckedStream
-from roamcheck.checker.core.verdicts.verdict import Progress
+from roamcheck.app.cli.commands import check as check_command
+from roamcheck.app.cli.commands.papers import lists
+from roamcheck.app.cli.terminal import report
+from roamcheck.app.cli.terminal.streams import CheckedStream
+from roamcheck.checker.verdicts.verdict import Progress
 from support.commands import roamcheck
 from support.endings import COMMAND, closing
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck.checker.core.support import forks, windows
+from roamcheck.checker.support import forks, windows
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.barrier import Block, refuse_early_references
 from support.commands import roamcheck

@@ -82,7 +82,7 @@ def output_of(*command):
 
 
 def versions_in_source():
-    """Return each version up to the newest. Not every marker is in `model/formats.py`."""
+    """Return each version up to the newest. Not every marker is in `model/support/formats.py`."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
     versions = set()
     for folder in project["tool"]["setuptools"]["package-dir"].values():

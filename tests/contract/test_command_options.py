@@ -13,7 +13,7 @@ from unittest.mock import AsyncMock, Mock, patch
 import click
 import pytest
 
-from roamcheck.app.cli import COMMANDS, commands
+from roamcheck.app.cli.group import COMMANDS, commands
 from roamcheck.checker.questions.entries import KINDS
 from support import endings
 from support.commands import roamcheck
@@ -49,7 +49,7 @@ ASSUMPTIONS = "in-flight bounce client-links radio notice repeats periods"
 SCENARIO_ONLY = f"{PROTOCOL} {ASSUMPTIONS}"
 BOUNDS = "brokers components subscribers publishers filters events moves overlay kinds leaders"
 BOUNDS += " unordered where overlapping-filters"
-COMMAND, CHECKER = "roamcheck.app.commands", "roamcheck.checker"
+COMMAND, CHECKER = "roamcheck.app.cli.commands", "roamcheck.checker"
 SESSION = f"{CHECKER}.cluster.session.spark_session"
 ENUMERATOR = {f"{CHECKER}.papers.enumeration.generator.estimate": f"{BOUNDS} yes"}
 ENUMERATE = "--enumerate --brokers 2 --moves 0"
@@ -129,7 +129,7 @@ FORMS = [
         # This sweep has a violation, beside which an accepted warning changes no output.
         reaches={
             SESSION: "master conf",
-            "roamcheck.app.commands.sweep_report.run_queries": "accept",
+            "roamcheck.app.cli.commands.sweeps.report.run_queries": "accept",
         },
         needs={"--master local[2]": "master conf"},
     ),
@@ -164,7 +164,7 @@ FORMS = [
         reaches={
             f"{COMMAND}.run.execute_runs": "set times seed spread fault for logs tasks",
             NODES: PROTOCOL,
-            "roamcheck.app.report.JsonLines": "json",
+            "roamcheck.app.cli.terminal.report.JsonLines": "json",
         },
     ),
     *forms_for_both_inputs(

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck.app.commands.replay import replay_command
+from roamcheck.app.cli.commands.replay import replay_command
 from support.commands import roamcheck
 from support.contract import MODELS
 from support.tables import sample

@@ -16,9 +16,9 @@ from urllib.parse import urlsplit
 import pytest
 
 from roamcheck import Harness, UsageError, check, search, simulate
-from roamcheck.app.cli import COMMANDS
+from roamcheck.app.cli.group import COMMANDS
 from roamcheck.app.pages.server import serve
-from roamcheck.checker.core.support.options import STRATEGIES
+from roamcheck.checker.support.options import STRATEGIES
 from support import endings, programs
 from support.commands import roamcheck
 from support.contract import FOLDER

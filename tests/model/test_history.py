@@ -21,13 +21,11 @@ from roamcheck import (
     check,
     linearizable,
 )
-from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.core.engines.memoized.partial_order.attempt import stubborn_sets
-from roamcheck.checker.core.engines.memoized.partial_order.reduced_search import (
-    search_to_fixed_point,
-)
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.verdicts.verdict import path_of
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.engines.memoized.partial_order.attempt import stubborn_sets
+from roamcheck.checker.engines.memoized.partial_order.reduced_search import search_to_fixed_point
+from roamcheck.checker.verdicts.verdict import path_of
 from support.tables import sample
 
 MISSING = object()

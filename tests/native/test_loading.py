@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import native
-from roamcheck.checker.core.storage import sources
+from roamcheck.checker.support.storage import sources
 
 REPORT = """
 import sys

@@ -10,8 +10,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcheck import native
-from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.core.engines.memoized.partial_order.reduced_search import enabled_steps
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.engines.memoized.partial_order.reduced_search import enabled_steps
 from roamcheck.model.interface import Model
 from support import random_models
 from support.profiles import examples

@@ -172,7 +172,7 @@ def test_sets_are_ordinary_after_a_check(kind, write):
 
 
 def command(*arguments, seed, folder):
-    program = "import sys, roamcheck.app.launcher as m; sys.exit(m.main())"
+    program = "import sys, roamcheck.app.cli.launcher as m; sys.exit(m.main())"
     environment = {**os.environ, "PYTHONHASHSEED": str(seed)}
     line = [sys.executable, "-c", program, *map(str, arguments)]
     return subprocess.run(line, cwd=folder, env=environment, capture_output=True, text=True)

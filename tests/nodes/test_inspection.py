@@ -7,7 +7,13 @@ from functools import cache, wraps
 
 import pytest
 
-from roamcheck.nodes.inspection import contents_of, is_a, own_dict, stored_attribute, unwrapped
+from roamcheck.nodes.support.inspection import (
+    contents_of,
+    is_a,
+    own_dict,
+    stored_attribute,
+    unwrapped,
+)
 from roamcheck.nodes.values.identity import attributes
 from support.commands import roamcheck
 from support.endings import flat

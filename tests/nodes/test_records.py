@@ -10,7 +10,7 @@ from itertools import product
 
 import pytest
 
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.records import record
 
 NAMES = ("frozen", "slots", "eq", "kw_only")
 OPTIONS = [dict(zip(NAMES, flags, strict=True)) for flags in product((False, True), repeat=4)]

@@ -6,8 +6,8 @@ import threading
 import time
 from functools import partial
 
-from roamcheck.nodes import redirection
-from roamcheck.nodes.redirection import Redirections, native_change, unredirected
+from roamcheck.nodes.support import redirection
+from roamcheck.nodes.support.redirection import Redirections, native_change, unredirected
 from support.one_program import OneProgram
 
 

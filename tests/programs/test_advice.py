@@ -9,7 +9,7 @@ from xml.parsers import expat
 import pytest
 
 from roamcheck import Network, Program, check
-from roamcheck.checker.core.search import reference
+from roamcheck.checker.engines import reference
 from roamcheck.programs.diagnosis import early_note
 from support.tables import sample
 

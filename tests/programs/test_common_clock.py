@@ -7,8 +7,8 @@ import pytest
 
 from roamcheck import Network, check, load, replay
 from roamcheck.checker.core.results.replay import Execution, build_trace, enabled_steps
-from roamcheck.checker.core.support.options import SamplingOptions
-from roamcheck.checker.explorer.sampling.search import search_system
+from roamcheck.checker.explorer.search import search_system
+from roamcheck.checker.support.options import SamplingOptions
 from roamcheck.model.compiler.durations import WAIT
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.learned import COMMON_CLOCK, COMMON_TIME, Learned

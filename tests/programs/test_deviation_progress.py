@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcheck.app import report
+from roamcheck.app.cli.terminal import report
 from roamcheck.programs.searches.deviations import progress
 from roamcheck.programs.searches.deviations.levels import DeviationSearch
 

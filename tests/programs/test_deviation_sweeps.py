@@ -15,10 +15,10 @@ import pytest
 pytest.importorskip("pyarrow")
 
 from roamcheck import replay, sweep
-from roamcheck.checker.core.verdicts.deviation import DeviationKind
 from roamcheck.checker.sweeps.runners.answers import ANSWERS
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
+from roamcheck.checker.verdicts.deviation import DeviationKind
 from roamcheck.programs.live.events import EventKey
 from roamcheck.programs.live.planned.execution import End
 from roamcheck.programs.live.planned.plans import Habits, Plan, Point, Take

@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from roamcheck import Network, Program, check
-from roamcheck.checker.core.verdicts.deviation import Deviation, DeviationKind, Postponed
+from roamcheck.checker.verdicts.deviation import Deviation, DeviationKind, Postponed
 from support import deviating
 from support.commands import roamcheck
 from support.deviating import deviating_trace

@@ -12,7 +12,7 @@ from roamcheck import Network, Program, check, load
 from roamcheck.checker.core.diagnosis import diagnostician
 from roamcheck.checker.core.diagnosis.deadline import Deadline
 from roamcheck.checker.core.diagnosis.explain import quick_cycle
-from roamcheck.checker.core.search import reference
+from roamcheck.checker.engines import reference
 from roamcheck.programs.diagnosis import early_note
 from support.tables import sample
 

@@ -10,7 +10,7 @@ import weakref
 import pytest
 
 from roamcheck import Network, Program, check
-from roamcheck.checker.core.support.text import without_lists
+from roamcheck.checker.support.text import without_lists
 from roamcheck.checker.sweeps.plans.assumptions import stated_phrases
 from support.tables import sample
 

@@ -30,9 +30,9 @@ TRACE = "roamcheck-traces/letters.empty.jsonl"
 # Stands for the slow part of a command.
 SHOW_SEED = """
 import sys, types
-from roamcheck.checker.core.support.hash_seed import hash_seed
+from roamcheck.checker.support.hash_seed import hash_seed
 sys.modules["roamcheck.app.cli"] = types.SimpleNamespace(main=lambda: print(hash_seed()))
-from roamcheck.app.launcher import main
+from roamcheck.app.cli.launcher import main
 main()
 """
 

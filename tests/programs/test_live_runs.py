@@ -10,8 +10,8 @@ from contextlib import suppress
 import pytest
 
 from roamcheck import ModelError, Network, Program, search
-from roamcheck.checker.core.support.options import STRATEGIES
-from roamcheck.checker.explorer.sampling import live_runs
+from roamcheck.checker.explorer import live_runs
+from roamcheck.checker.support.options import STRATEGIES
 from roamcheck.programs.live.confirmation.confirmer import Confirmer
 from roamcheck.programs.live.confirmation.following import StepFollower
 from roamcheck.programs.searches.random_leads import RandomLeads

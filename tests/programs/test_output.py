@@ -8,7 +8,7 @@ import warnings
 
 from roamcheck import Network, Program, check
 from roamcheck.checker.core.audit.rerun import output_of
-from roamcheck.checker.core.search import reference
+from roamcheck.checker.engines import reference
 
 LOG = logging.Logger("service")  # outside the registry, so that its handlers get no filter
 

@@ -12,7 +12,7 @@ import pytest
 from click.testing import CliRunner
 
 from roamcheck import ModelError, Network, Program, RoamcheckError, check
-from roamcheck.app.commands.check import check as check_command
+from roamcheck.app.cli.commands.check import check as check_command
 from roamcheck.programs.live.ending import SETTLING
 from roamcheck.programs.searches.deviations import gate, workers
 from roamcheck.programs.searches.deviations.runner import PlanRunner

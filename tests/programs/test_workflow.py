@@ -9,9 +9,9 @@ import pytest
 from click.testing import CliRunner
 
 from roamcheck import check, load, replay
-from roamcheck.app.commands.check import check as check_command
-from roamcheck.app.commands.search import search as search_command
-from roamcheck.app.commands.sweep import sweep as sweep_command
+from roamcheck.app.cli.commands.check import check as check_command
+from roamcheck.app.cli.commands.search import search as search_command
+from roamcheck.app.cli.commands.sweeps.sweep import sweep as sweep_command
 from roamcheck.programs.searches import overlaps_last
 
 MODEL = str(Path(__file__).parent / "models" / "workflow.py")

@@ -6,7 +6,7 @@ import pytest
 
 from roamcheck import check, pubsub
 from roamcheck.app.pages.export import view_of
-from roamcheck.app.pages.sweep_topology import topology_strip
+from roamcheck.app.pages.sweeps.topology import topology_strip
 from roamcheck.checker.core.presenter.export import format_step, mermaid
 from roamcheck.checker.hunts.networks.findings import moves_of
 from support.commands import roamcheck as run

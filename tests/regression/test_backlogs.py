@@ -6,8 +6,8 @@ from itertools import count
 from types import SimpleNamespace
 from unittest.mock import Mock
 
-from roamcheck.checker.core.support import forks
 from roamcheck.checker.hunts.workers import SEEDS_AHEAD, HuntWorkers
+from roamcheck.checker.support import forks
 from roamcheck.programs.live.planned.plans import End, Plan
 from roamcheck.programs.searches.deviations import workers
 from roamcheck.programs.searches.deviations.outcomes import PlanOutcome

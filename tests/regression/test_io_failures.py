@@ -15,14 +15,13 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck.checker.core.engines import auto
-from roamcheck.checker.core.engines.compiled import engine as compiled
-from roamcheck.checker.core.engines.compiled import memory
-from roamcheck.checker.core.engines.compiled.storage import shard
-from roamcheck.checker.core.search import reference
-from roamcheck.checker.core.support import system_memory
-from roamcheck.checker.core.verdicts.verdict import Violated
+from roamcheck.checker.engines import auto, reference
+from roamcheck.checker.engines.compiled import engine as compiled
+from roamcheck.checker.engines.compiled import memory
+from roamcheck.checker.engines.compiled.storage import shard
 from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.support import system_memory
+from roamcheck.checker.verdicts.verdict import Violated
 from support.ideal_world import ideal_config
 from support.spark_cluster import processes
 
@@ -76,7 +75,7 @@ def test_checkpoint_with_a_missing_file_is_not_resumed(tmp_path):
 def test_scratch_folder_of_a_killed_process_is_removed(tmp_path):
     """A search on Spark may leave gigabytes."""
     script = """if True:
-        from roamcheck.checker.core.storage.scratch import scratch
+        from roamcheck.checker.support.storage.scratch import scratch
         with scratch() as folder:
             print(folder, flush=True)
             input()

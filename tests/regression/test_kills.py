@@ -12,10 +12,10 @@ from typing import Any
 
 import pytest
 
-from roamcheck.checker.core.engines.compiled import engine as compiled
-from roamcheck.checker.core.engines.compiled.checkpoint import Checkpoint
-from roamcheck.checker.core.verdicts.verdict import Exploration
+from roamcheck.checker.engines.compiled import engine as compiled
+from roamcheck.checker.engines.compiled.checkpoint import Checkpoint
 from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.verdicts.verdict import Exploration
 from support import local_cluster
 from support.ideal_world import ideal_config
 from support.sweeps import small_plan, stable_rows, sweep_into

@@ -9,15 +9,15 @@ from pathlib import Path
 import pytest
 
 from roamcheck.checker.core.results import early
-from roamcheck.checker.core.support import winding_up
-from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.explorer.sampling.sampler import Sampler
-from roamcheck.checker.explorer.sampling.shrinking import _Shrinker
+from roamcheck.checker.explorer.sampler import Sampler
+from roamcheck.checker.explorer.shrinking import _Shrinker
 from roamcheck.checker.hunts.networks import slow_path
 from roamcheck.checker.hunts.networks.counterexamples.shrinking import Shrinker
 from roamcheck.checker.hunts.search import SeedSearch
 from roamcheck.checker.papers.hunts import shrinking as papers
 from roamcheck.checker.scopes.networks import confirmation
+from roamcheck.checker.support import winding_up
+from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.sweeps import jobs
 from roamcheck.checker.sweeps.plans.rows import JobChecker
 from roamcheck.checker.sweeps.runners.tasks import RowBuffer

@@ -16,7 +16,7 @@ from uuid import UUID
 import pytest
 
 from roamcheck import ALL, Crash, LinkUp, Network, Restart, Tell, check, load, validate
-from roamcheck.app.commands.run import execute_runs
+from roamcheck.app.cli.commands.run import execute_runs
 from roamcheck.checker.logs import validation
 from roamcheck.checker.logs.validation import Conformance
 from roamcheck.nodes.values.identity import is_same

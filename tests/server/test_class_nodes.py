@@ -11,7 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 from roamcheck import LATER, Crash, Network, Node, Restart, Tell, Timing, load, simulate, validate
-from roamcheck.app.commands.run import execute_runs
+from roamcheck.app.cli.commands.run import execute_runs
 from roamcheck.checker.logs.validation import Conformance
 from roamcheck.server.driver import RunTiming
 from roamcheck.server.processes import start_tasks

@@ -10,7 +10,7 @@ from random import Random
 import pytest
 
 from roamcheck import ALL, Close, LinkDown, LinkUp, Network, Node, Open, Send, load, validate
-from roamcheck.app.commands.run import execute_runs
+from roamcheck.app.cli.commands.run import execute_runs
 from roamcheck.checker.logs import validation
 from roamcheck.checker.logs.validation import Conformance
 from roamcheck.server.driver import RunTiming

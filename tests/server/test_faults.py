@@ -29,7 +29,7 @@ from roamcheck import (
     Tell,
     load,
 )
-from roamcheck.app.commands.run import execute_runs
+from roamcheck.app.cli.commands.run import execute_runs
 from roamcheck.app.harness import Harness
 from roamcheck.checker.logs.validation import Conformance
 from roamcheck.nodes.errors import ModelError, UsageError

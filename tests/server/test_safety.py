@@ -12,7 +12,7 @@ from functools import wraps
 import pytest
 
 from roamcheck import LATER, Close, Network, load
-from roamcheck.app.commands.run import execute_runs
+from roamcheck.app.cli.commands.run import execute_runs
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.server import auth
 from roamcheck.server.driver import RunTiming

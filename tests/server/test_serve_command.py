@@ -12,7 +12,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from roamcheck.app.commands import run
+from roamcheck.app.cli.commands import run
 from roamcheck.checker.logs.writer import LogWriter
 from roamcheck.server.secret import VARIABLE
 from support.commands import roamcheck

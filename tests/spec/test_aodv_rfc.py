@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from roamcheck.nodes.answers import parse_outcomes
+from roamcheck.nodes.calls.answers import parse_outcomes
 from roamcheck.spec.aodv import Careful, Packet, Route, Router, Rrep, Rreq, loop
 from roamcheck.spec.aodv_rfc import RfcRouter
 from support.tables import sample

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcheck.nodes.quoting import show
+from roamcheck.nodes.support.quoting import show
 from roamcheck.spec.filters import (
     OPERATORS,
     Attributes,

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from roamcheck import check, load, replay
-from roamcheck.checker.core.verdicts.verdict import Holds, Violated
 from roamcheck.checker.papers.config import make_config
 from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.verdicts.verdict import Holds, Violated
 from roamcheck.model.papers.scenario import ScenarioError, parse_scenario, to_toml
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.algorithms import alg1_mobile_clients as alg1

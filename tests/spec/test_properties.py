@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from roamcheck import check, load
-from roamcheck.checker.core.verdicts.verdict import Holds, Violated
+from roamcheck.checker.verdicts.verdict import Holds, Violated
 from roamcheck.model.interface import Model, PropertyKind, State
 from roamcheck.model.papers.scenario import parse_scenario
 from roamcheck.spec import own

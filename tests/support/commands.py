@@ -15,7 +15,7 @@ from subprocess import CompletedProcess
 from unittest.mock import patch
 
 from roamcheck.app.cli import main
-from roamcheck.checker.core.support.interrupts import STOP_SIGNALS
+from roamcheck.checker.support.interrupts import STOP_SIGNALS
 from roamcheck.nodes.guards.barrier import uncontained
 
 

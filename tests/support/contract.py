@@ -13,8 +13,8 @@ MODELS = {"scenario": FOLDER / "tiny.toml", "network": FOLDER / "tiny.py"}
 MUTANT = "tr19-1-l14-no-match"
 
 # Where an option must arrive if, by design, it does not change the result.
-ENGINE = "roamcheck.checker.core.engines.auto.explore"
-SAMPLER = "roamcheck.checker.explorer.sampling.search.Sampler"
+ENGINE = "roamcheck.checker.engines.auto.explore"
+SAMPLER = "roamcheck.checker.explorer.search.Sampler"
 
 VOLATILE = re.compile(
     r"""[\d.]+\ s\b | "seconds":\ ?[\d.e-]+ | \d+\.\d+$ | [\d,]+\ states/s
@@ -43,7 +43,7 @@ def observe(call, until=None):
             # An interception cannot be seen in a forked process.
             with (
                 patch(until, intercept) if until else nullcontext(),
-                patch("roamcheck.checker.core.support.forks.CAN_FORK", not until),
+                patch("roamcheck.checker.support.forks.CAN_FORK", not until),
             ):
                 result = call()
         except Intercepted as arguments:

@@ -12,13 +12,13 @@ import pyarrow as pa
 from pyspark.cloudpickle.cloudpickle import _DYNAMIC_CLASS_TRACKER_BY_ID
 
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.verdicts.verdict import Exploration
 from roamcheck.checker.distributed_search.engine import run_search
 from roamcheck.checker.distributed_search.files import DistributedManifest
 from roamcheck.checker.distributed_search.frontier import DistributedSearch
 from roamcheck.checker.distributed_search.replica import Replica
 from roamcheck.checker.distributed_search.tasks import EdgeScan, LevelJob, expand, merge, scan
 from roamcheck.checker.distributed_search.values import unpack_values
+from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.interface import Model
 
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Any
 
-from roamcheck.checker.core.verdicts.verdict import Exploration
+from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.interface import (
     Disabled,
     Footprint,

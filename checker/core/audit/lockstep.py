@@ -13,13 +13,13 @@ from functools import partial
 from operator import is_
 from typing import Any, NamedTuple, NoReturn, TypeVar
 
-from roamcheck.checker.core.engines.memoized.memo_tables import MemoTables, Row
-from roamcheck.checker.core.engines.memoized.predicate_memo import PredicateMemos
 from roamcheck.checker.core.live.executor import Executor, Unrepeatable
 from roamcheck.checker.core.live.structure import Comparison, Difference
-from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.core.verdicts.audit_report import Disagreement
-from roamcheck.checker.core.verdicts.failures import summarize
+from roamcheck.checker.engines.memoized.memo_tables import MemoTables, Row
+from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
+from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.verdicts.audit_report import Disagreement
+from roamcheck.checker.verdicts.failures import summarize
 from roamcheck.model.interface import Model, Property, PropertyKind, Slot, State, Step
 from roamcheck.nodes.errors import HandlerError, RebuildModel
 

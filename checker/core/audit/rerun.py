@@ -13,13 +13,13 @@ from contextlib import contextmanager, suppress
 from itertools import accumulate
 from typing import Any, cast
 
-from roamcheck.checker.core.engines.memoized.memo_tables import MemoTables
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.results.rebuilt import path_in
-from roamcheck.checker.core.support.output import HandlerOutput
-from roamcheck.checker.core.support.text import escape_controls
-from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.system import System
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.engines.memoized.memo_tables import MemoTables
+from roamcheck.checker.support.output import HandlerOutput
+from roamcheck.checker.support.text import escape_controls
 from roamcheck.model.classes.calls import ScriptedCall
 from roamcheck.model.classes.merging import MergedSnapshot
 from roamcheck.model.classes.table import Derivation, prepare_call

@@ -8,17 +8,17 @@ from functools import cache
 from math import isqrt
 from random import Random
 
-from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.core.engines.memoized.memo_tables import MemoTables
-from roamcheck.checker.core.engines.memoized.predicate_memo import PredicateMemos
 from roamcheck.checker.core.live.executor import Executor
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.support.collector import gc_disabled
-from roamcheck.checker.core.system.system import ModelBuilder
-from roamcheck.checker.core.verdicts.audit_report import Audit, Disagreement
-from roamcheck.checker.core.verdicts.stats import Stats
-from roamcheck.checker.core.verdicts.verdict import Holds, Unreachable
+from roamcheck.checker.core.system import ModelBuilder
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.engines.memoized.memo_tables import MemoTables
+from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
+from roamcheck.checker.support.collector import gc_disabled
+from roamcheck.checker.verdicts.audit_report import Audit, Disagreement
+from roamcheck.checker.verdicts.stats import Stats
+from roamcheck.checker.verdicts.verdict import Holds, Unreachable
 from roamcheck.model.interface import Model
 
 from .lockstep import MAX_LENGTH, SEED, Claims, Lockstep

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from roamcheck.checker.core.traces.trace import live_node
 from roamcheck.checker.core.traces.tracking import TrackedMessage
-from roamcheck.checker.core.verdicts.ending import Clue
+from roamcheck.checker.verdicts.ending import Clue
 from roamcheck.model.interface import Property, PropertyKind, State
 from roamcheck.nodes.snapshot import Snapshot
 

@@ -7,10 +7,10 @@ from contextlib import suppress
 from itertools import islice
 from typing import TypeVar
 
-from roamcheck.checker.core.support.output import HandlerOutput
 from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.core.verdicts.ending import Clue
 from roamcheck.checker.core.wording.closing import clue_lines
+from roamcheck.checker.support.output import HandlerOutput
+from roamcheck.checker.verdicts.ending import Clue
 from roamcheck.model.interface import PropertyKind
 
 from .experiments import Experiments

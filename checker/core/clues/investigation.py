@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from roamcheck.checker.core.traces.links import DELIVERIES
 from roamcheck.checker.core.traces.trace import Trace, TraceStep, live_node
 from roamcheck.checker.core.traces.tracking import TrackedMessage
-from roamcheck.checker.core.verdicts.ending import Citation, Clue
+from roamcheck.checker.verdicts.ending import Citation, Clue
 from roamcheck.model.interface import Property
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.snapshot import unpack

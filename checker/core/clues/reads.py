@@ -11,7 +11,7 @@ from typing import Any
 from roamcheck.checker.core.traces.reasons import false_predicates
 from roamcheck.model.interface import PropertyKind, State
 from roamcheck.nodes.class_node import Node
-from roamcheck.nodes.inspection import is_a
+from roamcheck.nodes.support.inspection import is_a
 
 from .investigation import Investigation
 from .source import Scope, header, span_of

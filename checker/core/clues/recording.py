@@ -23,11 +23,11 @@ from roamcheck.model.classes.calls import ScriptedCall
 from roamcheck.model.classes.merging import MergedSnapshot
 from roamcheck.model.classes.table import prepare_call
 from roamcheck.nodes.errors import HandlerError, pass_interruption
-from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.interface import Note
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.sends import as_pair
 from roamcheck.nodes.snapshot import unpack
+from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.values.sets import ORDERS
 
 from .source import Scope, SourceFile, bound_names, controls, header, span_of

@@ -13,7 +13,7 @@ from contextlib import contextmanager, suppress
 from types import FrameType, FunctionType
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.system.system import ModelBuilder, System
+from roamcheck.checker.core.system import ModelBuilder, System
 from roamcheck.checker.core.traces.lassos import has_unmet_premise
 from roamcheck.checker.core.traces.spaces import ReferenceSpace
 from roamcheck.checker.core.traces.tracking import TrackedMessage

@@ -10,7 +10,7 @@ from functools import cached_property
 from types import CodeType, FrameType, ModuleType
 from typing import Any
 
-from roamcheck.nodes.inspection import is_a, stored_attribute
+from roamcheck.nodes.support.inspection import is_a, stored_attribute
 
 from .values import ABSENT, SEQUENCES, Path, is_container, key_label, parts
 

@@ -11,8 +11,8 @@ from typing import Any
 
 from roamcheck.checker.core.traces.reasons import value_text
 from roamcheck.checker.core.wording.line_watch import is_plain
-from roamcheck.nodes.inspection import contents_of, is_a, is_routine, tuple_fields
 from roamcheck.nodes.snapshot import unpack
+from roamcheck.nodes.support.inspection import contents_of, is_a, is_routine, tuple_fields
 from roamcheck.nodes.values.identity import SCALARS, attributes
 
 # The way from a node to one of its parts, as in (".leases", "['host3']", ".age").

@@ -9,10 +9,10 @@ from roamcheck.checker.core import dispatch
 from roamcheck.checker.core.dispatch import Engine, Observer
 from roamcheck.checker.core.networks.buildable import BuildableNetwork
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.checker.core.search.context import SearchContext
-from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.core.system.system import ModelBuilder
-from roamcheck.checker.core.verdicts.verdict import Exploration, Progress
+from roamcheck.checker.core.system import ModelBuilder
+from roamcheck.checker.engines.context import SearchContext
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.verdicts.verdict import Exploration, Progress
 from roamcheck.model.interface import Model
 from roamcheck.nodes.counting import EARLY_CALLS, watch_calls
 
@@ -70,6 +70,6 @@ class EndlessMoves:
 def was_built_with_counters(system: BuildableNetwork) -> bool:
     if system.remake is not None or not EARLY_CALLS:
         return system.remake is not None
-    from roamcheck.model.marking import has_early_counters
+    from roamcheck.model.counters.marking import has_early_counters
 
     return has_early_counters(system.network)

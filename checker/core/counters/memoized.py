@@ -10,12 +10,12 @@ from collections.abc import Iterator, Mapping
 from functools import cache, partial
 from typing import Any
 
-from roamcheck.checker.core.engines.handover import hand_over
-from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.core.engines.memoized.memo_tables import Row, ValueCache
-from roamcheck.checker.core.search.normal_reference import NormalReferenceSearch
-from roamcheck.checker.core.search.reference import StopSearch
-from roamcheck.checker.core.verdicts.verdict import StepFailed
+from roamcheck.checker.engines.handover import hand_over
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.engines.memoized.memo_tables import Row, ValueCache
+from roamcheck.checker.engines.normal_reference import NormalReferenceSearch
+from roamcheck.checker.engines.reference import StopSearch
+from roamcheck.checker.verdicts.verdict import StepFailed
 from roamcheck.model.interface import Slot, State, Value
 
 WIDE_QUEUE = 400  # unexpanded states; far more will follow, which repays the import of NumPy

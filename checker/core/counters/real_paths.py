@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 
 from roamcheck.checker.core.traces.spaces import ReferenceSpace
 from roamcheck.checker.core.traces.violations import find_violations
-from roamcheck.checker.core.verdicts.verdict import Counterexample, StepFailed
+from roamcheck.checker.verdicts.verdict import Counterexample, StepFailed
 from roamcheck.model.interface import Disabled, Model, Property, State, Step, StepKey, fire
 from roamcheck.nodes.errors import HandlerError
 

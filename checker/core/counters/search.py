@@ -12,17 +12,17 @@ from functools import partial
 
 from roamcheck.checker.core import dispatch
 from roamcheck.checker.core.dispatch import Engine, Observer, ReferenceEngine
-from roamcheck.checker.core.engines.handover import can_validate_steps, explore_compiled
-from roamcheck.checker.core.engines.symmetry.applicability import SymmetryUnavailable
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.checker.core.search.context import SearchContext
-from roamcheck.checker.core.search.normal_reference import NormalReferenceSearch
-from roamcheck.checker.core.support.facts import Fact
-from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.core.support.time_limit import never_forced
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
-from roamcheck.checker.core.verdicts.findings import Findings
-from roamcheck.checker.core.verdicts.verdict import (
+from roamcheck.checker.engines.context import SearchContext
+from roamcheck.checker.engines.handover import can_validate_steps, explore_compiled
+from roamcheck.checker.engines.normal_reference import NormalReferenceSearch
+from roamcheck.checker.engines.symmetry.applicability import SymmetryUnavailable
+from roamcheck.checker.support.facts import Fact
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.support.time_limit import never_forced
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
+from roamcheck.checker.verdicts.findings import Findings
+from roamcheck.checker.verdicts.verdict import (
     COUNTERS,
     Counterexample,
     Exploration,

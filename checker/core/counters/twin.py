@@ -9,15 +9,15 @@ from typing import Any
 
 from roamcheck.checker.core.networks.buildable import BuildableNetwork
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.checker.core.search.normal_form import NormalForm, Renumbering
-from roamcheck.checker.core.system.system import OtherMeaning, Review
-from roamcheck.checker.core.verdicts.unreached import Unreached
-from roamcheck.checker.core.verdicts.verdict import Exploration
+from roamcheck.checker.core.system import OtherMeaning, Review
+from roamcheck.checker.engines.normal_form import NormalForm, Renumbering
+from roamcheck.checker.verdicts.unreached import Unreached
+from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.compiler.faults.base import node_classes
+from roamcheck.model.counters.marking import marked_network
+from roamcheck.model.counters.renumbering import numbers_in, renumbered
 from roamcheck.model.interface import Layout, Model, Slot, StepContext
-from roamcheck.model.marking import marked_network
 from roamcheck.model.network import Network
-from roamcheck.model.renumbering import numbers_in, renumbered
 from roamcheck.nodes.counters.forms import normal_forms
 from roamcheck.nodes.counters.ledger import Ledger, counting
 from roamcheck.nodes.counters.number import Point

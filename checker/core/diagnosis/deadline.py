@@ -5,7 +5,7 @@ from __future__ import annotations
 from math import inf
 from time import thread_time
 
-from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.nodes.errors import RoamcheckError
 
 

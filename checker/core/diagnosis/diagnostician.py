@@ -9,17 +9,17 @@ from weakref import WeakKeyDictionary
 
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.core.support.system_memory import OUT_OF_MEMORY
-from roamcheck.checker.core.support.text import escape_controls, wrap_words
-from roamcheck.checker.core.support.time_limit import is_out_of_time, run_in_overtime
-from roamcheck.checker.core.system.system import ModelBuilder
-from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.core.verdicts.verdict import Progress
-from roamcheck.nodes.records import record
+from roamcheck.checker.core.system import ModelBuilder
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.support.system_memory import OUT_OF_MEMORY
+from roamcheck.checker.support.text import escape_controls, wrap_words
+from roamcheck.checker.support.time_limit import is_out_of_time, run_in_overtime
+from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.checker.verdicts.verdict import Progress
+from roamcheck.nodes.support.records import record
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.verdicts.diagnosis import Diagnosis
+    from roamcheck.checker.verdicts.diagnosis import Diagnosis
 
 NOTE_WIDTH = 80
 UNFINISHED = "the search did not finish"

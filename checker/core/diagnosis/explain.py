@@ -12,8 +12,8 @@ from roamcheck.checker.core.networks.buildable import BuildableNetwork
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.replay import build_trace
 from roamcheck.checker.core.traces.widened import ImpossibleTiming
-from roamcheck.checker.core.verdicts.conflict import Conflict
-from roamcheck.checker.core.verdicts.diagnosis import Diagnosis, GrowingCycle
+from roamcheck.checker.verdicts.conflict import Conflict
+from roamcheck.checker.verdicts.diagnosis import Diagnosis, GrowingCycle
 from roamcheck.model.interface import Model
 from roamcheck.nodes.counters.ledger import Ledger, counting
 from roamcheck.nodes.errors import RoamcheckError
@@ -24,7 +24,7 @@ from .growth import diagnosis_of
 from .sizes import CountingBuilder, count_states, factors
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.verdicts.conflict import Conflict
+    from roamcheck.checker.verdicts.conflict import Conflict
 
 # The effort is the number of states in one count; sample runs get half as many steps. It follows
 # the size of the search, so that a small limit still gives a quick result.

@@ -16,7 +16,7 @@ from roamcheck.nodes.runtime import Runtime
 
 if TYPE_CHECKING:
     from roamcheck.checker.core.networks.system import NetworkSystem
-    from roamcheck.checker.core.verdicts.diagnosis import GrowingCycle
+    from roamcheck.checker.verdicts.diagnosis import GrowingCycle
 
     from .deadline import Deadline
 

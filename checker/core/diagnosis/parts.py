@@ -20,9 +20,9 @@ from roamcheck.model.compiler.channels import payload
 from roamcheck.model.compiler.layout import slot_runtime, state_runtime
 from roamcheck.model.interface import Model, Slot, State
 from roamcheck.nodes.counting import Symbolic
-from roamcheck.nodes.inspection import contents_of, is_a
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.snapshot import is_snapshot, node_class, unpack
+from roamcheck.nodes.support.inspection import contents_of, is_a
 from roamcheck.nodes.values.identity import attributes, identity
 
 from .growth import GrownPart, diagnosis_of, is_rising, per_round

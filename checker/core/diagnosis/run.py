@@ -9,10 +9,10 @@ from time import monotonic, process_time
 from typing import TYPE_CHECKING
 
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.system.system import ModelBuilder
-from roamcheck.checker.core.verdicts.verdict import Progress
+from roamcheck.checker.core.system import ModelBuilder
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.verdicts.verdict import Progress
 
 from .deadline import OutOfTime
 

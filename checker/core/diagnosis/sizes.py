@@ -7,13 +7,13 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any
 
-from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.core.engines.memoized.memo_tables import Row
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.checker.core.search.reference import StopSearch
-from roamcheck.checker.core.support.collector import gc_disabled
-from roamcheck.checker.core.verdicts.diagnosis import Factor
-from roamcheck.checker.core.verdicts.verdict import StepFailed
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.engines.memoized.memo_tables import Row
+from roamcheck.checker.engines.reference import StopSearch
+from roamcheck.checker.support.collector import gc_disabled
+from roamcheck.checker.verdicts.diagnosis import Factor
+from roamcheck.checker.verdicts.verdict import StepFailed
 from roamcheck.model.compiler.channels import Ended, Timed
 from roamcheck.model.compiler.durations import format_microseconds, model_tick
 from roamcheck.model.interface import Model, Step, StepKind

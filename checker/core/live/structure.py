@@ -28,10 +28,10 @@ from types import (
 )
 from typing import Any, NamedTuple
 
-from roamcheck.nodes.class_caches import class_cache
-from roamcheck.nodes.inspection import is_a, own_dict
 from roamcheck.nodes.objects.adapters import frame_variables
 from roamcheck.nodes.objects.class_layout import CACHED_HASH, SUBSTITUTES, TWIN_OF
+from roamcheck.nodes.support.class_caches import class_cache
+from roamcheck.nodes.support.inspection import is_a, own_dict
 from roamcheck.nodes.values.sets import SetIterator
 
 ATOMS = frozenset({NoneType, bool, int, str, bytes})

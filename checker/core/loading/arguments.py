@@ -8,7 +8,7 @@ from enum import Enum
 from inspect import signature
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.support.text import shell_command
+from roamcheck.checker.support.text import shell_command
 from roamcheck.nodes.notices import Code, Notice
 
 from .annotations import SEQUENCES, Annotation, MisfitError, choices_of, is_same_kind

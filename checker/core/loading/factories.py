@@ -15,7 +15,7 @@ from typing import Any
 import roamcheck
 from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.errors import ModelError, UsageError
-from roamcheck.nodes.inspection import is_a, stored_attribute, unwrapped
+from roamcheck.nodes.support.inspection import is_a, stored_attribute, unwrapped
 
 BOOLEANS = {"true": True, "false": False}
 NOT_PARSED = (ValueError, SyntaxError, TypeError, MemoryError, RecursionError)

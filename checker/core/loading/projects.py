@@ -23,8 +23,8 @@ from types import CodeType, ModuleType
 from zipimport import zipimporter
 
 import roamcheck
-from roamcheck.checker.core.storage.files import FileError, detect_encoding
-from roamcheck.checker.core.verdicts.failures import format_error
+from roamcheck.checker.support.storage.files import FileError, detect_encoding
+from roamcheck.checker.verdicts.failures import format_error
 from roamcheck.nodes.analysis.origins import (
     STANDARD_LIBRARY,
     is_source_name,

@@ -22,14 +22,14 @@ from time import process_time
 from traceback import walk_stack
 from types import FrameType
 
-from roamcheck.checker.core.support.interrupts import raise_in, wake_handler
+from roamcheck.checker.support.interrupts import raise_in, wake_handler
 from roamcheck.nodes.analysis.origins import cell_or_path
 from roamcheck.nodes.errors import Interruption, ModelError, UsageError
 from roamcheck.nodes.guards.barrier import MODEL_PACKAGES, contained
-from roamcheck.nodes.progress import PROGRESS
 from roamcheck.nodes.recording import tracer_restored
-from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import RUNTIME_PACKAGES, STEP_MODULES
+from roamcheck.nodes.support.progress import PROGRESS
+from roamcheck.nodes.support.records import record
 
 LOG = logging.getLogger("roamcheck")
 TIMEOUT_VARIABLE = "ROAMCHECK_HANDLER_TIMEOUT"

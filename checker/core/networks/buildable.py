@@ -6,15 +6,12 @@ from collections.abc import Callable
 from dataclasses import field
 from typing import TYPE_CHECKING
 
-from roamcheck.checker.core.system.system import (
-    ONLY_CHECK,
-    System,
-)
+from roamcheck.checker.core.system import ONLY_CHECK, System
 from roamcheck.model.compiler.network_layout import Pairing
 from roamcheck.model.network import Network, network_runtime
 from roamcheck.nodes.notices import Notice
-from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import Runtime
+from roamcheck.nodes.support.records import record
 
 if TYPE_CHECKING:
     from roamcheck.model.compiler.faults.ticks import Scale

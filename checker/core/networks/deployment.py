@@ -6,16 +6,16 @@ import json
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.checker.core.system.system import Deployment, System
-from roamcheck.checker.core.verdicts.failures import format_error
-from roamcheck.model import formats
+from roamcheck.checker.core.system import Deployment, System
+from roamcheck.checker.verdicts.failures import format_error
 from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.network import ALL
+from roamcheck.model.support import formats
 from roamcheck.nodes.errors import HandlerError, ModelError, UsageError
 from roamcheck.nodes.learned import Learned
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.records import record
 
 from .stored_settings import LOG_MANIFEST, json_setting, stored_losses
 

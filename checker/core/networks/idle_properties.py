@@ -14,7 +14,7 @@ from itertools import pairwise
 from types import CodeType
 from typing import TYPE_CHECKING, NoReturn
 
-from roamcheck.checker.core.verdicts.verdict import Holds, Verdict, path_of
+from roamcheck.checker.verdicts.verdict import Holds, Verdict, path_of
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.predicates.properties import (
     PropertyFunction,

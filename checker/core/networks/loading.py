@@ -16,12 +16,12 @@ from roamcheck.checker.core.loading.factories import (
     refuse_text,
 )
 from roamcheck.checker.core.loading.projects import FILE_TARGET, Project, model_errors
-from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.support.storage.files import FileError
 from roamcheck.model.network import Network
 from roamcheck.nodes.analysis.origins import is_source_name, top_level
 from roamcheck.nodes.counting import watch_calls
 from roamcheck.nodes.errors import ModelError, UsageError
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.records import record
 
 from .system import UNNAMED, NetworkSystem
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from roamcheck.checker.core.system.system import ModelBuilder
+from roamcheck.checker.core.system import ModelBuilder
 from roamcheck.model.compiler.budget import Call
 from roamcheck.model.interface import Model
 from roamcheck.nodes.notices import Notice

@@ -11,15 +11,15 @@ from roamcheck.checker.core.hooks import NetworkHooks
 from roamcheck.checker.core.loading.factories import stored_params
 from roamcheck.checker.core.loading.projects import FILE_TARGET
 from roamcheck.checker.core.results.recorded import replay_recording, starts_in
-from roamcheck.checker.core.storage.files import FileError
-from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.system import System
 from roamcheck.checker.core.traces.stored import network_reader
 from roamcheck.checker.core.traces.stored.recording import Recording
+from roamcheck.checker.support.storage.files import FileError
 from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.compiler.network_layout import Pairing
 from roamcheck.model.compiler.predicates.properties import declared_properties, default_properties
-from roamcheck.model.formats import NETWORK_TRACE_3
 from roamcheck.model.network import ALL, Network
+from roamcheck.model.support.formats import NETWORK_TRACE_3
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 from roamcheck.nodes.learned import FORMER_SETS, NOTHING_LEARNED, Learned
@@ -63,7 +63,7 @@ def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSyst
 
     `inputs` comes from the trace's header. Step indices and states depend on these facts.
     """
-    from roamcheck.checker.core.storage.branch_limits import read_settings
+    from roamcheck.checker.support.storage.branch_limits import read_settings
 
     is_explicit = bool(inputs.get("explicit_duplicates"))
     ordered_classes = inputs.get("keeps_dict_order")  # None: no dict order was merged

@@ -7,9 +7,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from roamcheck.checker.core.hooks import NetworkHooks
-from roamcheck.checker.core.system.system import OtherMeaning, Review
-from roamcheck.checker.core.verdicts.unreached import Unreached, far_limit
-from roamcheck.checker.core.verdicts.verdict import Exploration
+from roamcheck.checker.core.system import OtherMeaning, Review
+from roamcheck.checker.verdicts.unreached import Unreached, far_limit
+from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.compiler.guards import NetworkGuards
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.network_layout import Pairing
@@ -23,7 +23,7 @@ from roamcheck.nodes.class_node import NO_EXCEPTION
 from roamcheck.nodes.handler_code import HandlerFunction
 from roamcheck.nodes.notices import Code, Notice
 from roamcheck.nodes.recording import Recorder
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.records import record
 
 from .buildable import BuildableNetwork
 from .unreached import SearchGaps, missed_lines

@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import product
 
 from roamcheck.checker.core.hooks import NetworkHooks
-from roamcheck.checker.core.verdicts.unreached import MissedRange, Unreached
-from roamcheck.checker.core.verdicts.verdict import Exploration
+from roamcheck.checker.verdicts.unreached import MissedRange, Unreached
+from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.compiler.budget import BUDGET_ACTIONS, Call, FaultBudget, Names
 from roamcheck.model.compiler.moves import move_label
 from roamcheck.model.compiler.network_compiler import NetworkCompiler

@@ -14,15 +14,15 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.core.engines.memoized.partial_order.reduced_search import enabled_steps
 from roamcheck.checker.core.results.assembly import stopped_by
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.support.interrupts import check_time_limit
-from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.core.system.system import ONLY_CHECK, System
-from roamcheck.checker.core.verdicts.failures import UserCodeError
-from roamcheck.checker.core.verdicts.verdict import (
+from roamcheck.checker.core.system import ONLY_CHECK, System
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.engines.memoized.partial_order.reduced_search import enabled_steps
+from roamcheck.checker.support.interrupts import check_time_limit
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.verdicts.failures import UserCodeError
+from roamcheck.checker.verdicts.verdict import (
     NO_FAIR_EXECUTION,
     Holds,
     HoldsWithin,

@@ -10,7 +10,6 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import groupby
 
-from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.calm_phases import truth_steps, without_middles
 from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
 from roamcheck.checker.core.traces.links import LinkSlots
@@ -25,10 +24,11 @@ from roamcheck.checker.core.traces.news import (
 from roamcheck.checker.core.traces.printing import Fold
 from roamcheck.checker.core.traces.reasons import packed
 from roamcheck.checker.core.traces.trace import Trace, TraceStep, numbers_of
-from roamcheck.checker.core.verdicts.failures import INDENT
 from roamcheck.checker.core.wording.changes import SlotChange, slot_differences
 from roamcheck.checker.core.wording.paths import diff_paths
 from roamcheck.checker.core.wording.readable import running_timers
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.verdicts.failures import INDENT
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.snapshot import Snapshot
 

@@ -8,8 +8,8 @@ from typing import Any, Protocol
 
 from roamcheck.checker.core.traces.elapsed import Microseconds
 from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.core.verdicts.failures import INDENT
 from roamcheck.checker.core.wording.readable import fold, node_attributes, readable
+from roamcheck.checker.verdicts.failures import INDENT
 from roamcheck.model.compiler import channels
 from roamcheck.model.compiler.budget import FaultBudget, NetworkBudget, RenewableBudget, key_label
 from roamcheck.model.compiler.channels import Ended, Opening, Timed, payload

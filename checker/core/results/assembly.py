@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
-from roamcheck.checker.core.support.time_limit import never_forced
-from roamcheck.checker.core.system.system import ModelBuilder
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.core.verdicts.findings import path_to_failure
-from roamcheck.checker.core.verdicts.stats import Stats
-from roamcheck.checker.core.verdicts.unreached import Unreached
-from roamcheck.checker.core.verdicts.verdict import (
+from roamcheck.checker.core.system import ModelBuilder
+from roamcheck.checker.support.time_limit import never_forced
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.findings import path_to_failure
+from roamcheck.checker.verdicts.stats import Stats
+from roamcheck.checker.verdicts.unreached import Unreached
+from roamcheck.checker.verdicts.verdict import (
     LIVENESS_KINDS,
     NO_FAIR_EXECUTION,
     NO_INITIAL_STATE,

@@ -10,13 +10,13 @@ from collections.abc import Callable, Sequence
 from time import monotonic, process_time
 from typing import TYPE_CHECKING, TypeAlias
 
-from roamcheck.checker.core.system.system import ModelBuilder
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.core.verdicts.findings import Finding, Findings
-from roamcheck.checker.core.verdicts.verdict import Unconfirmed
+from roamcheck.checker.core.system import ModelBuilder
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.findings import Finding, Findings
+from roamcheck.checker.verdicts.verdict import Unconfirmed
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ReplayMismatch
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.records import record
 
 if TYPE_CHECKING:
     from roamcheck.checker.core.traces.trace import Trace

@@ -8,16 +8,10 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from roamcheck.checker.core.support.time_limit import never_forced
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, UserCodeError
-from roamcheck.checker.core.verdicts.findings import Finding, Findings
-from roamcheck.checker.core.verdicts.verdict import (
-    Exploration,
-    Reachable,
-    Unknown,
-    Violated,
-    path_of,
-)
+from roamcheck.checker.support.time_limit import never_forced
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION, UserCodeError
+from roamcheck.checker.verdicts.findings import Finding, Findings
+from roamcheck.checker.verdicts.verdict import Exploration, Reachable, Unknown, Violated, path_of
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ModelError, ReplayMismatch
 

@@ -7,11 +7,11 @@ from dataclasses import replace
 from time import monotonic
 from typing import Any, TypeVar
 
-from roamcheck.checker.core.support.time_limit import TimeLimit, TimeLimitReached
-from roamcheck.checker.core.system.system import DESCRIPTION_KEYS, System
-from roamcheck.checker.core.verdicts.findings import NO_FINDINGS, Findings
-from roamcheck.checker.core.verdicts.stats import Stats
-from roamcheck.checker.core.verdicts.verdict import Holds, Unknown, Unreachable
+from roamcheck.checker.core.system import DESCRIPTION_KEYS, System
+from roamcheck.checker.support.time_limit import TimeLimit, TimeLimitReached
+from roamcheck.checker.verdicts.findings import NO_FINDINGS, Findings
+from roamcheck.checker.verdicts.stats import Stats
+from roamcheck.checker.verdicts.verdict import Holds, Unknown, Unreachable
 
 from .result import PropertyName, PropertyResult, Result
 

@@ -9,7 +9,7 @@ from dataclasses import replace
 from roamcheck.checker.core.traces.countdowns import layout_of, without_countdowns
 from roamcheck.checker.core.traces.elapsed import is_tick, tick_seconds
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.verdicts.failures import summarize
+from roamcheck.checker.verdicts.failures import summarize
 from roamcheck.model.compiler.durations import MICROSECONDS, model_tick
 from roamcheck.model.compiler.faults.ticks import Scale, scale_of
 from roamcheck.model.interface import Model, State, Step

@@ -7,14 +7,14 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
-from roamcheck.checker.core.support.options import NUMBERED_STEPS
-from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.system import System
 from roamcheck.checker.core.traces.lassos import is_recurrent
 from roamcheck.checker.core.traces.stored.recording import RecordedStep, Recording
 from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep, with_times
 from roamcheck.checker.core.traces.widened import in_real_time
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.checker.core.wording.display import display_violation
+from roamcheck.checker.support.options import NUMBERED_STEPS
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.model.interface import Disabled, Model, State
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.values.identity import identity

@@ -21,8 +21,7 @@ from enum import StrEnum
 from heapq import heappop, heappush
 from typing import Any
 
-from roamcheck.checker.core.liveness.sccs import cyclic_sccs
-from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.system import System
 from roamcheck.checker.core.traces.elapsed import tick_seconds
 from roamcheck.checker.core.traces.lassos import is_recurrent, why_unfair
 from roamcheck.checker.core.traces.spaces import ReferenceSpace
@@ -30,10 +29,11 @@ from roamcheck.checker.core.traces.stored.recording import RecordedStep, Recordi
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.traces.violations import find_violations
 from roamcheck.checker.core.traces.widened import ImpossibleTiming
-from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
-from roamcheck.checker.core.verdicts.verdict import LIVENESS_KINDS
 from roamcheck.checker.core.wording.display import LATENESS, display_name
+from roamcheck.checker.engines.liveness.sccs import cyclic_sccs
+from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
+from roamcheck.checker.verdicts.verdict import LIVENESS_KINDS
 from roamcheck.model.interface import Disabled, Model, PropertyKind, State, Step, fire
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.values.identity import identity

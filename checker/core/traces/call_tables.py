@@ -12,7 +12,7 @@ from typing import Any
 from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.model.history import Call, Failure, Return, client_text, values_in
 from roamcheck.model.interface import State, step_input
-from roamcheck.model.text import stable_repr
+from roamcheck.model.support.text import stable_repr
 from roamcheck.nodes.snapshot import unpack
 
 from .fates import ExecutedStep

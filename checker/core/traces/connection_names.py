@@ -11,12 +11,12 @@ from dataclasses import field, replace
 from typing import TYPE_CHECKING
 
 from roamcheck.model.interface import Model, State
-from roamcheck.nodes.connection_parameter import connection_passing
+from roamcheck.nodes.analysis.connection_parameter import connection_passing
 from roamcheck.nodes.handlers import has_user_method
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import CONNECTION_EVENTS
-from roamcheck.nodes.records import record
 from roamcheck.nodes.snapshot import node_class
+from roamcheck.nodes.support.records import record
 
 from .links import ConnectionEnd, LinkSlots, Transition
 

@@ -6,9 +6,9 @@ from collections.abc import Callable, Iterable, Sequence
 from inspect import unwrap
 from typing import Any
 
-from roamcheck.checker.core.support.text import wrap_lines
-from roamcheck.checker.core.verdicts.ending import Clue
-from roamcheck.checker.core.verdicts.failures import INDENT, tested_frames
+from roamcheck.checker.support.text import wrap_lines
+from roamcheck.checker.verdicts.ending import Clue
+from roamcheck.checker.verdicts.failures import INDENT, tested_frames
 from roamcheck.nodes.analysis.origins import library_root, location, origin_of, short_path
 
 CRITICAL = "◆"

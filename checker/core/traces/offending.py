@@ -6,11 +6,11 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.wording.paths import MAX_VALUE
 from roamcheck.checker.core.wording.readable import fold, readable
 from roamcheck.checker.core.wording.shortening import Rank, abridged, cut_middle
-from roamcheck.model.text import stable_str
+from roamcheck.checker.support.text import plural
+from roamcheck.model.support.text import stable_str
 from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.nodes.violation import Violation
 

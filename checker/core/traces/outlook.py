@@ -14,8 +14,8 @@ from math import inf
 from time import process_time
 from typing import Generic, NamedTuple
 
-from roamcheck.checker.core.liveness.sccs import cyclic_sccs
-from roamcheck.checker.core.support.output import HandlerOutput
+from roamcheck.checker.engines.liveness.sccs import cyclic_sccs
+from roamcheck.checker.support.output import HandlerOutput
 from roamcheck.model.interface import Property, PropertyKind, State
 from roamcheck.nodes.violation import Violation
 

@@ -6,11 +6,9 @@ from collections.abc import Iterable, Sequence
 from textwrap import wrap
 from typing import NamedTuple
 
-from roamcheck.checker.core.support.text import wrap_words
-from roamcheck.checker.core.verdicts.failures import (
-    INDENT,
-)
-from roamcheck.nodes.quoting import printable
+from roamcheck.checker.support.text import wrap_words
+from roamcheck.checker.verdicts.failures import INDENT
+from roamcheck.nodes.support.quoting import printable
 
 # In rows of 80 columns, whatever the terminal, so that everybody sees the same steps.
 MAX_ROWS = 100  # of a trace that is shown whole

@@ -6,7 +6,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import Generic, TypeVar
 
-from roamcheck.checker.core.liveness.fairness import Fairness
+from roamcheck.checker.engines.liveness.fairness import Fairness
 from roamcheck.model.interface import (
     Disabled,
     Model,

@@ -22,7 +22,7 @@ from itertools import accumulate
 from math import gcd
 from typing import NamedTuple
 
-from roamcheck.checker.core.verdicts.conflict import Conflict, Duration
+from roamcheck.checker.verdicts.conflict import Conflict, Duration
 from roamcheck.model.compiler.durations import MICROSECONDS, model_tick
 from roamcheck.model.interface import Model, State
 

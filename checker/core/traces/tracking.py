@@ -13,8 +13,8 @@ from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.compiler.steps import DELIVER_TOGETHER
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import method_of
-from roamcheck.nodes.records import record
 from roamcheck.nodes.sends import DISCARDED, SENT_BACK, UNLINKED
+from roamcheck.nodes.support.records import record
 from roamcheck.nodes.values.identity import is_same
 
 from .connection_names import UNNAMED, ConnectionNames

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from roamcheck.checker.core.support.facts import Fact
-from roamcheck.checker.core.support.text import wrap_words
 from roamcheck.checker.core.wording.closing import MAX_CAUSE_ROWS
 from roamcheck.checker.core.wording.paths import MAX_VALUE
 from roamcheck.checker.core.wording.shortening import abridged, cut_middle
+from roamcheck.checker.support.facts import Fact
+from roamcheck.checker.support.text import wrap_words
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.violation import Violation
 

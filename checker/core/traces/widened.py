@@ -15,7 +15,7 @@ from .elapsed import is_tick
 from .trace import Trace, TraceStep
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.verdicts.conflict import Conflict
+    from roamcheck.checker.verdicts.conflict import Conflict
 
 
 class ImpossibleTiming(ReplayMismatch):

@@ -12,12 +12,12 @@ from roamcheck.checker.core.hooks import CheckerHooks
 from roamcheck.model.compiler.budget import NetworkBudget
 from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Value
-from roamcheck.model.text import stable_repr, stable_str
+from roamcheck.model.support.text import stable_repr, stable_str
 from roamcheck.nodes.analysis.origins import short_path
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.records import record
 from roamcheck.nodes.runtime import Runtime
 from roamcheck.nodes.snapshot import Snapshot
+from roamcheck.nodes.support.records import record
 from roamcheck.nodes.values.identity import identity, index_of, is_same, node_identity
 
 from .paths import PathText, diff_paths

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from math import ceil
 
-from roamcheck.checker.core.support.facts import Coverage, Fact, as_fact
-from roamcheck.checker.core.support.text import escape_controls, text_width, wrap_words
-from roamcheck.checker.core.verdicts.ending import Clue, Command, Ending, Word
-from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.support.facts import Coverage, Fact, as_fact
+from roamcheck.checker.support.text import escape_controls, text_width, wrap_words
+from roamcheck.checker.verdicts.ending import Clue, Command, Ending, Word
+from roamcheck.checker.verdicts.exit_code import ExitCode
 
 from .keywords import as_keywords
 

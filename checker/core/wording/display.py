@@ -7,9 +7,9 @@ cannot change. They are translated here, for display only.
 import re
 from typing import Protocol
 
-from roamcheck.checker.core.support.facts import Fact
+from roamcheck.checker.support.facts import Fact
 from roamcheck.model.network import TERMINATES
-from roamcheck.nodes.quoting import printable
+from roamcheck.nodes.support.quoting import printable
 from roamcheck.nodes.violation import Violation
 
 LATENESS = "time past the deadline"  # the stored name of a value of a violation

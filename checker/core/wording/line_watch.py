@@ -20,7 +20,7 @@ from types import CodeType, FrameType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
-from roamcheck.nodes.inspection import contents_of, is_a, tuple_fields
+from roamcheck.nodes.support.inspection import contents_of, is_a, tuple_fields
 from roamcheck.nodes.values.identity import SCALARS, attributes
 
 from .changes import SourceLine

@@ -26,7 +26,7 @@ def message_text(message: Any) -> str:
 
 
 def message_data(message: Any) -> Any:
-    from roamcheck.model.encoding import to_data
+    from roamcheck.model.papers.encoding import to_data
 
     return to_data(message)
 

@@ -1,6 +1,6 @@
 """Show values as their author would write them.
 
-The texts of `nodes/objects/text.py` and `model/text.py` are stored in traces and JSON, so
+The texts of `nodes/objects/text.py` and `model/support/text.py` are stored in traces and JSON, so
 they cannot change. These are for display only, and nothing may store or compare them.
 """
 
@@ -18,16 +18,16 @@ from time import monotonic
 from typing import Any, NamedTuple
 from weakref import WeakSet
 
-from roamcheck.checker.core.support.text import escape_controls
-from roamcheck.model.text import ADDRESS
+from roamcheck.checker.support.text import escape_controls
+from roamcheck.model.support.text import ADDRESS
 from roamcheck.nodes.errors import Interruption
-from roamcheck.nodes.inspection import is_a, is_dataclass_type, stored_attribute
 from roamcheck.nodes.objects.class_layout import class_layout
 from roamcheck.nodes.objects.forms import LINK, MAPPING, OBJECT, Form, Record, Term
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.objects.text import FormPrinter, is_link, is_record
 from roamcheck.nodes.objects.thawing import thaw
 from roamcheck.nodes.snapshot import Digested, Snapshot, node_class
+from roamcheck.nodes.support.inspection import is_a, is_dataclass_type, stored_attribute
 from roamcheck.nodes.values.identity import SCALARS
 
 from .paths import prefixes

@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby
 
-from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.support.text import plural
 
 from .paths import MAX_VALUE, format_replacement
 from .readable import bracketed

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Sequence
 
 import networkx as nx
 
-from roamcheck.nodes.quoting import show
+from roamcheck.nodes.support.quoting import show
 
 Rows = Sequence[Sequence[str]]
 NUMBER = re.compile(r"[-+]?\d+(\.\d+)?")

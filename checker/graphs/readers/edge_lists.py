@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 import networkx as nx
 
-from roamcheck.nodes.quoting import show
+from roamcheck.nodes.support.quoting import show
 
 from .doubts import NUMBER, doubt_without_header, is_symmetric, list_among_names
 from .headers import begins_with_ends, named_ends

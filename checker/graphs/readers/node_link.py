@@ -11,7 +11,7 @@ from typing import Any
 
 import networkx as nx
 
-from roamcheck.nodes.quoting import show
+from roamcheck.nodes.support.quoting import show
 
 from .times import keys_in, with_times
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping
 
-from roamcheck.nodes.quoting import show
+from roamcheck.nodes.support.quoting import show
 
 TIME = (
     "start|begin|end|stop|finish|from|to|until|till|since|time|date|day|epoch|t|when|aos|los"

@@ -15,8 +15,8 @@ from typing import Any, NamedTuple
 
 from roamcheck.checker.core.hooks import NetworkHooks
 from roamcheck.checker.core.loading.factories import function_of
-from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.hunts import bursts, long_bursts
+from roamcheck.checker.support.text import plural
 from roamcheck.model.network import ALL, Network, kind_of
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.nodes.limits.reading import MAX_LIMIT, Limit

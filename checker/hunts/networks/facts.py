@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from roamcheck.checker.core.networks.unrest import unrest_warning
-from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.hunts.evidence import AT_STEP_LIMIT, RunFacts, Unfinished
+from roamcheck.checker.support.text import plural
 from roamcheck.model.compiler.predicates.properties import declared_properties
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.notices import Code, Notice

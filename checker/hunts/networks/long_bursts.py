@@ -16,9 +16,9 @@ from itertools import islice, permutations, product
 from random import Random
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.support.winding_up import shrinking
 from roamcheck.checker.hunts import long_bursts
 from roamcheck.checker.hunts.long_bursts import LENGTH, SEEDS, STEPS_PER_REPEAT, Repeats
+from roamcheck.checker.support.winding_up import shrinking
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.nodes.limits.gauge import Gauge
 from roamcheck.nodes.limits.growth import Growth

@@ -13,11 +13,11 @@ from typing import Any, NamedTuple
 from roamcheck.checker.core.loading.projects import Project, model_errors
 from roamcheck.checker.core.networks.loading import NetworkFactory, build_network
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.verdicts.failures import summarize
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.graphs.drawing import draw_graph
 from roamcheck.checker.graphs.topology import Topology
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.verdicts.failures import summarize
 from roamcheck.model.network import Network
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of, top_level
 from roamcheck.nodes.errors import ModelError, RoamcheckError

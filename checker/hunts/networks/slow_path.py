@@ -18,16 +18,16 @@ from typing import NamedTuple, TypeVar
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.networks.warnings import hop_claims
 from roamcheck.checker.core.results.result import PropertyResult, Result
-from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.core.support.options import DEFAULT_RUN_LENGTH, SamplingOptions
-from roamcheck.checker.core.support.winding_up import shrinking
-from roamcheck.checker.core.verdicts.verdict import Reachable, Violated
 from roamcheck.checker.explorer.hooks import ExplorerHooks
-from roamcheck.checker.explorer.sampling.monitor import INVARIANTS
-from roamcheck.checker.explorer.sampling.search import search_system
+from roamcheck.checker.explorer.monitor import INVARIANTS
+from roamcheck.checker.explorer.search import search_system
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.graphs.edits import graph_size, is_drawable, smaller_graphs
 from roamcheck.checker.hunts.interface import Failure, HuntRun
+from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.support.options import DEFAULT_RUN_LENGTH, SamplingOptions
+from roamcheck.checker.support.winding_up import shrinking
+from roamcheck.checker.verdicts.verdict import Reachable, Violated
 from roamcheck.model.network import ALL
 from roamcheck.nodes.errors import ModelError, ReplayMismatch, UsageError
 from roamcheck.nodes.notices import Notice

@@ -17,7 +17,7 @@ from string import ascii_lowercase
 from types import CodeType, FrameType
 from typing import Any
 
-from roamcheck.checker.core.verdicts.failures import is_shown
+from roamcheck.checker.verdicts.failures import is_shown
 from roamcheck.model.interface import State, Step, step_input
 from roamcheck.nodes.analysis.origins import Origin, cell_or_path, origin_of
 from roamcheck.spec.protocols import ALGORITHMS

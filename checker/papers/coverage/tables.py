@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Hashable
 from typing import Any
 
-from roamcheck.checker.core.engines.memoized.memo_tables import (
+from roamcheck.checker.engines.memoized.memo_tables import (
     MemoizedAction,
     MemoTables,
     Reaction,

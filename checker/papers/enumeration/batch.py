@@ -15,12 +15,12 @@ from multiprocessing.connection import wait
 from typing import Any
 
 from roamcheck.checker.core.check import check_system
-from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.core.verdicts.verdict import ExitCode, Violated
 from roamcheck.checker.papers.causes import Cause, CauseFinder
 from roamcheck.checker.papers.config import ScenarioConfig
 from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.verdicts.verdict import ExitCode, Violated
 from roamcheck.model.papers.scenario import Scenario
 from roamcheck.nodes.notices import Code, Notice
 from roamcheck.spec.properties import is_required

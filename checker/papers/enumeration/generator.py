@@ -16,8 +16,8 @@ from typing import Any
 
 import z3
 
-from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.papers.solver import Undecided, new_solver
+from roamcheck.checker.support.interrupts import check_interrupt
 
 from .space import (
     DURABLE,

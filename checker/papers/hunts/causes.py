@@ -14,12 +14,12 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, cast
 
-from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.core.support.winding_up import shrinking
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.hunts.cause_wording import REMOVED_BY, WITHOUT_MOVES
 from roamcheck.checker.hunts.interface import Cause
 from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.support.winding_up import shrinking
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.interface import SCENARIO_SEMANTICS, state_after
 from roamcheck.spec.readings import AMENDED, READINGS, REPAIRED
 

@@ -7,11 +7,16 @@ from dataclasses import replace
 from random import Random
 from typing import Literal
 
-from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.core.traces.spaces import ReferenceSpace
 from roamcheck.checker.core.traces.violations import find_violations
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.core.verdicts.verdict import (
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.explorer import sampler
+from roamcheck.checker.explorer.lazy_graph import LazyGraph
+from roamcheck.checker.hunts.interface import Failure
+from roamcheck.checker.papers.config import make_config
+from roamcheck.checker.papers.normal.cycles import cycle_keys
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.verdict import (
     Counterexample,
     Exploration,
     Holds,
@@ -19,11 +24,6 @@ from roamcheck.checker.core.verdicts.verdict import (
     Verdict,
     Violated,
 )
-from roamcheck.checker.explorer.sampling import sampler
-from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
-from roamcheck.checker.hunts.interface import Failure
-from roamcheck.checker.papers.config import make_config
-from roamcheck.checker.papers.normal.cycles import cycle_keys
 from roamcheck.model.interface import Disabled, Model, State, fire, state_after
 from roamcheck.model.papers.scenario import Scenario
 from roamcheck.model.papers.world import World

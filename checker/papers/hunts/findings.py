@@ -10,17 +10,17 @@ from typing import Any
 
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.result import PropertyResult, Result
-from roamcheck.checker.core.support.facts import Fact
-from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.system.system import ModelBuilder
+from roamcheck.checker.core.system import ModelBuilder
 from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.core.verdicts.stats import Stats
-from roamcheck.checker.core.verdicts.verdict import Unknown, Violated
 from roamcheck.checker.hunts.evidence import AT_STEP_LIMIT, RunFacts, Unfinished
 from roamcheck.checker.hunts.interface import Finding, FindingFiles, SeedHunter, SiftedRun
 from roamcheck.checker.hunts.long_bursts import LENGTH, Threshold, find_threshold
 from roamcheck.checker.papers.provenance import found_with
 from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.checker.support.facts import Fact
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.verdicts.stats import Stats
+from roamcheck.checker.verdicts.verdict import Unknown, Violated
 from roamcheck.model.interface import Model
 from roamcheck.model.papers.scenario import Scenario, to_toml
 from roamcheck.nodes.errors import ReplayMismatch

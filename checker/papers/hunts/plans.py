@@ -2,7 +2,7 @@
 
 Runs that are all drawn alike rarely reach an extreme, such as a long chain, or ten publications
 while one subscriber is away. A plan leaves out some kinds of move and exaggerates the rest (swarm
-testing). As in `sampling/plans.py`, it is a sequence of digits that select entries of tables.
+testing). As in `explorer/plans.py`, it is a sequence of digits that select entries of tables.
 """
 
 from __future__ import annotations

@@ -15,8 +15,8 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.hunts.evidence import Peaks
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 
 from .blame import own_failures, recorded_run, run_outcome
 from .hunter import Hunter

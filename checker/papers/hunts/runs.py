@@ -6,10 +6,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from roamcheck.checker.core.verdicts.unreached import MissedRange
 from roamcheck.checker.hunts.evidence import Peaks
 from roamcheck.checker.hunts.interface import Failure, HuntRun
 from roamcheck.checker.hunts.long_bursts import is_long
+from roamcheck.checker.verdicts.unreached import MissedRange
 from roamcheck.model.papers.scenario.data import MOVES
 from roamcheck.nodes.limits.reading import Limit
 from roamcheck.nodes.notices import Notice

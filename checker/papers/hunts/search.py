@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from roamcheck.checker.core.verdicts.verdict import NotApplicable, Verdict
 from roamcheck.checker.hunts.samples import Sample, Seen
 from roamcheck.checker.hunts.search import SeedSearch
+from roamcheck.checker.verdicts.verdict import NotApplicable, Verdict
 
 from .findings import ScenarioHunter, SeedFinding
 from .hunter import Hunter

@@ -7,9 +7,9 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from typing import Any, NoReturn
 
-from roamcheck.checker.core.support.options import as_sizes
 from roamcheck.checker.papers.mutants import mutant_named, protocols_of
 from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.checker.support.options import as_sizes
 from roamcheck.nodes.errors import UsageError
 
 from .hunt import Hunt, make_hunt

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.layout import Inputs, SlotName
-from roamcheck.model.marking import Marking
+from roamcheck.model.counters.marking import Marking
 from roamcheck.model.papers.world import World
 from roamcheck.nodes.counters.ledger import Ledger, counting
 from roamcheck.nodes.interface import Note

@@ -7,10 +7,10 @@ then it is a constant, which is as exact. Constants can be told from counters on
 
 from __future__ import annotations
 
-from roamcheck.checker.core.search.normal_form import Renumbering
-from roamcheck.model.marking import marked_fields
+from roamcheck.checker.engines.normal_form import Renumbering
+from roamcheck.model.counters.marking import marked_fields
+from roamcheck.model.counters.renumbering import numbers_in, renumbered
 from roamcheck.model.papers.world import World
-from roamcheck.model.renumbering import numbers_in, renumbered
 from roamcheck.nodes.counters.forms import normal_forms
 from roamcheck.nodes.counters.ledger import Ledger, Resolution
 from roamcheck.nodes.counting import counter

@@ -11,8 +11,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 
-from roamcheck.checker.core.search.normal_form import NormalForm
-from roamcheck.model.growing_cycles import can_grow
+from roamcheck.checker.engines.normal_form import NormalForm
+from roamcheck.model.counters.growing_cycles import can_grow
 from roamcheck.model.interface import Model, State, Step, fire
 from roamcheck.model.papers.build import build
 from roamcheck.model.papers.world import World

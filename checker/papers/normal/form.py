@@ -8,10 +8,10 @@ from enum import Enum
 from functools import partial
 from typing import Any
 
-from roamcheck.checker.core.search.normal_form import NOT_LOADED, Rule
+from roamcheck.checker.engines.normal_form import NOT_LOADED, Rule
 from roamcheck.model.interface import Slot
 from roamcheck.model.papers.world import World
-from roamcheck.nodes.class_caches import class_cache
+from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.nodes.values.identity import identity
 from roamcheck.spec.copying import replace
 from roamcheck.spec.declared import Use

@@ -9,7 +9,7 @@ from typing import Any, get_args
 
 from roamcheck.model.compiler.layout import SlotName
 from roamcheck.model.interface import Slot
-from roamcheck.nodes.class_caches import class_cache
+from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.nodes.values.identity import identity
 from roamcheck.spec.declared import Use
 

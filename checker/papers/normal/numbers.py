@@ -12,7 +12,7 @@ from dataclasses import fields, is_dataclass
 from types import NoneType, UnionType
 from typing import Annotated, Any, NewType, Union, get_args, get_origin, get_type_hints
 
-from roamcheck.nodes.class_caches import class_cache
+from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.spec.copying import replace
 from roamcheck.spec.declared import Use
 from roamcheck.spec.messages import Interface, SubscriberId

@@ -12,7 +12,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, NoReturn
 
-from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.model.network import Net
 from roamcheck.model.papers.own_properties import make_net
 from roamcheck.model.papers.world import World

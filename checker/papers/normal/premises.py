@@ -12,8 +12,8 @@ from contextlib import AbstractContextManager, ExitStack, suppress
 from itertools import chain
 from typing import Any
 
-from roamcheck.checker.core.support.forks import ForkedFunction
-from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.support.forks import ForkedFunction
+from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.model.interface import SCENARIO_SEMANTICS
 from roamcheck.model.papers.world import World
 from roamcheck.spec.messages import kind

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 
-from roamcheck.checker.core.support.text import text_width, wrap_lines
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.verdicts.failures import INDENT
 from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.checker.papers.config import ScenarioConfig
+from roamcheck.checker.support.text import text_width, wrap_lines
+from roamcheck.checker.verdicts.failures import INDENT
 from roamcheck.spec.messages import Bmig, Bquery, Bsub, Mig, unwrapped
 
 from .changes import DrawnChange, NodeChange, QueueChange, RouteChange, Topic

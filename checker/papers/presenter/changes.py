@@ -12,7 +12,7 @@ from roamcheck.model.interface import Model, State, Value
 from roamcheck.model.papers.budget import JOIN_OF, ScenarioBudget
 from roamcheck.model.papers.heartbeats import HeartbeatOverlay
 from roamcheck.model.papers.overlay import Overlay, link
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.records import record
 from roamcheck.spec.messages import Timestamp, format_hops
 from roamcheck.spec.own import show
 from roamcheck.spec.repaired.state import ArrowBroker

@@ -16,10 +16,10 @@ from roamcheck.checker.core.clues.recording import Recorder, Statement, StepReco
 from roamcheck.checker.core.clues.values import Path, contains
 from roamcheck.checker.core.traces.fates import DELIVERED
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.verdicts.ending import Clue
 from roamcheck.checker.papers.config import ScenarioConfig
 from roamcheck.checker.papers.coverage.instrumentation import SHORT_NAMES
 from roamcheck.checker.papers.coverage.line_tags import cited_lines, describe
+from roamcheck.checker.verdicts.ending import Clue
 from roamcheck.model.interface import step_input
 from roamcheck.model.papers.overlay import Overlay
 from roamcheck.spec.messages import KINDS, LOST, BrokerId, SubscriberId, unwrapped

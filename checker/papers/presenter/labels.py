@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.papers.config import ScenarioConfig
+from roamcheck.checker.support.text import plural
 from roamcheck.model.papers.scenario.data import BROKERS_APART
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
 from roamcheck.spec.readings import NAMED_SETS, PRINTED, named_set

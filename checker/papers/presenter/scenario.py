@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.support.text import plural
 from roamcheck.model.papers.scenario import Scenario, ScenarioMove
 
 MAX_LISTED = 12

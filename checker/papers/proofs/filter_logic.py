@@ -19,7 +19,7 @@ from typing import Any, Literal, cast
 import z3
 
 from roamcheck.checker.papers.solver import Undecided, new_solver
-from roamcheck.nodes.quoting import show
+from roamcheck.nodes.support.quoting import show
 from roamcheck.spec.filters import Attributes, Constraint, Filter, Value, matches
 
 Order = Literal["values", "dense"]

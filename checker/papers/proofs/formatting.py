@@ -6,12 +6,12 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from roamcheck.checker.core.support.facts import Fact, detail
-from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.verdicts.ending import Ending, Word
-from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.papers.presenter.changes import diff_states, format_slot
-from roamcheck.model.encoding import to_data
+from roamcheck.checker.support.facts import Fact, detail
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.verdicts.ending import Ending, Word
+from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.model.papers.encoding import to_data
 from roamcheck.spec.messages import describe
 from roamcheck.spec.readings import REPAIRED
 

@@ -15,8 +15,8 @@ from typing import Any, Generic, TypeVar, overload
 
 import z3
 
-from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.papers.solver import Undecided, new_solver
+from roamcheck.checker.support.interrupts import check_interrupt
 
 T = TypeVar("T")
 

@@ -10,13 +10,13 @@ from functools import cache
 from types import ModuleType
 
 from roamcheck.checker.core.check import check_system
-from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.papers.config import ScenarioConfig, make_config
 from roamcheck.checker.papers.mutants import apply
 from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.papers.solver import Undecided
 from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.papers.variants.variant import Variant
+from roamcheck.checker.support.options import EngineOptions
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
 from roamcheck.model.papers.scenario import Scenario
 from roamcheck.nodes.violation import Violation

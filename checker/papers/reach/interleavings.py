@@ -19,8 +19,8 @@ from typing import Any, NamedTuple, cast
 
 import z3
 
-from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.papers.solver import new_solver
+from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.model.interface import (
     Disabled,
     Footprint,

@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.results.replay import Execution, build_trace
 from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.core.verdicts.verdict import ExitCode, Holds, Progress, Violated
+from roamcheck.checker.engines import auto
 from roamcheck.checker.papers.config import ScenarioConfig
 from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.checker.verdicts.verdict import ExitCode, Holds, Progress, Violated
 from roamcheck.model.interface import Model
 
 from .conditions import parse_condition, steps_until_reached, with_monitor

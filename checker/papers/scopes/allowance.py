@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
-from roamcheck.checker.core.search.normal_form import LOADED, NOT_LOADED, Rule
+from roamcheck.checker.engines.normal_form import LOADED, NOT_LOADED, Rule
 from roamcheck.checker.papers.normal.calls import Call, Reaction
 from roamcheck.checker.papers.normal.form import Marks, events_in
 from roamcheck.model.interface import Disabled

@@ -11,16 +11,6 @@ from time import monotonic
 from roamcheck import native
 from roamcheck.checker.core.results.out_of_time import in_time
 from roamcheck.checker.core.results.result import PropertyResult
-from roamcheck.checker.core.support.interrupts import defer_interrupts
-from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.core.support.time_limit import TimeLimit
-from roamcheck.checker.core.verdicts.gate import Gate
-from roamcheck.checker.core.verdicts.verdict import (
-    Holds,
-    NotApplicable,
-    Progress,
-    Verdict,
-)
 from roamcheck.checker.hunts.interface import best_finding
 from roamcheck.checker.papers.coverage.substitution import assignment_problem
 from roamcheck.checker.papers.hunts.findings import SeedFinding
@@ -31,6 +21,11 @@ from roamcheck.checker.papers.normal.form import Reduction
 from roamcheck.checker.papers.variants.unreached import VariantLines, never_run
 from roamcheck.checker.papers.variants.usage import VariantUsage
 from roamcheck.checker.scopes.verdict import STORED_NAME, ScopesStats, open_verdict, stats_of
+from roamcheck.checker.support.interrupts import defer_interrupts
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.support.time_limit import TimeLimit
+from roamcheck.checker.verdicts.gate import Gate
+from roamcheck.checker.verdicts.verdict import Holds, NotApplicable, Progress, Verdict
 from roamcheck.model.papers.own_properties import NO_SUBJECT
 from roamcheck.model.papers.properties import NOTHING_DUE, SUBSCRIBER_PREDICATES
 from roamcheck.nodes.errors import UsageError

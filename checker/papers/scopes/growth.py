@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import fields, is_dataclass
 from typing import Any
 
-from roamcheck.checker.core.engines.compiled.tables.model_tables import Tables
+from roamcheck.checker.engines.compiled.tables.model_tables import Tables
 from roamcheck.checker.papers.normal.numbers import declarations, renumbered
 from roamcheck.model.papers.build import slot_label
 from roamcheck.model.papers.world import World

@@ -13,7 +13,7 @@ from functools import partial
 from itertools import combinations, permutations, product
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.search.normal_form import NormalForm
+from roamcheck.checker.engines.normal_form import NormalForm
 from roamcheck.checker.papers.hunts.hunt import Hunt
 from roamcheck.checker.papers.hunts.network import initial_slots
 from roamcheck.checker.papers.hunts.runs import Placement, RunStep, Setup

@@ -6,10 +6,10 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.papers.hunts.result import HuntResult
 from roamcheck.checker.papers.normal.form import Reduction
 from roamcheck.checker.scopes.verdict import ListsScopes, SearchedScope
+from roamcheck.checker.support.text import plural
 from roamcheck.nodes.notices import Code, Notice
 
 from .scopes import Scope

@@ -8,13 +8,13 @@ from time import monotonic
 from typing import Any
 
 from roamcheck import native
-from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.papers.hunts.findings import SeedFinding
 from roamcheck.checker.papers.hunts.hunt import Hunt
 from roamcheck.checker.papers.hunts.result import HuntResult
 from roamcheck.checker.papers.hunts.search import HuntSearch
 from roamcheck.checker.papers.hunts.system import HuntSystem
 from roamcheck.checker.scopes.ladder import Ladder
+from roamcheck.checker.support.options import EngineOptions
 
 from .check import caveats
 from .result import ResultOfScopes

@@ -18,17 +18,12 @@ from typing import Any
 
 import numpy as np
 
-from roamcheck.checker.core.engines.compiled.graphs import scc
-from roamcheck.checker.core.engines.compiled.memory import NO_MEMORY
-from roamcheck.checker.core.engines.compiled.renumbering_search import RenumberingSearch
-from roamcheck.checker.core.engines.compiled.storage.store import StoreError
-from roamcheck.checker.core.engines.compiled.termination import check_termination
-from roamcheck.checker.core.search.reference import StopSearch
-from roamcheck.checker.core.support.collector import gc_disabled
-from roamcheck.checker.core.support.forks import CAN_FORK
-from roamcheck.checker.core.support.options import UNREDUCED, EngineOptions
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.core.verdicts.verdict import Progress
+from roamcheck.checker.engines.compiled.graphs import scc
+from roamcheck.checker.engines.compiled.memory import NO_MEMORY
+from roamcheck.checker.engines.compiled.renumbering_search import RenumberingSearch
+from roamcheck.checker.engines.compiled.storage.store import StoreError
+from roamcheck.checker.engines.compiled.termination import check_termination
+from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.papers.hunts.findings import SeedFinding, finding_of
 from roamcheck.checker.papers.hunts.hunt import Hunt
 from roamcheck.checker.papers.hunts.monitor import NEVER_AT_REST
@@ -36,6 +31,11 @@ from roamcheck.checker.papers.normal.calls import DoubtedPremise
 from roamcheck.checker.papers.normal.counters import COARSEST
 from roamcheck.checker.papers.normal.form import READS_RECORDS, Reduction
 from roamcheck.checker.papers.normal.number_premise import early_number
+from roamcheck.checker.support.collector import gc_disabled
+from roamcheck.checker.support.forks import CAN_FORK
+from roamcheck.checker.support.options import UNREDUCED, EngineOptions
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.model.interface import SCENARIO_SEMANTICS, StepKind
 from roamcheck.nodes.counters.ledger import Ledger, counting
 from roamcheck.nodes.errors import ModelError

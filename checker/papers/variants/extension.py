@@ -10,7 +10,7 @@ from typing import Any
 
 from roamcheck.checker.papers.coverage.substitution import Function
 from roamcheck.nodes.errors import ModelError, UsageError
-from roamcheck.nodes.quoting import printable
+from roamcheck.nodes.support.quoting import printable
 from roamcheck.spec.fields import field_hints
 from roamcheck.spec.messages import EVENT_MESSAGES, KINDS, Ack, Earlier, EventId, Frame
 from roamcheck.spec.own import OWN, OWN_KINDS, Link, OwnProperty

@@ -13,7 +13,7 @@ from types import NoneType
 from typing import Any
 
 from roamcheck.checker.papers.coverage.substitution import Function
-from roamcheck.nodes.class_caches import class_cache
+from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.nodes.values.identity import is_copy, is_same
 from roamcheck.spec.protocols import MODULES
 

@@ -12,10 +12,10 @@ from dataclasses import fields
 from enum import Enum
 from typing import Any
 
-from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.counting import COUNTING
 from roamcheck.nodes.errors import ModelError, RoamcheckError
 from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.nodes.values.identity import PLAIN
 from roamcheck.spec.copying import replace
 from roamcheck.spec.messages import KINDS, EventId, SubscriberId

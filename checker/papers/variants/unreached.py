@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from roamcheck.checker.core.networks.unreached import missed_lines
-from roamcheck.checker.core.verdicts.unreached import Unreached
+from roamcheck.checker.verdicts.unreached import Unreached
 from roamcheck.model.papers.world import World
 from roamcheck.nodes.analysis.origins import is_roamcheck
 from roamcheck.nodes.handler_code import handler_functions

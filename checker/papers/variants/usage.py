@@ -13,7 +13,7 @@ from functools import partial
 from types import CodeType
 from typing import Any, NamedTuple, TypeVar, cast
 
-from roamcheck.checker.core.verdicts.unreached import Unreached, far_limit
+from roamcheck.checker.verdicts.unreached import Unreached, far_limit
 from roamcheck.model.papers.world import World
 from roamcheck.nodes.handler_code import HandlerFunction, handler_functions
 from roamcheck.nodes.limits.gauge import Gauge, executed_lines

@@ -17,7 +17,7 @@ from types import ModuleType
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from roamcheck.checker.core.loading.projects import FILE_TARGET, Project, model_errors
-from roamcheck.checker.core.system.system import json_digest
+from roamcheck.checker.core.system import json_digest
 from roamcheck.checker.papers.coverage.instrumentation import used_functions
 from roamcheck.checker.papers.coverage.substitution import Function, function_name
 from roamcheck.nodes.errors import ModelError, UsageError

@@ -11,7 +11,6 @@ from logging import Logger
 from time import monotonic, process_time
 from typing import Any
 
-from roamcheck.checker.core.support.options import require_integer
 from roamcheck.checker.graphs.readers.reading import read_topology
 from roamcheck.checker.hunts.evidence import distinct
 from roamcheck.checker.hunts.networks.coverage.graph_use import fitted, graph_warnings
@@ -22,6 +21,7 @@ from roamcheck.checker.hunts.networks.system import (
     load_network_hunt,
     system_for,
 )
+from roamcheck.checker.support.options import require_integer
 from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.nodes.guards.barrier import as_callback

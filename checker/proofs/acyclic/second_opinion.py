@@ -16,9 +16,6 @@ from random import Random
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.graphs.topology import Topology
 from roamcheck.checker.hunts.networks.coverage.graph_use import built_graph
@@ -28,6 +25,9 @@ from roamcheck.checker.hunts.networks.search import GraphSearch
 from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.checker.hunts.networks.system import GraphSystem
 from roamcheck.checker.hunts.sizes import counted
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.nodes.errors import ModelError, UsageError
 
 from .answers import VIOLATED, Obstacle, Verdict

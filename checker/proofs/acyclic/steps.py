@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.model.classes.calls import place_of
 from roamcheck.nodes.analysis.origins import Origin, origin_of
-from roamcheck.nodes.answers import parse_outcomes
+from roamcheck.nodes.calls.answers import parse_outcomes
 from roamcheck.nodes.class_node import (
     CURRENT,
     Effects,

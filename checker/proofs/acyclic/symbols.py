@@ -19,7 +19,7 @@ from typing import Any, NoReturn
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of
 from roamcheck.nodes.counters.texts import is_only_shown
 from roamcheck.nodes.counting import Symbolic
-from roamcheck.nodes.per_thread import PerThread
+from roamcheck.nodes.support.per_thread import PerThread
 
 from .answers import Obstacle
 

@@ -50,8 +50,8 @@ from roamcheck.nodes.counters.watching import (
     sites_in,
 )
 from roamcheck.nodes.guards.set_slots import diverted_iterations, plain_iterator
-from roamcheck.nodes.inspection import is_a
 from roamcheck.nodes.objects.class_layout import is_native
+from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.values.identity import attributes
 
 from .forms import SETS, Everyone, any_order, in_fixed_order

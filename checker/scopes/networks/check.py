@@ -12,13 +12,6 @@ from roamcheck.checker.core.diagnosis.run import with_note
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.out_of_time import in_time
 from roamcheck.checker.core.results.result import PropertyResult, Result
-from roamcheck.checker.core.support.facts import coverage_line
-from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.core.support.time_limit import TimeLimit
-from roamcheck.checker.core.verdicts.diagnosis import Diagnosis
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.core.verdicts.gate import Gate
-from roamcheck.checker.core.verdicts.verdict import Holds, HoldsWithin, Progress, Unknown
 from roamcheck.checker.hunts.networks.findings import GraphFinding
 from roamcheck.checker.hunts.networks.search import GraphResult
 from roamcheck.checker.scopes.verdict import (
@@ -28,6 +21,13 @@ from roamcheck.checker.scopes.verdict import (
     open_verdict,
     stats_of,
 )
+from roamcheck.checker.support.facts import coverage_line
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.support.time_limit import TimeLimit
+from roamcheck.checker.verdicts.diagnosis import Diagnosis
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.gate import Gate
+from roamcheck.checker.verdicts.verdict import Holds, HoldsWithin, Progress, Unknown
 from roamcheck.model.scoped import has_timers
 from roamcheck.nodes.notices import Code, Notice
 

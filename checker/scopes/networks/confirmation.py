@@ -17,15 +17,15 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.replay import build_trace, execute_step
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.support.winding_up import shrinking
-from roamcheck.checker.core.system.system import ModelBuilder
+from roamcheck.checker.core.system import ModelBuilder
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.verdicts.findings import path_to_failure
-from roamcheck.checker.core.verdicts.stats import Stats
-from roamcheck.checker.core.verdicts.verdict import Counterexample, StepFailed, Violated
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.checker.scopes.verdict import STORED_NAME
+from roamcheck.checker.support.winding_up import shrinking
+from roamcheck.checker.verdicts.findings import path_to_failure
+from roamcheck.checker.verdicts.stats import Stats
+from roamcheck.checker.verdicts.verdict import Counterexample, StepFailed, Violated
 from roamcheck.model.compiler.budget import RENEW, BudgetCost
 from roamcheck.model.compiler.counted_timeouts import RARELY
 from roamcheck.model.compiler.durations import model_tick

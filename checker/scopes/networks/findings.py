@@ -6,7 +6,6 @@ from dataclasses import dataclass
 from typing import Any
 
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.wording.display import display_name
 from roamcheck.checker.hunts.interface import Failure, FindingFiles
 from roamcheck.checker.hunts.networks.coverage.graph_use import built_links
@@ -18,6 +17,7 @@ from roamcheck.checker.hunts.networks.findings import (
 )
 from roamcheck.checker.hunts.networks.monitors.judgement import generalized
 from roamcheck.checker.hunts.networks.settings import GRAPH, NetworkHunt
+from roamcheck.checker.support.text import plural
 
 from .confirmation import GraphTrace
 from .groups import is_connected

@@ -12,15 +12,15 @@ from dataclasses import fields, replace
 from functools import partial
 from typing import Any
 
-from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.core.support.text import shell_command
-from roamcheck.checker.core.support.time_limit import TimeLimit, TimeLimitReached
-from roamcheck.checker.core.verdicts.verdict import Progress
 from roamcheck.checker.hunts.evidence import distinct
 from roamcheck.checker.hunts.networks.search import GraphResult, GraphSearch
 from roamcheck.checker.hunts.networks.system import GraphSystem
 from roamcheck.checker.scopes.ladder import Ladder
+from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.support.text import shell_command
+from roamcheck.checker.support.time_limit import TimeLimit, TimeLimitReached
+from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.model.scoped import paces_itself
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.nodes.notices import Code, Notice

@@ -7,9 +7,6 @@ from dataclasses import dataclass, fields
 from typing import Any, NoReturn, cast
 
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.support.facts import coverage_line
-from roamcheck.checker.core.support.options import as_sizes, require_integer
-from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.graphs.adjacency import node_names
 from roamcheck.checker.hunts.networks.coverage.graph_use import (
     graph_warnings,
@@ -24,11 +21,14 @@ from roamcheck.checker.hunts.networks.system import (
 )
 from roamcheck.checker.hunts.sizes import counted
 from roamcheck.checker.scopes.verdict import DEFAULT_CONCURRENT_MOVES, STORED_NAME, require_overlap
+from roamcheck.checker.support.facts import coverage_line
+from roamcheck.checker.support.options import as_sizes, require_integer
+from roamcheck.checker.support.text import plural
 from roamcheck.model.network import ALL
 from roamcheck.model.scoped import paces_itself, scoped
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.nodes.notices import Code, Notice
-from roamcheck.nodes.records import record
+from roamcheck.nodes.support.records import record
 
 from .groups import Grouping, every_graph
 

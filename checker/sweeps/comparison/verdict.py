@@ -7,20 +7,20 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from roamcheck.checker.core.storage.filenames import safe_stem
-from roamcheck.checker.core.storage.files import write_text
-from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.verdicts.gate import Gate
 from roamcheck.checker.hunts.evidence import Evidence
 from roamcheck.checker.hunts.sizes import counted
 from roamcheck.checker.papers.hunts.costs import estimate
 from roamcheck.checker.papers.variants.variant import is_variant_file
+from roamcheck.checker.support.storage.filenames import safe_stem
+from roamcheck.checker.support.storage.files import write_text
+from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.jobs import signature
 from roamcheck.checker.sweeps.plans.hunts.results import tally
 from roamcheck.checker.sweeps.report.changes import description
 from roamcheck.checker.sweeps.report.delivery import summarize_delivery, with_floor
 from roamcheck.checker.sweeps.report.limits import READINGS
 from roamcheck.checker.sweeps.schema import ViolationEntry
+from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.nodes.notices import Code, Notice
 
 from .changes import Checked

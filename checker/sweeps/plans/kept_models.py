@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from roamcheck.checker.core.networks.buildable import BuildableNetwork
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.checker.core.system.system import T
+from roamcheck.checker.core.system import T
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.steps import StepFactory

@@ -16,12 +16,12 @@ from typing import Any, TypedDict
 
 import pyarrow as pa
 
-from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.sweeps.jobs import finding_key, signature
 from roamcheck.checker.sweeps.runners.answers import INPUTS, stored_conclusion
 from roamcheck.checker.sweeps.spans import Span
 from roamcheck.checker.sweeps.stores.store import DELIVERY, DEVIATIONS, HUNT, PLANNED, SCOPES, Store
-from roamcheck.model import formats
+from roamcheck.model.support import formats
 
 FINDING_COLUMNS = "number", "shrunk_seed", "failed_property"
 

@@ -15,11 +15,11 @@ from typing import Any, Final, NamedTuple
 
 import pyarrow as pa
 
-from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.sweeps.jobs import Job, JobList
 from roamcheck.checker.sweeps.schema import JobRow, Row, as_judged, fails_only_strict
 from roamcheck.checker.sweeps.stores.parquet import table_rows
 from roamcheck.checker.sweeps.stores.store import MODELS, Store
+from roamcheck.checker.verdicts.exit_code import ExitCode, worst
 
 # A sweep is large if it has more random searches than both of these.
 MAX_LISTED = 5_000

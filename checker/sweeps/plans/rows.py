@@ -15,14 +15,12 @@ from roamcheck import __version__
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.results.out_of_time import R
 from roamcheck.checker.core.results.result import PropertyResult, Result
-from roamcheck.checker.core.support.options import EngineOptions, SamplingOptions, require_integer
-from roamcheck.checker.core.support.winding_up import note_unfinished
-from roamcheck.checker.core.system.system import System
-from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.core.verdicts.verdict import Violated
-from roamcheck.checker.explorer.sampling.search import search_system
+from roamcheck.checker.core.system import System
+from roamcheck.checker.explorer.search import search_system
 from roamcheck.checker.probability.analysis import probability_of
 from roamcheck.checker.probability.rates import Loss, format_loss
+from roamcheck.checker.support.options import EngineOptions, SamplingOptions, require_integer
+from roamcheck.checker.support.winding_up import note_unfinished
 from roamcheck.checker.sweeps.jobs import (
     Job,
     KeepsModels,
@@ -32,6 +30,8 @@ from roamcheck.checker.sweeps.jobs import (
 )
 from roamcheck.checker.sweeps.schema import JobRow, Row, VerdictEntry, ViolationEntry
 from roamcheck.checker.sweeps.seeds import validate_seeds
+from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.nodes.errors import ModelError, RoamcheckError
 from roamcheck.nodes.notices import Notice
 

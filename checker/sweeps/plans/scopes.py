@@ -14,19 +14,19 @@ from itertools import product
 from typing import Any
 
 from roamcheck import __version__
-from roamcheck.checker.core.storage.filenames import safe_stem
-from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.papers.coverage.substitution import require_unassigned
 from roamcheck.checker.papers.hunts.system import review_mutants
 from roamcheck.checker.papers.radio import Radio
 from roamcheck.checker.papers.scopes.check import check_scopes, validate
 from roamcheck.checker.papers.scopes.scopes import Scope, ScopesSystem, load_scopes
 from roamcheck.checker.scopes.verdict import ListsScopes
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.support.storage.filenames import safe_stem
 from roamcheck.checker.sweeps.jobs import Job, JobList, ReportsDeaths, signature
 from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.checker.sweeps.stores.store import SCOPES, Store
+from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.model.papers.scenario import ASSUMPTIONS
 from roamcheck.nodes.errors import UsageError
 

@@ -10,9 +10,9 @@ from math import inf
 from time import monotonic, time
 from typing import Any
 
-from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.probability.analysis import validate
 from roamcheck.checker.probability.rates import Loss, format_loss
+from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.sweeps.jobs import Batch, Job, JobFunction, JobList, signature
 from roamcheck.checker.sweeps.runners.pipeline import ProgressCallback, in_turns, run_batches
 from roamcheck.checker.sweeps.seeds import seed_ranges

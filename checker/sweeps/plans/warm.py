@@ -18,13 +18,13 @@ import sys
 from dataclasses import replace
 from time import monotonic
 
-from roamcheck.checker.core.engines.memoized.memo_tables import MemoTables
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.support.options import SamplingOptions
-from roamcheck.checker.core.system.system import ModelBuilder, Uses
-from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
-from roamcheck.checker.explorer.sampling.live_runs import Memory
-from roamcheck.checker.explorer.sampling.search import search_with
+from roamcheck.checker.core.system import ModelBuilder, Uses
+from roamcheck.checker.engines.memoized.memo_tables import MemoTables
+from roamcheck.checker.explorer.lazy_graph import LazyGraph
+from roamcheck.checker.explorer.live_runs import Memory
+from roamcheck.checker.explorer.search import search_with
+from roamcheck.checker.support.options import SamplingOptions
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RoamcheckError
 

@@ -10,7 +10,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
-from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.sweeps.schema import JOBS
 from roamcheck.checker.sweeps.stores.local_store import LocalStore, without
 from roamcheck.checker.sweeps.stores.parquet import reporting_damage

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from sqlite3 import Connection
 
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.sweeps.schema import Row
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 
 from . import queries
 from .overview import configuration_key, is_required

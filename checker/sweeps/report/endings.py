@@ -6,14 +6,14 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from roamcheck.checker.core.support.facts import Fact
-from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.verdicts.ending import Ending, Word
 from roamcheck.checker.core.wording.display import display_heading
+from roamcheck.checker.support.facts import Fact
+from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.names import shown_name
 from roamcheck.checker.sweeps.plans.assumptions import in_words
 from roamcheck.checker.sweeps.plans.sweep import NETWORK, PROBABILITY, SCENARIOS
 from roamcheck.checker.sweeps.stores.store import DEVIATIONS, SCOPES
+from roamcheck.checker.verdicts.ending import Ending, Word
 
 from .kinds import Summary
 from .limits import assumptions, merged, some_of, stored_facts

@@ -8,10 +8,7 @@ from collections.abc import Iterator
 from textwrap import shorten
 from typing import NamedTuple
 
-from roamcheck.checker.core.support.text import plural, shell_command
-from roamcheck.checker.core.support.windows import IS_WINDOWS
 from roamcheck.checker.core.traces.elapsed import format_seconds
-from roamcheck.checker.core.verdicts.unreached import MAX_SHOWN, Unreached
 from roamcheck.checker.core.wording.display import display_heading
 from roamcheck.checker.hunts.cause_wording import cause_sentence
 from roamcheck.checker.hunts.evidence import Peaks, RunSize
@@ -20,7 +17,10 @@ from roamcheck.checker.hunts.sizes import drawn_bounds, refused_note
 from roamcheck.checker.papers.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.papers.hunts.cost_wording import cost_sentence
 from roamcheck.checker.papers.hunts.hunt import long_run_note, misses_long_runs
+from roamcheck.checker.support.text import plural, shell_command
+from roamcheck.checker.support.windows import IS_WINDOWS
 from roamcheck.checker.sweeps.schema import shown_warnings
+from roamcheck.checker.verdicts.unreached import MAX_SHOWN, Unreached
 
 from .hunt_comparison import property_sentences, rate_phrase, seeds_by_property
 from .kinds import (

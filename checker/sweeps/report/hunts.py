@@ -14,7 +14,6 @@ from typing import cast
 
 import pyarrow as pa
 
-from roamcheck.checker.core.verdicts.gate import warnings_json
 from roamcheck.checker.hunts.networks.settings import link_list
 from roamcheck.checker.papers import trace_format
 from roamcheck.checker.papers.coverage.line_coverage import printed_lines
@@ -27,6 +26,7 @@ from roamcheck.checker.sweeps.plans.hunts.bases import base_number
 from roamcheck.checker.sweeps.plans.hunts.results import stored_threshold, tally
 from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.checker.sweeps.stores.store import HUNT, Store
+from roamcheck.checker.verdicts.gate import warnings_json
 from roamcheck.model.papers.scenario.parser import parse_scenario
 from roamcheck.nodes.errors import RoamcheckError
 

@@ -6,11 +6,11 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from roamcheck.checker.core.support.facts import Fact
-from roamcheck.checker.core.support.text import ITEM
 from roamcheck.checker.core.wording.closing import LABEL_WIDTH
 from roamcheck.checker.core.wording.display import display_heading
 from roamcheck.checker.papers.presenter.labels import IN_FLIGHT, NOTICES
+from roamcheck.checker.support.facts import Fact
+from roamcheck.checker.support.text import ITEM
 from roamcheck.model.worlds import WORLDS
 from roamcheck.spec.readings import REPAIRED
 

@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING, Any, cast
 
 import pyarrow as pa
 
-from roamcheck.checker.core.storage.files import FileError, exists, read_text
-from roamcheck.checker.core.storage.jsonlines import content_lines, parse_object
-from roamcheck.checker.core.storage.manifests import read_manifest, write_manifest
-from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.support.storage.files import FileError, exists, read_text
+from roamcheck.checker.support.storage.jsonlines import content_lines, parse_object
+from roamcheck.checker.support.storage.manifests import read_manifest, write_manifest
 from roamcheck.checker.sweeps.jobs import signature
 from roamcheck.checker.sweeps.plans.sweep import HUNT, NETWORK, PROBABILITY, SCENARIOS
 from roamcheck.checker.sweeps.schema import (
@@ -42,9 +42,9 @@ from roamcheck.checker.sweeps.stores.store import (
     MANIFEST,
     SCOPES,
 )
-from roamcheck.model import formats
 from roamcheck.model.papers.scenario import WORLDS, Assumptions
 from roamcheck.model.papers.scenario.data import BROKERS_APART
+from roamcheck.model.support import formats
 
 from .overview import SETTINGS
 

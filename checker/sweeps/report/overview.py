@@ -14,10 +14,10 @@ from math import sqrt
 from typing import Any
 
 from roamcheck.checker.core.results.result import display_status
-from roamcheck.checker.core.support.text import plural, shell_command
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.core.verdicts.gate import NOT_STRICT
+from roamcheck.checker.support.text import plural, shell_command
 from roamcheck.checker.sweeps.schema import fails_only_strict
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.gate import NOT_STRICT
 from roamcheck.spec.properties import PROPERTIES
 
 from . import probabilities

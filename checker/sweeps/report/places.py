@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 
 from roamcheck.checker.core.networks.loading import split_target
-from roamcheck.checker.core.support.windows import relative_path
+from roamcheck.checker.support.windows import relative_path
 from roamcheck.checker.sweeps.stores.store import DIRECTORY, Store
 
 from .kinds import (

@@ -6,12 +6,12 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
-from roamcheck.checker.core.support.facts import Fact
-from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.verdicts.gate import NOT_STRICT
 from roamcheck.checker.probability.interval import Interval, format_interval
+from roamcheck.checker.support.facts import Fact
+from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.schema import JobRow, as_judged, fails_only_strict, shown_warnings
 from roamcheck.checker.sweeps.stores.store import Store
+from roamcheck.checker.verdicts.gate import NOT_STRICT
 
 # The columns that name a configuration, with their headings.
 SETTINGS = {

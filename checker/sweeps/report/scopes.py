@@ -14,10 +14,9 @@ from operator import itemgetter
 from typing import Any
 
 from roamcheck.checker.core.results.result import display_status
-from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.verdicts.gate import NOT_STRICT
 from roamcheck.checker.papers.hunts.blame import BLAMES
 from roamcheck.checker.papers.presenter.scenario import describe_scenario
+from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.plans.scopes import file_stem, finding_files, record_of
 from roamcheck.checker.sweeps.schema import (
     JobRow,
@@ -27,6 +26,7 @@ from roamcheck.checker.sweeps.schema import (
     shown_warnings,
 )
 from roamcheck.checker.sweeps.stores.store import SCOPES, Store
+from roamcheck.checker.verdicts.gate import NOT_STRICT
 from roamcheck.model.papers.scenario.parser import parse_scenario
 
 from .hunts import NAMES, example_network, recorded_variant_file

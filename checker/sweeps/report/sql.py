@@ -10,8 +10,8 @@ from typing import Any
 
 import pyarrow as pa
 
-from roamcheck.checker.core.storage.files import FileError
-from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.sweeps.schema import Row
 
 # The columns of query results that SQLite has no type for.

@@ -9,8 +9,8 @@ from os.path import basename
 
 import pyarrow as pa
 
-from roamcheck.checker.core.verdicts.unreached import Unreached
 from roamcheck.checker.sweeps.stores.store import Store
+from roamcheck.checker.verdicts.unreached import Unreached
 from roamcheck.nodes.notices import Code
 
 from .migration import reporting_damage

@@ -16,10 +16,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pyarrow as pa
 
-from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
-from roamcheck.checker.core.verdicts.gate import Gate, warnings_json
-from roamcheck.checker.core.verdicts.unreached import Unreached
+from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.plans.rows import OUTCOMES, GateFacts
 from roamcheck.checker.sweeps.plans.sweep import NETWORK, PROBABILITY, Plan
 from roamcheck.checker.sweeps.runners.answers import stored_conclusion
@@ -28,6 +25,9 @@ from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.checker.sweeps.stores.parquet import table_rows
 from roamcheck.checker.sweeps.stores.seed_record import planned_seeds
 from roamcheck.checker.sweeps.stores.store import DEVIATIONS, HUNT, SCOPES, Store
+from roamcheck.checker.verdicts.exit_code import ExitCode, worst
+from roamcheck.checker.verdicts.gate import Gate, warnings_json
+from roamcheck.checker.verdicts.unreached import Unreached
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.notices import Code, Notice
 

@@ -24,7 +24,7 @@ import pyarrow as pa
 from roamcheck.checker.cluster.actions import Action, TaskProgress, cancel_all, spark_errors
 from roamcheck.checker.cluster.daemon import warm_up_worker
 from roamcheck.checker.cluster.failures import package_versions, require_same_versions
-from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
+from roamcheck.checker.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.sweeps.jobs import Batch, JobFunction, JobList
 from roamcheck.checker.sweeps.schema import first_violation_text, has_violation
 from roamcheck.checker.sweeps.stores.cluster_stores import CachedStore, ClusterStore

@@ -16,8 +16,8 @@ from pathlib import Path
 from time import monotonic, sleep
 from uuid import uuid4
 
-from roamcheck.checker.core.support.interrupts import THREAD, PolledLimit, check_interrupt
-from roamcheck.checker.core.support.winding_up import hurry_when
+from roamcheck.checker.support.interrupts import THREAD, PolledLimit, check_interrupt
+from roamcheck.checker.support.winding_up import hurry_when
 from roamcheck.nodes.guards.barrier import uncontained
 
 POLL_SECONDS = 0.1

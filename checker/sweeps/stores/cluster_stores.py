@@ -16,7 +16,7 @@ from urllib.parse import unquote
 
 import pyarrow as pa
 
-from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.sweeps.schema import IDENTITY, JOBS, VIOLATIONS, JobRow
 
 from . import frames, store

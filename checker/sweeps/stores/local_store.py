@@ -23,16 +23,16 @@ from uuid import uuid4
 import pyarrow as pa
 
 from roamcheck.checker.cluster.session import is_connect
-from roamcheck.checker.core.storage.files import (
+from roamcheck.checker.support.storage.files import (
     FileError,
     exists,
     read_text,
     require_writable_folder,
 )
-from roamcheck.checker.core.storage.jsonlines import encode_line, parse_object
-from roamcheck.checker.core.storage.manifests import reject_newer, write_manifest
-from roamcheck.checker.core.storage.resume import reuse_or_archive
-from roamcheck.checker.core.storage.scratch import exclusive
+from roamcheck.checker.support.storage.jsonlines import encode_line, parse_object
+from roamcheck.checker.support.storage.manifests import reject_newer, write_manifest
+from roamcheck.checker.support.storage.resume import reuse_or_archive
+from roamcheck.checker.support.storage.scratch import exclusive
 from roamcheck.checker.sweeps.schema import (
     BOOKKEEPING,
     IDENTITY,

@@ -8,8 +8,8 @@ import re
 from pathlib import Path
 from urllib.parse import unquote
 
-from roamcheck.checker.core.storage.files import FileError
-from roamcheck.nodes.quoting import printable
+from roamcheck.checker.support.storage.files import FileError
+from roamcheck.nodes.support.quoting import printable
 
 URI = re.compile(r"([A-Za-z][A-Za-z0-9+.-]+):(?=/)(?://([^/]*))?(.*)", re.DOTALL)
 

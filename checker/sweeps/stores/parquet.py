@@ -14,8 +14,8 @@ from typing import Any, BinaryIO
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from roamcheck.checker.core.storage.files import FileError
-from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.sweeps.schema import JobRow
 
 GROUP_BYTES = 8 << 20  # of rows; a summary of them takes several times as much

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 
 import pyarrow as pa
 
-from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.sweeps.schema import JOBS
-from roamcheck.nodes.quoting import printable
+from roamcheck.nodes.support.quoting import printable
 
 from .cluster_stores import RemoteStore as RemoteStore
 from .local_store import LocalStore as LocalStore

@@ -16,8 +16,8 @@ from roamcheck.model.interface import Projection, Slot
 from roamcheck.nodes.analysis.field_reads import NodeReads, field_getter, fields_behind, node_reads
 from roamcheck.nodes.class_node import is_record
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.records import record
 from roamcheck.nodes.snapshot import ObjectLayer, is_snapshot, node_class
+from roamcheck.nodes.support.records import record
 from roamcheck.nodes.values.identity import encode_tuple, identity
 
 if TYPE_CHECKING:

@@ -7,11 +7,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, fields, is_dataclass, replace
 from typing import Any, Final
 
-from roamcheck.model import formats
+from roamcheck.model.support import formats
 from roamcheck.model.worlds import ASSUMPTIONS as ASSUMPTIONS
 from roamcheck.model.worlds import WORLDS as WORLDS
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.quoting import printable
+from roamcheck.nodes.support.quoting import printable
 from roamcheck.spec.filters import Attributes, Filter
 from roamcheck.spec.messages import KINDS, Earlier, Frame
 from roamcheck.spec.readings import SINCE_TIMESTAMP

@@ -12,9 +12,9 @@ from collections.abc import Collection, Mapping
 from dataclasses import fields
 from typing import Final
 
-from roamcheck.model import formats
-from roamcheck.model.format_versions import newer_version_problem
-from roamcheck.nodes.quoting import printable, show
+from roamcheck.model.support import formats
+from roamcheck.model.support.format_versions import newer_version_problem
+from roamcheck.nodes.support.quoting import printable, show
 from roamcheck.spec.filters import (
     Filter,
     FilterError,

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from difflib import get_close_matches
 
-from roamcheck.nodes.quoting import show
+from roamcheck.nodes.support.quoting import show
 from roamcheck.spec.filters import NAME, NAME_RULE
 
 KeyPath = tuple[str | int, ...]  # keys and list indices from the top of the file

@@ -6,7 +6,7 @@ import math
 from collections.abc import Collection, Iterator, Mapping
 
 from roamcheck.nodes.notices import Code, Notice
-from roamcheck.nodes.quoting import show
+from roamcheck.nodes.support.quoting import show
 from roamcheck.spec.filters import matches, satisfiable
 
 from .data import Scenario, ScenarioMove

@@ -28,7 +28,7 @@ from roamcheck.nodes.analysis.set_usage import (
 )
 from roamcheck.nodes.analysis.syntax_trees import Function, callable_name
 from roamcheck.nodes.analysis.usage import Iteration
-from roamcheck.nodes.inspection import is_a, is_dataclass_type
+from roamcheck.nodes.support.inspection import is_a, is_dataclass_type
 from roamcheck.nodes.values.sets import PLAIN_SETS
 
 from .taints import ANY_SET, Taint, contents

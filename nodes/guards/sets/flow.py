@@ -33,7 +33,7 @@ from roamcheck.nodes.analysis.set_usage import (
 from roamcheck.nodes.analysis.syntax_trees import Def, Function
 from roamcheck.nodes.analysis.usage import Iteration, Usage
 from roamcheck.nodes.guards.reachability import Scan, defaults
-from roamcheck.nodes.inspection import (
+from roamcheck.nodes.support.inspection import (
     is_a,
     is_dataclass_type,
     is_routine,

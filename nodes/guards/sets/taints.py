@@ -14,7 +14,7 @@ from typing import Any, TypeAlias
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
 from roamcheck.nodes.guards.reachability import is_declaration
-from roamcheck.nodes.inspection import contents_of, own_dict, tuple_fields
+from roamcheck.nodes.support.inspection import contents_of, own_dict, tuple_fields
 from roamcheck.nodes.values.identity import attributes
 from roamcheck.nodes.values.sets import PLAIN_SETS
 

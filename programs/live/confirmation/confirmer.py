@@ -16,14 +16,14 @@ from time import monotonic
 
 from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
 from roamcheck.checker.core.live.observer import STATE_KINDS
-from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.traces.lassos import has_unmet_premise
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.core.verdicts.verdict import Suspected, Unconfirmed, Unknown
-from roamcheck.checker.explorer.sampling.following import make_lockstep
-from roamcheck.checker.explorer.sampling.live_runs import Ending
-from roamcheck.checker.explorer.sampling.sampler import EXCEPTION, NeedsGraph, SampledRun
+from roamcheck.checker.explorer.following import make_lockstep
+from roamcheck.checker.explorer.live_runs import Ending
+from roamcheck.checker.explorer.sampler import EXCEPTION, NeedsGraph, SampledRun
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.verdict import Suspected, Unconfirmed, Unknown
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith

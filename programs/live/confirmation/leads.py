@@ -12,10 +12,10 @@ from time import monotonic
 from typing import NamedTuple
 
 from roamcheck.checker.core.results.rebuilt import refined
-from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.core.traces.elapsed import tick_seconds
-from roamcheck.checker.core.verdicts.deviation import Deviation
-from roamcheck.checker.explorer.sampling.sampler import RunLedger
+from roamcheck.checker.explorer.sampler import RunLedger
+from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.verdicts.deviation import Deviation
 from roamcheck.model.interface import Model, Step
 from roamcheck.programs.live.calm import Calm
 from roamcheck.programs.live.replays import Origin, Turn

@@ -12,16 +12,16 @@ from typing import Any
 
 from roamcheck import __version__
 from roamcheck.checker.core.networks.system import NetworkSystem, stored_inputs
-from roamcheck.checker.core.storage.files import FileError
-from roamcheck.checker.core.storage.jsonlines import encode_line
-from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.system import System
 from roamcheck.checker.core.traces.elapsed import tick_seconds
 from roamcheck.checker.core.traces.stored.network_format import deviation_record, lane_count
 from roamcheck.checker.core.traces.stored.network_reader import NetworkRecording
+from roamcheck.checker.support.storage.files import FileError
+from roamcheck.checker.support.storage.jsonlines import encode_line
 from roamcheck.model.classes.calls import Script
 from roamcheck.model.compiler.durations import MICROSECONDS
-from roamcheck.model.formats import NETWORK_TRACE_3
 from roamcheck.model.interface import Model, Step, StepKind
+from roamcheck.model.support.formats import NETWORK_TRACE_3
 from roamcheck.programs.live.calm import Calm
 from roamcheck.programs.live.replays import Origin, RandomStart, Turn
 from roamcheck.programs.live.scripts import ScriptedStart

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from roamcheck.checker.core.verdicts.deviation import DeviationKind
+from roamcheck.checker.verdicts.deviation import DeviationKind
 from roamcheck.model.classes.live import PAUSE_OPTIONS
 from roamcheck.model.compiler.faults.crashes import REMAINING
 from roamcheck.model.compiler.steps import CUTTING, DELIVER_TOGETHER

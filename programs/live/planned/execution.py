@@ -12,7 +12,7 @@ from dataclasses import replace
 from functools import cached_property
 from itertools import count
 
-from roamcheck.checker.core.verdicts.deviation import DeviationKind
+from roamcheck.checker.verdicts.deviation import DeviationKind
 from roamcheck.model.classes.calls import Script
 from roamcheck.model.compiler.budget import RENEW
 from roamcheck.model.compiler.faults.common_clock import MARGIN

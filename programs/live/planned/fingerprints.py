@@ -25,7 +25,6 @@ from hashlib import blake2b
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.analysis.origins import top_level
-from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.objects.class_layout import ClassLayout
 from roamcheck.nodes.objects.forms import (
     DOUBLE,
@@ -40,6 +39,7 @@ from roamcheck.nodes.objects.forms import (
 from roamcheck.nodes.objects.freezing import Frozen, freeze
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.snapshot import Packet, Snapshot, is_snapshot
+from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.programs.globals.ownership import OwnGlobals
 from roamcheck.programs.live.events import EventKey, Source
 from roamcheck.programs.live.network import is_program

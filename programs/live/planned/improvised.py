@@ -12,11 +12,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.core.verdicts.deviation import Deviation, DeviationKind
+from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.verdicts.deviation import Deviation, DeviationKind
 from roamcheck.model.classes.live import PAUSE_OPTIONS
 from roamcheck.model.compiler.steps import DELIVER_TOGETHER
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.live.ending import EXECUTION
 from roamcheck.programs.live.events import Event, Rank, Source
 from roamcheck.programs.live.model import LiveModel

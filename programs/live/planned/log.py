@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from roamcheck.checker.core.verdicts.deviation import Deviation, DeviationKind, Postponed
+from roamcheck.checker.verdicts.deviation import Deviation, DeviationKind, Postponed
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.programs.live.events import Event
 from roamcheck.programs.live.schedule import Schedule

@@ -13,7 +13,7 @@ from enum import StrEnum
 from typing import NamedTuple
 from zlib import crc32
 
-from roamcheck.checker.core.verdicts.deviation import DeviationKind
+from roamcheck.checker.verdicts.deviation import DeviationKind
 from roamcheck.model.classes.calls import Script
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.programs.live.events import EventKey

@@ -26,7 +26,7 @@ from math import inf
 from typing import Any, NoReturn, Protocol, Self
 
 from roamcheck.nodes.class_node import handler_effects
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.runtime.addresses import (
     WILDCARD,
     Address,

@@ -28,7 +28,7 @@ from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.class_node import CURRENT, handler_effects
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.notices import Code, Notice
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.runtime.fidelity import is_faithful
 from roamcheck.programs.runtime.frames import function_name, place_in, running_frames
 from roamcheck.programs.runtime.precision import precision_of

@@ -33,7 +33,7 @@ from typing import Any
 
 from roamcheck.nodes.analysis.operands import CALL, Operands, operands_in
 from roamcheck.nodes.analysis.origins import Origin, origin_of
-from roamcheck.nodes.per_thread import PerThread
+from roamcheck.nodes.support.per_thread import PerThread
 from roamcheck.programs.runtime.precision import Precision
 
 from .dates import DATE_CLASSES, UNITS, has_fields, holds_date, is_timestamp

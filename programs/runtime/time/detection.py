@@ -25,8 +25,8 @@ from types import CodeType, FrameType, TracebackType
 from typing import Any, Self
 
 from roamcheck.nodes.analysis.operands import CALL, Operands, operands_in
-from roamcheck.nodes.overriding import override
 from roamcheck.nodes.recording import MONITORING, claim_tool
+from roamcheck.nodes.support.overriding import override
 
 from .stand_ins import INDIFFERENT, STAND_INS, Source
 from .tracing import FrameWatch, tracing

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.nodes.analysis.operands import Operands, operands_in
 from roamcheck.nodes.analysis.origins import location
-from roamcheck.nodes.per_thread import PerThread
+from roamcheck.nodes.support.per_thread import PerThread
 from roamcheck.programs.runtime.frames import is_users
 
 from .dates import is_timestamp

@@ -28,7 +28,7 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.external import is_only_printed
 from roamcheck.nodes.guards.purity import IMPORT_CODE
 from roamcheck.nodes.guards.watches import ATOMS
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.runtime.frames import is_program_code
 
 from .functions import CLOCKS, CONVERSIONS, with_time

@@ -34,7 +34,7 @@ from copy import deepcopy
 from typing import Any, NamedTuple, Protocol
 
 from roamcheck.nodes.class_node import CURRENT
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.kinds import is_program_class
 
 from .timeline import EPOCH, LATEST, MICROSECOND, SECOND, UPTIME, Timeline

@@ -22,16 +22,16 @@ from roamcheck.checker.core.check import Check, Procedure
 from roamcheck.checker.core.diagnosis.run import log_note
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.storage.files import FileError
-from roamcheck.checker.core.support.forks import (
+from roamcheck.checker.core.system import System, Uses
+from roamcheck.checker.explorer.sampler import RunLedger
+from roamcheck.checker.support.forks import (
     ForkedFunction,
     ProcessDiedError,
     WorkerDied,
     may_fork_unasked,
 )
-from roamcheck.checker.core.support.output import HandlerOutput
-from roamcheck.checker.core.system.system import System, Uses
-from roamcheck.checker.explorer.sampling.sampler import RunLedger
+from roamcheck.checker.support.output import HandlerOutput
+from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.sweeps.jobs import Job, signature
 from roamcheck.checker.sweeps.runners.answers import SweptSearch, answers_to
 from roamcheck.checker.sweeps.runners.tasks import MAX_TASK_SECONDS
@@ -39,7 +39,7 @@ from roamcheck.checker.sweeps.schema import JobRow
 from roamcheck.checker.sweeps.stores.store import Store
 from roamcheck.model.interface import Model
 from roamcheck.nodes.learned import Learned
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.live.confirmation.leads import Leads
 from roamcheck.programs.live.planned.known_states import Entry
 from roamcheck.programs.live.planned.plans import Plan

@@ -23,22 +23,22 @@ from roamcheck.checker.core.networks.builder import NetworkBuilder, place_of
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.early import Announcer, ViolationListener
 from roamcheck.checker.core.results.result import PropertyResult, Result
-from roamcheck.checker.core.support.forks import WorkerDied
-from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
-from roamcheck.checker.core.system.system import System, Uses
-from roamcheck.checker.core.verdicts.findings import Findings
-from roamcheck.checker.core.verdicts.levels import Levels
-from roamcheck.checker.core.verdicts.stats import Stats
-from roamcheck.checker.core.verdicts.verdict import Progress, Unknown, Verdict, Violated
-from roamcheck.checker.explorer.sampling.live_runs import Ending, fails_to_start
-from roamcheck.checker.explorer.sampling.sampler import (
+from roamcheck.checker.core.system import System, Uses
+from roamcheck.checker.explorer.live_runs import Ending, fails_to_start
+from roamcheck.checker.explorer.sampler import (
     NeedsGraph,
     RunLedger,
     SampledRun,
     SamplingProgress,
     StopSampling,
 )
-from roamcheck.checker.explorer.sampling.search import decisive_properties, with_discoveries
+from roamcheck.checker.explorer.search import decisive_properties, with_discoveries
+from roamcheck.checker.support.forks import WorkerDied
+from roamcheck.checker.support.interrupts import check_interrupt, defer_interrupts
+from roamcheck.checker.verdicts.findings import Findings
+from roamcheck.checker.verdicts.levels import Levels
+from roamcheck.checker.verdicts.stats import Stats
+from roamcheck.checker.verdicts.verdict import Progress, Unknown, Verdict, Violated
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.learned import ANY_DELAYS, NOTHING_LEARNED, Learned, RebuildWith

@@ -13,14 +13,17 @@ from roamcheck.checker.core.check import Check, Procedure
 from roamcheck.checker.core.diagnosis.run import log_note
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.support.forks import SECONDS_BEFORE_WORKERS, unasked_workers
-from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.core.verdicts.findings import NO_COUNTS
-from roamcheck.checker.core.verdicts.stats import Stats
-from roamcheck.checker.core.verdicts.unreached import unjudged_deadline_warnings
-from roamcheck.checker.core.verdicts.verdict import (
+from roamcheck.checker.explorer.live_runs import Ending
+from roamcheck.checker.explorer.sampler import RunLedger
+from roamcheck.checker.explorer.search import with_discoveries
+from roamcheck.checker.support.forks import SECONDS_BEFORE_WORKERS, unasked_workers
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.findings import NO_COUNTS
+from roamcheck.checker.verdicts.stats import Stats
+from roamcheck.checker.verdicts.unreached import unjudged_deadline_warnings
+from roamcheck.checker.verdicts.verdict import (
     LIVENESS_KINDS,
     NO_INITIAL_STATE,
     Exploration,
@@ -29,12 +32,9 @@ from roamcheck.checker.core.verdicts.verdict import (
     Unknown,
     Verdict,
 )
-from roamcheck.checker.explorer.sampling.live_runs import Ending
-from roamcheck.checker.explorer.sampling.sampler import RunLedger
-from roamcheck.checker.explorer.sampling.search import with_discoveries
 from roamcheck.model.interface import Model, Property, PropertyKind, StepKind
 from roamcheck.nodes.notices import Code, Notice
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.live.planned.plans import End
 from roamcheck.programs.timing import LONG_DELAYS
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Hashable
 from typing import NamedTuple
 
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.compiler.predicates.properties import function_label
 from roamcheck.programs.live.model import LiveModel
 from roamcheck.programs.live.planned.execution import Execution

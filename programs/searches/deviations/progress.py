@@ -14,7 +14,7 @@ from sys import maxsize
 from time import monotonic
 
 from roamcheck.checker.core.diagnosis.run import log_note
-from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.support.text import plural
 
 from .levels import DeviationSearch
 

@@ -6,8 +6,8 @@ from collections.abc import Callable, Collection
 from functools import partial
 
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.explorer.sampling.sampler import RunLedger
+from roamcheck.checker.explorer.sampler import RunLedger
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.programs.live.confirmation.confirmer import Confirmer
 from roamcheck.programs.live.confirmation.leads import Effort, Lead, Leads
 from roamcheck.programs.live.model import LiveModel

@@ -19,13 +19,13 @@ from typing import Any
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.live_nodes import LiveState
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.checker.explorer.sampling.sampler import NeedsGraph, RunLedger
+from roamcheck.checker.explorer.sampler import NeedsGraph, RunLedger
 from roamcheck.model.compiler.user_code import property_functions
 from roamcheck.model.interface import Property, State, StepKind
 from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.set_usage import MUTATORS
 from roamcheck.nodes.objects.freezing import Form
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.globals.guards import OwningGuards
 from roamcheck.programs.live.confirmation.confirmer import SPOT_CHECK_STEPS, Confirmer
 from roamcheck.programs.live.executor import SamplingExecutor

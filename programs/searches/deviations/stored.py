@@ -12,7 +12,7 @@ from enum import EnumType
 from typing import Any, NamedTuple
 
 from roamcheck.checker.sweeps.jobs import signature
-from roamcheck.model import formats
+from roamcheck.model.support import formats
 from roamcheck.programs.live.planned import known_states, plans
 from roamcheck.programs.live.planned.plans import Plan
 

@@ -19,7 +19,7 @@ from time import monotonic
 from types import CodeType
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.support.forks import (
+from roamcheck.checker.support.forks import (
     POLL_SECONDS,
     ForkedFunction,
     PendingCalls,
@@ -27,7 +27,7 @@ from roamcheck.checker.core.support.forks import (
     WorkerDied,
 )
 from roamcheck.nodes.analysis.origins import portable_path
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.live.planned.known_states import Entry
 from roamcheck.programs.live.planned.plans import End, Plan
 from roamcheck.programs.model.nodes import ProgramNodes

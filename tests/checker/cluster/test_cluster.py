@@ -13,7 +13,7 @@ import roamcheck
 from roamcheck.checker.cluster.actions import run_with_progress, task_slots
 from roamcheck.checker.cluster.failures import package_versions
 from roamcheck.checker.cluster.session import is_connect, spark_session
-from roamcheck.checker.core.storage import sources
+from roamcheck.checker.support.storage import sources
 from roamcheck.checker.sweeps.runners.pipeline import SESSION_DEFAULTS
 from support.commands import roamcheck as command
 from support.spark_cluster import CLUSTER_MARKS, EXECUTOR_PROPERTIES, SLOTS

@@ -12,10 +12,10 @@ import pytest
 
 import roamcheck
 from roamcheck import Network, Tell
-from roamcheck.checker.core.engines.compiled import memory
 from roamcheck.checker.core.loading import watchdog
-from roamcheck.checker.core.search import reference
-from roamcheck.checker.core.support import system_memory
+from roamcheck.checker.engines import reference
+from roamcheck.checker.engines.compiled import memory
+from roamcheck.checker.support import system_memory
 from roamcheck.checker.sweeps.plans.grid import expand_grid
 from roamcheck.nodes.errors import ModelError, UsageError
 
@@ -161,7 +161,7 @@ sys.modules["resource"] = sys.modules["fcntl"] = None
 del signal.SIGHUP, signal.SIGALRM, signal.SIGURG, signal.alarm, signal.pthread_kill
 import pytest
 from roamcheck.app.cli import main
-from roamcheck.checker.core.storage.scratch import scratch
+from roamcheck.checker.support.storage.scratch import scratch
 
 with scratch() as folder:
     assert folder.is_dir()

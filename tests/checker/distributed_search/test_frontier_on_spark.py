@@ -19,12 +19,12 @@ import pytest
 
 from roamcheck import Network, Tell, check, load
 from roamcheck.checker.cluster.session import GATEWAY_VARIABLES, spark_session
-from roamcheck.checker.core.engines.compiled import engine as compiled
-from roamcheck.checker.core.search import reference
-from roamcheck.checker.core.verdicts.verdict import Exploration
 from roamcheck.checker.distributed_search import cycles, engine
 from roamcheck.checker.distributed_search.jobs import SparkCluster
 from roamcheck.checker.distributed_search.replica import as_explored
+from roamcheck.checker.engines import reference
+from roamcheck.checker.engines.compiled import engine as compiled
+from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import EngineSetupError
 from support.commands import start_command

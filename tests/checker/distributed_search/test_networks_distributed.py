@@ -15,9 +15,9 @@ import pytest
 
 import roamcheck
 from roamcheck import ALL, Network, Tell
-from roamcheck.checker.core.verdicts.verdict import Unknown
 from roamcheck.checker.distributed_search import engine, frontier, liveness
 from roamcheck.checker.distributed_search.task_errors import error_report, raise_reported
+from roamcheck.checker.verdicts.verdict import Unknown
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import EngineSetupError, ModelError, RebuildModel, UsageError
 from support.local_cluster import PicklingCluster, comparable_result, explore

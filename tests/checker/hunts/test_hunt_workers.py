@@ -9,13 +9,11 @@ import pytest
 from click.testing import CliRunner
 
 from roamcheck import ModelError, Network, Node, UsageError, hunt
-from roamcheck.app import report
-from roamcheck.app.commands.hunt import ProgressLog
-from roamcheck.app.commands.hunt import hunt as hunt_command
+from roamcheck.app.cli.commands.hunt import ProgressLog
+from roamcheck.app.cli.commands.hunt import hunt as hunt_command
+from roamcheck.app.cli.terminal import report
 from roamcheck.checker.core.results.out_of_time import in_time
-from roamcheck.checker.core.support import forks, time_limit
-from roamcheck.checker.core.support.forks import WorkerDied
-from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
+from roamcheck.checker.explorer.sampler import SamplingProgress
 from roamcheck.checker.hunts import search as seed_search
 from roamcheck.checker.hunts.networks.counterexamples import shrinking
 from roamcheck.checker.hunts.networks.graph_hunter import GraphHunter
@@ -24,6 +22,8 @@ from roamcheck.checker.hunts.networks.system import load_network_hunt
 from roamcheck.checker.papers.hunts.findings import ScenarioHunter
 from roamcheck.checker.papers.hunts.search import HuntSearch
 from roamcheck.checker.papers.hunts.system import load_hunt
+from roamcheck.checker.support import forks, time_limit
+from roamcheck.checker.support.forks import WorkerDied
 from support.contract import MUTANT
 
 VARIANT = """

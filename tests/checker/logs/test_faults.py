@@ -8,10 +8,10 @@ from random import Random
 import pytest
 
 from roamcheck import Network, check, load, validate
-from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.logs.best_first import LogSearch
 from roamcheck.checker.logs.marker import add_marker, append_log
 from roamcheck.checker.logs.validation import Conformance
+from roamcheck.checker.support.storage.files import FileError
 from roamcheck.model.runtime.log import RAISED
 from support.commands import roamcheck
 from support.logs import random_logs, save_logs

@@ -8,9 +8,9 @@ import pytest
 from roamcheck import Harness, Network, Node, check, probability, simulate, validate
 from roamcheck.app.pages.explorer import Explorer
 from roamcheck.checker.core.results.replay import Execution
-from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.logs.validation import Conformance
 from roamcheck.checker.logs.writer import LogWriter
+from roamcheck.checker.support.storage.files import FileError
 from roamcheck.nodes.errors import UsageError
 from support.commands import roamcheck
 from support.logs import save_logs

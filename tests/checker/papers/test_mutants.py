@@ -8,8 +8,8 @@ import dataclasses
 import pytest
 from hunt_mutants import bundled_config, find_kill, is_killed
 
-from roamcheck.checker.core.engines.compiled import engine as compiled
-from roamcheck.checker.core.search import reference
+from roamcheck.checker.engines import reference
+from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.papers.coverage.guards import guards
 from roamcheck.checker.papers.coverage.instrumentation import LineRange, source, tags
 from roamcheck.checker.papers.mutants import (

@@ -10,7 +10,7 @@ import itf_py
 import pytest
 
 from roamcheck import check, load, replay
-from roamcheck.app.commands.interactive_replay import Session
+from roamcheck.app.cli.commands.interactive_replay import Session
 from roamcheck.checker.core.presenter import export
 from roamcheck.checker.papers.config import KNOWN_READINGS
 from roamcheck.checker.papers.presenter.trace import executed_lines

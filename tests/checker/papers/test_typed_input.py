@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from roamcheck import Network, Node, UsageError, hunt, load
-from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.graphs.readers.reading import read_topology
 from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.support.storage.files import FileError
 from roamcheck.model.papers.scenario import ScenarioError, parse_scenario
 
 CHOICES = """

@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 
 import roamcheck
-from roamcheck.checker.core.engines.compiled.storage.manifest import MANIFEST, read_checkpoint
 from roamcheck.checker.core.networks.observations import Observations
-from roamcheck.checker.core.system.system import Uses
-from roamcheck.checker.core.verdicts.gate import Gate
+from roamcheck.checker.core.system import Uses
+from roamcheck.checker.engines.compiled.storage.manifest import MANIFEST, read_checkpoint
 from roamcheck.checker.papers.variants.starter import starter
 from roamcheck.checker.sweeps.report.verdict import judge_sweep
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
+from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.spec.protocols import ALGORITHMS
 from support.commands import roamcheck as run
 

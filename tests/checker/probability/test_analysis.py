@@ -26,12 +26,12 @@ from roamcheck import (
 from roamcheck.checker.core.audit.lockstep import Lockstep
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.networks.review import NetworkReview
-from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.core.verdicts.audit_report import Disagreement
 from roamcheck.checker.probability import search
 from roamcheck.checker.probability.analysis import probability_of
 from roamcheck.checker.probability.graph import LossGraph
 from roamcheck.checker.probability.iteration import Bounds
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.verdicts.audit_report import Disagreement
 from support.commands import press_ctrl_c
 
 EXAMPLE = Path(__file__).parents[3] / "examples" / "retransmission.py"

@@ -4,7 +4,7 @@ import pytest
 
 import roamcheck
 from roamcheck import Network, Node
-from roamcheck.checker.core.engines.memoized.predicate_memo import PredicateMemo
+from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemo
 from support.class_nodes import CRASH, Program, is_violated
 
 INIT, INSERT = "self.d = {}", "self.d[m] = 1"

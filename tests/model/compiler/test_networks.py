@@ -22,7 +22,7 @@ from roamcheck import (
     Walk,
     check,
 )
-from roamcheck.checker.core.verdicts.verdict import Holds, Reachable, Unknown, Unreachable, Violated
+from roamcheck.checker.verdicts.verdict import Holds, Reachable, Unknown, Unreachable, Violated
 from roamcheck.nodes.errors import ModelError
 from support.networks import (
     Heart,

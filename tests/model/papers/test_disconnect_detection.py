@@ -8,11 +8,11 @@ from typing import Any
 import pytest
 
 from roamcheck import check, load, replay
-from roamcheck.checker.core.engines.compiled import engine as compiled
-from roamcheck.checker.core.search import reference
-from roamcheck.checker.core.verdicts.verdict import Violated
+from roamcheck.checker.engines import reference
+from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.checker.papers.trace_format import loads
+from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.papers.scenario import as_data, from_data
 from roamcheck.spec.messages import Pub
 from roamcheck.spec.protocols import PROTOCOLS

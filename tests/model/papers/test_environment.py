@@ -10,9 +10,9 @@ import networkx as nx
 import pytest
 
 from roamcheck import check, load
-from roamcheck.checker.core.verdicts.verdict import Violated
 from roamcheck.checker.papers.config import unsupported_moves
 from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.interface import Model, State, StepKind, fire
 from roamcheck.model.papers.build import is_budget_spent
 from roamcheck.spec.messages import Filters, Mig, Rep, Sub, Uns

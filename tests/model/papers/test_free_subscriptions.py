@@ -5,7 +5,7 @@ import json
 import pytest
 
 from roamcheck import check, load
-from roamcheck.checker.core.engines.compiled import engine as compiled
+from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.papers.config import make_config
 from roamcheck.model.interface import Disabled, fire
 from roamcheck.model.papers.scenario import from_data, parse_scenario, to_toml, warnings

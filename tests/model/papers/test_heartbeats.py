@@ -12,7 +12,6 @@ from typing import Any
 import pytest
 
 from roamcheck import Result, check, load
-from roamcheck.checker.core.verdicts.verdict import Violated
 from roamcheck.checker.papers.config import make_config
 from roamcheck.checker.papers.enumeration.generator import enumerate_scenarios
 from roamcheck.checker.papers.enumeration.space import (
@@ -31,6 +30,7 @@ from roamcheck.checker.papers.proofs.next_hops import (
 )
 from roamcheck.checker.papers.proofs.symbolic import Oracle
 from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.interface import Disabled, State, StepKind, fire
 from roamcheck.model.papers.scenario import (
     Free,

@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 
 from roamcheck import check, load
-from roamcheck.checker.core.verdicts.verdict import Violated
 from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.nodes.interface import Note
 from roamcheck.spec.messages import Entry, Pub
 from roamcheck.spec.protocols import PROTOCOLS

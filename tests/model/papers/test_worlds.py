@@ -7,13 +7,13 @@ from typing import Any
 import pytest
 
 from roamcheck import check, load
-from roamcheck.checker.core.engines.compiled import engine as compiled
-from roamcheck.checker.core.search import reference
-from roamcheck.checker.core.verdicts.vacuity import explore_with_vacuity
-from roamcheck.checker.core.verdicts.verdict import Exploration, Holds, Unknown, Violated
+from roamcheck.checker.engines import reference
+from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.papers.config import make_config
 from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.checker.verdicts.vacuity import explore_with_vacuity
+from roamcheck.checker.verdicts.verdict import Exploration, Holds, Unknown, Violated
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.papers.scenario import from_data
 from support.runs import Run

@@ -188,7 +188,7 @@ PEERS = 'b1 = "127.0.0.1:1"\nb2 = "localhost:2"\nb3 = "[::1]:3"\n'
 )
 def test_serve_refuses_bad_input_before_it_listens(brokers, monkeypatch, text, options, error):
     listen = Mock(side_effect=AssertionError("must not listen"))
-    monkeypatch.setattr("roamcheck.app.commands.serve.open_listener", listen)
+    monkeypatch.setattr("roamcheck.app.cli.commands.serve.open_listener", listen)
     brokers.path.write_text(text)
     result = roamcheck("serve", "mft-pubsub-r", "b1", "--peers", brokers.path, *options.split())
     assert result.returncode == 2

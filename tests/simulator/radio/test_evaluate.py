@@ -9,9 +9,9 @@ from pathlib import Path
 import pyarrow.parquet as pq
 import pytest
 
-from roamcheck.app.commands.papers import radio_simulation
-from roamcheck.app.commands.papers.radio_simulation import medians, run_record
-from roamcheck.checker.core.storage import sources
+from roamcheck.app.cli.commands.papers import radio_simulation
+from roamcheck.app.cli.commands.papers.radio_simulation import medians, run_record
+from roamcheck.checker.support.storage import sources
 from support.commands import roamcheck
 from support.stored import SAMPLES
 
@@ -38,7 +38,7 @@ def test_resumed_evaluation_repeats_only_the_unfinished_run(
         return run_record(config, seed)
 
     monkeypatch.setattr(
-        "roamcheck.app.commands.papers.evaluation_jobs.run_record", fail_second_call
+        "roamcheck.app.cli.commands.papers.evaluation_jobs.run_record", fail_second_call
     )
     options = ("C2", *SMALL, "--protocols=aodv", "--master=none")
     assert evaluate(*options, cwd=tmp_path).returncode == code

@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from roamcheck import ModelError
-from roamcheck.app.commands.papers.radio_simulation import parse_config, run_experiment
+from roamcheck.app.cli.commands.papers.radio_simulation import parse_config, run_experiment
 from roamcheck.simulator.radio.frames import Data, frame_size
 from roamcheck.simulator.radio.parameters import RadioParameters
 from support import boxes

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from roamcheck import check, load
-from roamcheck.checker.core.verdicts.verdict import Holds, Violated
 from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.verdicts.verdict import Holds, Violated
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.messages import Entry, Filters, Mig, Pub, Rep
 from roamcheck.spec.pubsub import BrokerNode, SubscriberNode, family

@@ -6,9 +6,9 @@ from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.checker.core.storage.filenames import safe_stem
-from roamcheck.checker.core.storage.files import FileError, read_text, write_text
-from roamcheck.checker.core.storage.jsonlines import content_lines, parse_object
+from roamcheck.checker.support.storage.filenames import safe_stem
+from roamcheck.checker.support.storage.files import FileError, read_text, write_text
+from roamcheck.checker.support.storage.jsonlines import content_lines, parse_object
 
 if TYPE_CHECKING:
     from roamcheck.checker.core.traces.trace import Trace
@@ -66,7 +66,7 @@ class TraceFolder:
             return False
         if not path.is_file():
             return True
-        from roamcheck.model.format_versions import newer_version_problem
+        from roamcheck.model.support.format_versions import newer_version_problem
 
         try:
             old, new = read_header(read_text(str(path))), read_header(text)

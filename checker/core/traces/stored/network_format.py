@@ -22,12 +22,13 @@ from hashlib import sha256
 from typing import TYPE_CHECKING, Any
 
 from roamcheck import __version__
-from roamcheck.checker.core.storage import jsonlines
-from roamcheck.checker.core.support.hash_seed import RANDOM, sample_hash
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.support.hash_seed import RANDOM, sample_hash
+from roamcheck.checker.support.storage import jsonlines
 from roamcheck.model.compiler.layout import without_origin
-from roamcheck.model.formats import (
+from roamcheck.model.interface import Model, State
+from roamcheck.model.support.formats import (
     NETWORK_TRACE,
     NETWORK_TRACE_1,
     NETWORK_TRACE_2,
@@ -35,8 +36,7 @@ from roamcheck.model.formats import (
     NETWORK_TRACE_4,
     NETWORK_TRACE_5,
 )
-from roamcheck.model.interface import Model, State
-from roamcheck.model.text import digest_text
+from roamcheck.model.support.text import digest_text
 from roamcheck.nodes.learned import SHORT_WAITS
 from roamcheck.nodes.moments import CLOCK_SEEDS
 from roamcheck.nodes.snapshot import Digested
@@ -44,7 +44,7 @@ from roamcheck.nodes.values.identity import SCALARS, canonical
 from roamcheck.nodes.violation import Violation
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.verdicts.deviation import Deviation
+    from roamcheck.checker.verdicts.deviation import Deviation
 
 SlotText = Callable[[Any], str]
 

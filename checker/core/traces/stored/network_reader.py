@@ -11,15 +11,16 @@ from pathlib import Path
 from types import NoneType
 from typing import Any
 
-from roamcheck.checker.core.storage import jsonlines
-from roamcheck.checker.core.storage.files import FileError
-from roamcheck.checker.core.storage.manifests import reject_newer
-from roamcheck.checker.core.support.hash_seed import hash_seed, is_seed, sample_hash
 from roamcheck.checker.core.traces.trace import TraceStep
-from roamcheck.checker.core.verdicts.deviation import Deviation, DeviationKind, Postponed
-from roamcheck.checker.core.verdicts.verdict import NOT_QUIESCENT
+from roamcheck.checker.support.hash_seed import hash_seed, is_seed, sample_hash
+from roamcheck.checker.support.storage import jsonlines
+from roamcheck.checker.support.storage.files import FileError
+from roamcheck.checker.support.storage.manifests import reject_newer
+from roamcheck.checker.verdicts.deviation import Deviation, DeviationKind, Postponed
+from roamcheck.checker.verdicts.verdict import NOT_QUIESCENT
 from roamcheck.model.compiler.layout import without_origin
-from roamcheck.model.formats import (
+from roamcheck.model.interface import Model, State
+from roamcheck.model.support.formats import (
     NETWORK_TRACE,
     NETWORK_TRACE_1,
     NETWORK_TRACE_2,
@@ -27,8 +28,7 @@ from roamcheck.model.formats import (
     NETWORK_TRACE_4,
     NETWORK_TRACE_5,
 )
-from roamcheck.model.interface import Model, State
-from roamcheck.model.text import digest_text
+from roamcheck.model.support.text import digest_text
 from roamcheck.nodes.snapshot import Digested
 from roamcheck.nodes.values.identity import former_canonical
 from roamcheck.nodes.violation import Violation

@@ -11,7 +11,7 @@ from roamcheck.model.interface import Model, State
 from roamcheck.nodes.violation import Violation
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.verdicts.deviation import Deviation
+    from roamcheck.checker.verdicts.deviation import Deviation
 
 
 @dataclass(frozen=True, slots=True)

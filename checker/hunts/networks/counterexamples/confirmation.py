@@ -12,23 +12,17 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.replay import Execution, build_trace, with_violation
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.system.system import ModelBuilder
+from roamcheck.checker.core.system import ModelBuilder
 from roamcheck.checker.core.traces.deadlines import is_disturbance
 from roamcheck.checker.core.traces.elapsed import format_seconds
 from roamcheck.checker.core.traces.lassos import has_unmet_premise
 from roamcheck.checker.core.traces.spaces import ReferenceSpace
 from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.core.verdicts.stats import Stats
-from roamcheck.checker.core.verdicts.verdict import (
-    Counterexample,
-    Suspected,
-    Unknown,
-    Verdict,
-    Violated,
-)
 from roamcheck.checker.hunts.interface import Failure
 from roamcheck.checker.hunts.networks.pauses import LONGEST_PAUSE
 from roamcheck.checker.hunts.networks.runs import FastRun
+from roamcheck.checker.verdicts.stats import Stats
+from roamcheck.checker.verdicts.verdict import Counterexample, Suspected, Unknown, Verdict, Violated
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.interface import Model, PropertyKind, State
 from roamcheck.nodes.errors import ReplayMismatch

@@ -17,9 +17,6 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import count
 from typing import NamedTuple, Protocol
 
-from roamcheck.checker.core.support.halving import BURST_COST, blocks, distinct_blocks, repeated
-from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.core.support.winding_up import shrinking
 from roamcheck.checker.graphs.adjacency import Graph, Link, editable, links_of, literal
 from roamcheck.checker.graphs.edits import Edited, contractions, deletions, fewer_links, is_drawable
 from roamcheck.checker.hunts.networks.pauses import (
@@ -29,6 +26,9 @@ from roamcheck.checker.hunts.networks.pauses import (
 )
 from roamcheck.checker.hunts.networks.runs import REST, FastRun, GraphStep
 from roamcheck.checker.hunts.networks.settings import NetworkHunt
+from roamcheck.checker.support.halving import BURST_COST, blocks, distinct_blocks, repeated
+from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.support.winding_up import shrinking
 
 EDIT_BUDGET = 100_000  # only a failure that needs a large network uses it up
 HUNT_BUDGET = 20_000  # for each hunt on fewer nodes

@@ -15,7 +15,6 @@ from typing import Any
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.replay import Execution
 from roamcheck.checker.core.traces.elapsed import is_tick
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.hunts.networks.execution.actions import MOVE_MAKERS
 from roamcheck.checker.hunts.networks.execution.launcher import Launcher
 from roamcheck.checker.hunts.networks.runs import (
@@ -27,6 +26,7 @@ from roamcheck.checker.hunts.networks.runs import (
     FastRun,
     GraphStep,
 )
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.compiler.budget import AT_REST, BUDGET_ACTIONS
 from roamcheck.model.compiler.channels import Broadcast, Ended, Timed
 from roamcheck.model.compiler.faults.common_clock import FINE_DELAYS, longest_wait, time_passed
@@ -38,7 +38,7 @@ from roamcheck.model.compiler.network_layout import slot_label
 from roamcheck.model.compiler.steps import CUTTING
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
 from roamcheck.model.network import Inject, action_of
-from roamcheck.model.text import stable_repr
+from roamcheck.model.support.text import stable_repr
 from roamcheck.nodes.errors import HandlerError, ReplayMismatch
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.learned import RebuildWith

@@ -19,13 +19,13 @@ from roamcheck.checker.core.loading.factories import missing_params
 from roamcheck.checker.core.loading.projects import model_errors
 from roamcheck.checker.core.networks.loading import arguments_of
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.support.output import output_hidden
-from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.system import System
 from roamcheck.checker.graphs.adjacency import Graph, literal
 from roamcheck.checker.graphs.roles import captured_parameters, named_nodes
 from roamcheck.checker.graphs.topology import Topology
 from roamcheck.checker.hunts.networks.settings import GRAPH, NetworkHunt, link_list
+from roamcheck.checker.support.output import output_hidden
+from roamcheck.checker.support.text import plural
 from roamcheck.model.network import Network
 from roamcheck.nodes.errors import RoamcheckError, UsageError
 from roamcheck.nodes.notices import Code, Notice

@@ -41,7 +41,7 @@ from roamcheck.nodes.guards.set_slots import diverted_iterations
 from roamcheck.nodes.guards.sets.flow import SetUse
 from roamcheck.nodes.learned import READS_CLOCK
 from roamcheck.nodes.notices import Notice
-from roamcheck.nodes.overriding import override
+from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.set_order import AgreeingOrders
 
 NODES = 3  # if the hunt allows it; with two, a property of two named nodes would cover all

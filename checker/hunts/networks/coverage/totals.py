@@ -6,11 +6,11 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import Any
 
-from roamcheck.checker.core.support.facts import Fact
-from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.core.traces.elapsed import format_seconds
 from roamcheck.checker.hunts.evidence import RunSize
 from roamcheck.checker.hunts.networks.runs import Exercise
+from roamcheck.checker.support.facts import Fact
+from roamcheck.checker.support.text import plural
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.network import ALL
 

@@ -34,7 +34,7 @@ from roamcheck.model.network import (
     Walk,
     is_bare,
 )
-from roamcheck.model.text import stable_str
+from roamcheck.model.support.text import stable_str
 from roamcheck.nodes.recording import BY_BUDGET, BY_MOVE
 
 # A `GraphStep` without its choices. It is a plain tuple, since a network may list thousands.

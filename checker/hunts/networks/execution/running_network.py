@@ -31,7 +31,7 @@ from roamcheck.model.compiler.faults.crashes import recovering
 from roamcheck.model.compiler.faults.partitions import STATUS
 from roamcheck.model.compiler.layout import BUDGET
 from roamcheck.model.network import ALL
-from roamcheck.model.text import stable_str
+from roamcheck.model.support.text import stable_str
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.learned import RebuildWith

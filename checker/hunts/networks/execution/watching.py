@@ -22,7 +22,7 @@ from roamcheck.model.classes.calls import member_key
 from roamcheck.model.classes.live import LiveCall
 from roamcheck.model.classes.table import observes_sends
 from roamcheck.nodes.analysis.usage import Usage
-from roamcheck.nodes.built_sets import BuiltOrders, works_for_model
+from roamcheck.nodes.calls.built_sets import BuiltOrders, works_for_model
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.set_slots import plain_iterator

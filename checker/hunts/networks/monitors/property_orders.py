@@ -12,7 +12,7 @@ from types import FrameType
 from typing import Any, cast
 
 from roamcheck.nodes.analysis.usage import Usage
-from roamcheck.nodes.built_sets import sampled_order, works_for_model
+from roamcheck.nodes.calls.built_sets import sampled_order, works_for_model
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.values.identity import identity
 from roamcheck.nodes.values.sets import ORDERS, SetOrders, place_of, set_usage

@@ -8,11 +8,11 @@ from math import inf
 from typing import Any
 
 from roamcheck.checker.core.live.sparse_slots import is_channel
-from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.hunts.networks.execution.actions import Key, key_serving
 from roamcheck.checker.hunts.networks.runs import Recipe
+from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.model.compiler.layout import BUDGET, GROUND
-from roamcheck.model.text import stable_str
+from roamcheck.model.support.text import stable_str
 from roamcheck.nodes.analysis.origins import is_user_code
 from roamcheck.nodes.limits.gauge import attributes
 from roamcheck.nodes.limits.growth import Growth

@@ -14,7 +14,7 @@ from roamcheck.checker.hunts.networks.execution.actions import Key
 from roamcheck.checker.hunts.networks.execution.running_network import RunningNetwork
 from roamcheck.checker.hunts.networks.runs import CRASH_IN_HANDLER, MESSAGE_FAULTS, ONE_WAY
 from roamcheck.model.network import ALL
-from roamcheck.model.text import stable_str
+from roamcheck.model.support.text import stable_str
 
 from .calls import FunctionMoves
 

@@ -10,8 +10,8 @@ from typing import Any
 
 import z3
 
-from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.papers.solver import Undecided
+from roamcheck.checker.support.interrupts import check_interrupt
 
 from .invariant import INVARIANT, Condition, name_of
 from .protocol import STEPS

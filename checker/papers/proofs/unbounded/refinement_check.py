@@ -24,18 +24,18 @@ from functools import partial
 from operator import getitem
 from typing import Any
 
-from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.core.engines.memoized.memo_tables import Row, ValueCache
 from roamcheck.checker.core.results.replay import Execution, build_trace
-from roamcheck.checker.core.search.reference import StopSearch
-from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.verdicts.failures import summarize
-from roamcheck.checker.core.verdicts.verdict import Progress
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.engines.memoized.memo_tables import Row, ValueCache
+from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.papers.config import ScenarioConfig
 from roamcheck.checker.papers.solver import Undecided
 from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.papers.variants.variant import Variant
+from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.verdicts.failures import summarize
+from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.model.interface import Model
 from roamcheck.model.papers.scenario import Scenario
 from roamcheck.model.papers.world import World

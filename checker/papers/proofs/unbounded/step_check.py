@@ -18,14 +18,14 @@ from functools import partial
 from itertools import permutations, product
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.verdicts.failures import summarize
 from roamcheck.checker.papers.config import make_config
 from roamcheck.checker.papers.mutants import apply
 from roamcheck.checker.papers.presenter.changes import format_slot
 from roamcheck.checker.papers.proofs.symbolic import concrete, paths
 from roamcheck.checker.papers.solver import Undecided
 from roamcheck.checker.papers.variants.variant import Variant
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.verdicts.failures import summarize
 from roamcheck.model.compiler.layout import HALF_OPEN
 from roamcheck.model.papers.scenario import from_data
 from roamcheck.nodes.interface import Note

@@ -11,9 +11,6 @@ from itertools import groupby
 from typing import Generic, cast
 
 from roamcheck import __version__
-from roamcheck.checker.core.storage.filenames import safe_stem
-from roamcheck.checker.core.support.winding_up import unfinished_shrinkings
-from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.hunts.evidence import Evidence, RunFacts, identity
 from roamcheck.checker.hunts.interface import F, Failure, HuntRun, R, SeedHunter
 from roamcheck.checker.hunts.long_bursts import LENGTH
@@ -22,6 +19,8 @@ from roamcheck.checker.papers.hunts.hunt import Hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.papers.hunts.pairs import MessageSize, Pairing
 from roamcheck.checker.papers.hunts.runs import BrokerRun
+from roamcheck.checker.support.storage.filenames import safe_stem
+from roamcheck.checker.support.winding_up import unfinished_shrinkings
 from roamcheck.checker.sweeps.jobs import Job, ReportsDeaths, SharesSetup, run_job
 from roamcheck.checker.sweeps.plans.rows import (
     DEFAULTS,
@@ -33,6 +32,7 @@ from roamcheck.checker.sweeps.plans.rows import (
 )
 from roamcheck.checker.sweeps.plans.scenarios.worker import worker_caches
 from roamcheck.checker.sweeps.schema import JobRow, Row, VerdictEntry
+from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.model.papers.scenario import to_toml
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.notices import Notice

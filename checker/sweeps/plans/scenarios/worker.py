@@ -6,22 +6,22 @@ from dataclasses import dataclass
 from functools import cache
 
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.support.options import SamplingOptions
-from roamcheck.checker.core.system.system import System
-from roamcheck.checker.core.verdicts.verdict import Violated
+from roamcheck.checker.core.system import System
 from roamcheck.checker.papers.causes import CauseFinder
 from roamcheck.checker.papers.config import ScenarioConfig
 from roamcheck.checker.papers.coverage.line_coverage import LineCoverage
 from roamcheck.checker.papers.coverage.tables import CoveringTables
 from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.checker.support.options import SamplingOptions
 from roamcheck.checker.sweeps.jobs import Job, signature
 from roamcheck.checker.sweeps.plans.rows import JobChecker
 from roamcheck.checker.sweeps.plans.warm import WarmSearch
 from roamcheck.checker.sweeps.schema import JobRow
+from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.interface import Model
-from roamcheck.nodes.class_caches import forget_classes
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.support.class_caches import forget_classes
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from roamcheck import LATER, Crash, Network, Node, Restart, Tell, UsageError, check
 from roamcheck.checker.core.audit.lockstep import Lockstep
-from roamcheck.checker.core.engines.memoized import memo_tables, predicate_memo
+from roamcheck.checker.engines.memoized import memo_tables, predicate_memo
 from roamcheck.checker.loader import load
 from support.commands import roamcheck as command
 from support.endings import COMMAND

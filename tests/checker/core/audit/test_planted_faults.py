@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 import pytest
 
 from roamcheck import Network, Node, Tell, check
-from roamcheck.checker.core.engines.memoized import memo_tables, predicate_memo
+from roamcheck.checker.engines.memoized import memo_tables, predicate_memo
 from roamcheck.model.classes import merging, views
 from roamcheck.model.compiler.predicates import projections
 from roamcheck.nodes.objects import thawing, traversal

@@ -9,10 +9,10 @@ import pytest
 from roamcheck import ALL, Inject, Network, Node, check, counter
 from roamcheck.checker.core.counters import memoized
 from roamcheck.checker.core.counters import twin as twins
-from roamcheck.checker.core.engines.compiled.engine import invariants_only
-from roamcheck.checker.core.engines.compiled.graphs import recording
-from roamcheck.checker.core.engines.compiled.renumbering_search import RenumberingSearch
 from roamcheck.checker.core.networks.loading import load_network
+from roamcheck.checker.engines.compiled.engine import invariants_only
+from roamcheck.checker.engines.compiled.graphs import recording
+from roamcheck.checker.engines.compiled.renumbering_search import RenumberingSearch
 from roamcheck.model.interface import Disabled, fire
 from roamcheck.nodes.counters.ledger import Ledger, Resolution, counting
 from roamcheck.nodes.counters.number import point_of

@@ -10,7 +10,7 @@ from typing import NamedTuple
 import pytest
 
 from roamcheck import Crash, Inject, Network, Node, Restart, check, counter, replay
-from roamcheck.checker.core.verdicts.verdict import Holds, Violated
+from roamcheck.checker.verdicts.verdict import Holds, Violated
 
 LATE = 5  # beyond every number of a coarse normal form
 

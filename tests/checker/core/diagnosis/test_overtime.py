@@ -7,9 +7,9 @@ import pytest
 
 from roamcheck import Inject, Network, Node, Program, check
 from roamcheck.checker.core.diagnosis import cycles, diagnostician, explain, run
-from roamcheck.checker.core.support import interrupts, time_limit
-from roamcheck.checker.core.verdicts.diagnosis import Diagnosis, Factor, GrowingCycle
 from roamcheck.checker.scopes.networks.search import GraphScopeSearch
+from roamcheck.checker.support import interrupts, time_limit
+from roamcheck.checker.verdicts.diagnosis import Diagnosis, Factor, GrowingCycle
 from support.commands import press_ctrl_c
 
 

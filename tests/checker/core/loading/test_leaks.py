@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import roamcheck
-from roamcheck.nodes.class_caches import forget_classes
+from roamcheck.nodes.support.class_caches import forget_classes
 from roamcheck.nodes.values import identity as identities
 from roamcheck.nodes.values.identity import SERIAL, identity, referent
 from support.garbage import collect_garbage

@@ -22,9 +22,9 @@ from roamcheck import (
     search,
 )
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
-from roamcheck.checker.core.verdicts.verdict import Violated
+from roamcheck.checker.engines import reference
+from roamcheck.checker.verdicts.verdict import Violated
 from support.tables import sample
 
 EXAMPLES = Path(__file__).parents[4] / "examples"

@@ -8,7 +8,7 @@ import pytest
 from roamcheck import Network, Node, Tell, check
 from roamcheck.checker.core.results import assembly
 from roamcheck.checker.core.results.result import PropertyResult
-from roamcheck.checker.core.verdicts.verdict import Holds, Suspected, Unknown, Violated
+from roamcheck.checker.verdicts.verdict import Holds, Suspected, Unknown, Violated
 from roamcheck.model.interface import Property, PropertyKind
 from support.toys import digraph
 

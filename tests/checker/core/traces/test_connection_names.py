@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 import pytest
 
 from roamcheck import Network, Node, Open, Tell, Walk, check
-from roamcheck.app.commands.interactive_replay import Session
+from roamcheck.app.cli.commands.interactive_replay import Session
 from roamcheck.app.pages import export as pages
 from roamcheck.app.pages.explorer import Explorer
 from roamcheck.checker.core.presenter import export

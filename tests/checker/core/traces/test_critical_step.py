@@ -3,7 +3,7 @@
 import pytest
 
 from roamcheck import Inject, Network, Node, Trace, check
-from roamcheck.checker.core.support.breakpoints import NOTED
+from roamcheck.checker.support.breakpoints import NOTED
 from roamcheck.examples.classes import phone
 
 

@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from roamcheck import Network, check, replay
-from roamcheck.app.commands.interactive_replay import Session
+from roamcheck.app.cli.commands.interactive_replay import Session
 from roamcheck.app.pages import export as pages
 from roamcheck.app.pages.explorer import Explorer
 from roamcheck.checker.core.presenter import export

@@ -8,12 +8,12 @@ from random import Random
 import pytest
 
 from roamcheck import ALL, Network, Node, RoamcheckWarning, Tell, check, replay, search, simulate
-from roamcheck.app.commands.interactive_replay import Session
+from roamcheck.app.cli.commands.interactive_replay import Session
 from roamcheck.app.pages import export as pages
 from roamcheck.checker.core.presenter import export
-from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.traces import fates
 from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.support.storage.files import FileError
 from roamcheck.simulator.scheduler import Scheduler
 from support.fault_traces import scripted, walk
 from support.tables import sample

@@ -9,10 +9,10 @@ from xml.etree import ElementTree
 import pytest
 
 from roamcheck.app.pages import shiviz
-from roamcheck.checker.core.storage.filenames import log_file_name, safe_stem
-from roamcheck.checker.core.storage.files import FileError
-from roamcheck.checker.core.storage.resume import SOURCES, reuse_or_archive
 from roamcheck.checker.logs.reader import read_logs
+from roamcheck.checker.support.storage.filenames import log_file_name, safe_stem
+from roamcheck.checker.support.storage.files import FileError
+from roamcheck.checker.support.storage.resume import SOURCES, reuse_or_archive
 from support.commands import roamcheck
 
 SAMPLES = Path(__file__).parents[3] / "compat" / "samples" / "c5a61bd"

@@ -19,7 +19,7 @@ from roamcheck.checker.core.traces.countdowns import without_countdowns
 from roamcheck.checker.core.traces.differences import Constraint, solve_differences
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.traces.timing import Timing, solve
-from roamcheck.checker.core.verdicts.conflict import Conflict
+from roamcheck.checker.verdicts.conflict import Conflict
 from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.faults import ticks
 from roamcheck.model.compiler.faults.ticks import Scale

@@ -6,17 +6,17 @@ from dataclasses import dataclass, replace
 import pytest
 
 from roamcheck import Network, check, load, replay
-from roamcheck.app.commands.interactive_replay import Session
+from roamcheck.app.cli.commands.interactive_replay import Session
 from roamcheck.app.pages import export as pages
 from roamcheck.app.pages.explorer import Explorer
 from roamcheck.checker.core.presenter import export
 from roamcheck.checker.core.results.rebuilt import path_in
 from roamcheck.checker.core.results.replay import Execution, build_trace, has_real_times
-from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.traces.widened import ImpossibleTiming
-from roamcheck.checker.core.verdicts.verdict import Counterexample
-from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
-from roamcheck.checker.explorer.sampling.shrinking import shrink
+from roamcheck.checker.explorer.lazy_graph import LazyGraph
+from roamcheck.checker.explorer.shrinking import shrink
+from roamcheck.checker.support.storage.files import FileError
+from roamcheck.checker.verdicts.verdict import Counterexample
 from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.violation import Violation

@@ -23,7 +23,7 @@ from roamcheck import (
     check,
     hunt,
 )
-from roamcheck.checker.core.verdicts.gate import Gate
+from roamcheck.checker.verdicts.gate import Gate
 from support.tables import sample
 
 PAIR = {"n00": ["n01"], "n01": ["n00"]}

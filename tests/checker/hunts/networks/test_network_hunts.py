@@ -17,7 +17,7 @@ from roamcheck.checker.sweeps.plans.hunts.networks import GraphWorker
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from roamcheck.checker.sweeps.stores.parquet import table_rows
 from roamcheck.checker.sweeps.stores.storage import LocalStore
-from roamcheck.model import formats
+from roamcheck.model.support import formats
 from roamcheck.nodes.errors import ModelError, ReplayMismatch, UsageError
 from support.commands import roamcheck
 from support.contract import FOLDER, MODELS

@@ -4,7 +4,7 @@ from importlib import resources
 
 import pytest
 
-from roamcheck.checker.core.engines.auto import explore
+from roamcheck.checker.engines.auto import explore
 from roamcheck.checker.papers.config import ScenarioConfig
 from roamcheck.checker.papers.coverage.guards import GuardCoverage, guards, uncovered_guards
 from roamcheck.model.papers.scenario import parse_scenario

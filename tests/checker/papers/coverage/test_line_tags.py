@@ -7,8 +7,7 @@ from typing import Any
 
 import pytest
 
-from roamcheck.checker.core.search.reference import explore
-from roamcheck.checker.core.verdicts.verdict import Violated
+from roamcheck.checker.engines.reference import explore
 from roamcheck.checker.papers.coverage.line_tags import (
     Lines,
     describe,
@@ -19,6 +18,7 @@ from roamcheck.checker.papers.coverage.line_tags import (
     select_numbering,
 )
 from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.interface import (
     Disabled,
     Footprint,

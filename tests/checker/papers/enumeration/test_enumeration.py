@@ -11,8 +11,7 @@ import networkx as nx
 import pytest
 
 from roamcheck import check, load
-from roamcheck.checker.core.engines import auto
-from roamcheck.checker.core.verdicts.verdict import Violated
+from roamcheck.checker.engines import auto
 from roamcheck.checker.papers.enumeration.constraints import PhraseError, parse_constraint
 from roamcheck.checker.papers.enumeration.drawing import draw_candidate
 from roamcheck.checker.papers.enumeration.generator import (
@@ -41,6 +40,7 @@ from roamcheck.checker.papers.enumeration.space import (
     is_feasible,
     to_scenario,
 )
+from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.papers.scenario import parse_scenario, to_toml
 from roamcheck.nodes.violation import Violation

@@ -6,7 +6,6 @@ from random import Random
 
 import pytest
 
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.papers.hunts.hunt import make_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.papers.hunts.runs import BrokerRun, Placement, Setup, is_move
@@ -14,6 +13,7 @@ from roamcheck.checker.papers.hunts.scenarios import config_of, model_steps, run
 from roamcheck.checker.papers.hunts.universe import FILTER_NAMES, FILTERS
 from roamcheck.checker.papers.mutants import MUTANTS
 from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.compiler.layout import BUDGET
 from roamcheck.model.interface import Disabled, PropertyKind, StepKind, fire
 from roamcheck.model.worlds import ASSUMPTIONS, WORLDS

@@ -7,12 +7,12 @@ import pytest
 
 from roamcheck import search
 from roamcheck.app.pages.export import write_page
-from roamcheck.checker.core.support.halving import blocks
 from roamcheck.checker.papers.hunts import shrinking
 from roamcheck.checker.papers.hunts.findings import ScenarioHunter
 from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.papers.hunts.runs import Placement, Setup
 from roamcheck.checker.papers.hunts.system import load_hunt
+from roamcheck.checker.support.halving import blocks
 from support.commands import roamcheck as command
 
 VARIANTS = """\

@@ -11,7 +11,7 @@ from roamcheck.checker.papers.hunts.findings import ScenarioHunter
 from roamcheck.checker.papers.hunts.hunt import LONG_PATTERNS
 from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.papers.hunts.system import load_hunt
-from roamcheck.model.encoding import Digester, digest
+from roamcheck.model.papers.encoding import Digester, digest
 from roamcheck.spec.messages import Pub
 from support.commands import roamcheck as command
 

@@ -4,11 +4,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcheck.checker.core.support.halving import BURST_COST, MIN_REPEATS, blocks
 from roamcheck.checker.papers.hunts import shrinking
 from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.papers.hunts.runs import Placement, Setup
 from roamcheck.checker.papers.hunts.system import load_hunt
+from roamcheck.checker.support.halving import BURST_COST, MIN_REPEATS, blocks
 
 
 def test_shrinking_keeps_the_kind_of_failure():

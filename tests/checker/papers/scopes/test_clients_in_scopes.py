@@ -6,10 +6,10 @@ import numpy as np
 import pytest
 
 import roamcheck
-from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.papers.normal.form import SOME_BROKER, Reduction
 from roamcheck.checker.papers.scopes.scopes import load_scopes
 from roamcheck.checker.papers.scopes.search import ScopeSearch
+from roamcheck.checker.support.options import EngineOptions
 from roamcheck.spec.algorithms.clients import ClientReaction
 from roamcheck.spec.messages import Mig, Pub
 from roamcheck.spec.repaired import mftr_alg1_turns as turns
@@ -168,7 +168,7 @@ def test_workers_change_no_result(monkeypatch):
     def on_mig(i, s, m, rules):
         return filters.on_mig(replace(i, count=int(i.me == "b2")), s, m, rules)
 
-    monkeypatch.setattr("roamcheck.checker.core.engines.compiled.workers.MIN_PARALLEL_ROWS", 8)
+    monkeypatch.setattr("roamcheck.checker.engines.compiled.workers.MIN_PARALLEL_ROWS", 8)
     one, three = (
         close(2, 1, ["client-move"], workers=n, broker=Session, handlers={Mig: on_mig})
         for n in (1, 3)

@@ -8,11 +8,11 @@ import numpy as np
 import pytest
 
 import roamcheck
-from roamcheck.checker.core.search import reference
-from roamcheck.checker.core.support.options import EngineOptions
+from roamcheck.checker.engines import reference
 from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.papers.scopes.scopes import load_scopes
 from roamcheck.checker.papers.scopes.search import ScopeSearch
+from roamcheck.checker.support.options import EngineOptions
 from roamcheck.model.compiler.layout import BUDGET, GROUND
 from roamcheck.model.interface import Disabled, Footprint, fire
 from roamcheck.model.papers.build import build

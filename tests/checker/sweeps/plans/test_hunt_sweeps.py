@@ -7,14 +7,14 @@ from contextlib import nullcontext
 import pytest
 
 import roamcheck as api
-from roamcheck.app import report
+from roamcheck.app.cli.terminal import report
 from roamcheck.checker.sweeps.plans.hunts import plan, results
 from roamcheck.checker.sweeps.plans.hunts.worker import HuntWorker
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from roamcheck.checker.sweeps.schema import JOBS
 from roamcheck.checker.sweeps.stores.parquet import table_rows, to_table
 from roamcheck.checker.sweeps.stores.storage import LocalStore
-from roamcheck.model import formats
+from roamcheck.model.support import formats
 from support.commands import roamcheck
 from support.contract import MUTANT
 from support.spark_cluster import CLUSTER_MARKS

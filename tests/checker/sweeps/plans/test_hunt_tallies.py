@@ -6,8 +6,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.core.verdicts.gate import Gate
 from roamcheck.checker.hunts.evidence import Evidence, RunFacts
 from roamcheck.checker.hunts.networks.search import Convergence
 from roamcheck.checker.sweeps.plans.hunts.results import (
@@ -21,6 +19,8 @@ from roamcheck.checker.sweeps.plans.hunts.results import (
 from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict, judge_hunts
 from roamcheck.checker.sweeps.schema import JOBS
 from roamcheck.checker.sweeps.stores.parquet import to_table
+from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.checker.verdicts.gate import Gate
 
 
 def seed_row(seed, blame=None):

@@ -8,10 +8,10 @@ import pytest
 from click.testing import CliRunner
 
 from roamcheck import replay
-from roamcheck.app.commands.grid import verdict_cells
-from roamcheck.app.commands.search import search as search_command
-from roamcheck.app.commands.sweep import sweep as sweep_command
-from roamcheck.app.commands.sweep_report import sweep_report as report_command
+from roamcheck.app.cli.commands.search import search as search_command
+from roamcheck.app.cli.commands.sweeps.grid import verdict_cells
+from roamcheck.app.cli.commands.sweeps.report import sweep_report as report_command
+from roamcheck.app.cli.commands.sweeps.sweep import sweep as sweep_command
 
 MODEL = str(Path(__file__).parents[3] / "programs" / "models" / "counters.py")
 

@@ -18,7 +18,7 @@ from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from roamcheck.checker.sweeps.runners.tasks import longest_first
 from roamcheck.checker.sweeps.stores.parquet import table_rows
 from roamcheck.checker.sweeps.stores.storage import LocalStore
-from roamcheck.model import formats
+from roamcheck.model.support import formats
 from roamcheck.nodes.errors import UsageError
 from support.commands import roamcheck
 from support.contract import MUTANT

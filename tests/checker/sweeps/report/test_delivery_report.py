@@ -8,8 +8,8 @@ from xml.etree import ElementTree
 import pyarrow.parquet as pq
 import pytest
 
-from roamcheck.app import exhibits, figures
-from roamcheck.app.pages.delivery_page import render_delivery
+from roamcheck.app.pages import exhibits, figures
+from roamcheck.app.pages.sweeps.delivery import render_delivery
 from roamcheck.checker.sweeps.report import delivery_wording as wording
 from roamcheck.checker.sweeps.report.kinds import DeliverySummary
 from support.commands import roamcheck

@@ -7,7 +7,7 @@ from shutil import copytree, rmtree
 
 import pytest
 
-from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.sweeps.jobs import Job, JobList
 from roamcheck.checker.sweeps.plans.provenance import require_own_rows
 from roamcheck.checker.sweeps.plans.sweep import run_sweep

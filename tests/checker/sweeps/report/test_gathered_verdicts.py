@@ -4,14 +4,14 @@ import json
 
 import pytest
 
-from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.core.verdicts.gate import Gate
 from roamcheck.checker.sweeps.report.verdict import (
     Configuration,
     SweepVerdict,
     by_number,
     drop_refuted,
 )
+from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.nodes.notices import Code, Notice
 
 HOLDS = {"outcome": "holds", "exit_code": 0}

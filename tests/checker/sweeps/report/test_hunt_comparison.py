@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from roamcheck.app.pages.sweep_topology import panel, place
+from roamcheck.app.pages.sweeps.topology import panel, place
 from roamcheck.app.pages.view import Topology
 from roamcheck.checker.sweeps.plans.hunts.bases import SETTINGS, base_number
 from roamcheck.checker.sweeps.report.hunt_comparison import compare_failures, trend

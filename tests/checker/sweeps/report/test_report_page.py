@@ -9,14 +9,15 @@ import sys
 
 import pytest
 
-from roamcheck.app.figures import plot_verdicts
-from roamcheck.app.pages import sweep_causes, sweep_changes
-from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.app.pages.figures import plot_verdicts
+from roamcheck.app.pages.sweeps import causes as sweep_causes
+from roamcheck.app.pages.sweeps import changes as sweep_changes
 from roamcheck.checker.sweeps.plans.rows import error_columns
 from roamcheck.checker.sweeps.report.overview import Counts, heat_map
 from roamcheck.checker.sweeps.report.summary import trace_name
 from roamcheck.checker.sweeps.stores.parquet import to_table
 from roamcheck.checker.sweeps.stores.storage import LocalStore
+from roamcheck.checker.verdicts.exit_code import ExitCode
 from support.commands import roamcheck
 from support.reports import report_json, sweep_counting
 

@@ -10,10 +10,10 @@ import pytest
 
 import roamcheck as api
 from roamcheck import IN_RANGE, Network, Node, Walk
-from roamcheck.checker.core.verdicts.gate import Gate
 from roamcheck.checker.hunts.evidence import Evidence, RunFacts
 from roamcheck.checker.sweeps.plans.hunts.verdict import judge_hunts
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
+from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.nodes.notices import Code, Notice
 from support.commands import roamcheck
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck.app import report
-from roamcheck.app.sweep_options import starting_spark
+from roamcheck.app.cli.options.sweeps import starting_spark
+from roamcheck.app.cli.terminal import report
 from roamcheck.checker.core.wording.display import display_heading
 from roamcheck.checker.sweeps.plans.assumptions import in_words
 from roamcheck.checker.sweeps.plans.sweep import Plan

@@ -8,11 +8,11 @@ import pytest
 from roamcheck import sweep
 from roamcheck.app.sweeping import require_pass
 from roamcheck.checker.cluster.failures import SparkJobError
-from roamcheck.checker.core.verdicts.gate import Gate
 from roamcheck.checker.sweeps.plans.sweep import Plan
 from roamcheck.checker.sweeps.report.verdict import SweepVerdict, judge_sweep, look_for_violation
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from roamcheck.checker.sweeps.stores.storage import RemoteStore
+from roamcheck.checker.verdicts.gate import Gate
 from support.commands import roamcheck
 from support.endings import closing
 from support.stored import copy_sample

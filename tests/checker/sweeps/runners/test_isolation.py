@@ -31,7 +31,7 @@ from support.sweeps import (
 JOB = Job("a", 0, None)
 WAITING = """
 import os, time
-from roamcheck.checker.core.support.interrupts import install_signal_handlers
+from roamcheck.checker.support.interrupts import install_signal_handlers
 from roamcheck.checker.sweeps.jobs import Job
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.checker.sweeps.runners.pipeline import run_jobs

@@ -16,8 +16,8 @@ import pytest
 from roamcheck import EngineSetupError, sweep
 from roamcheck.checker.cluster import actions
 from roamcheck.checker.cluster.failures import SparkJobError
-from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.core.support.winding_up import shrinking
+from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.support.winding_up import shrinking
 from roamcheck.checker.sweeps.jobs import PROVISIONAL
 from roamcheck.checker.sweeps.plans import results
 from roamcheck.checker.sweeps.plans.sweep import run_sweep
@@ -71,7 +71,7 @@ def test_spark_python_workers_start_with_engine_preloaded(session: Any) -> None:
         import sys
         from pathlib import Path
 
-        loaded = "roamcheck.checker.core.engines.compiled.engine" in sys.modules
+        loaded = "roamcheck.checker.engines.compiled.engine" in sys.modules
         yield Path(f"/proc/{os.getppid()}/cmdline").read_text(), loaded, gc.get_freeze_count()
 
     result = session.sparkContext.parallelize(range(2), 2).mapPartitions(inspect_worker).collect()

@@ -5,8 +5,8 @@ from math import inf
 
 import pytest
 
-from roamcheck.checker.core.support import forks, winding_up
-from roamcheck.checker.core.support.interrupts import THREAD, check_interrupt
+from roamcheck.checker.support import forks, winding_up
+from roamcheck.checker.support.interrupts import THREAD, check_interrupt
 from roamcheck.checker.sweeps.jobs import PROVISIONAL, Batch, Job
 from roamcheck.checker.sweeps.runners import isolation, stop_files
 from roamcheck.checker.sweeps.runners.stop_files import StopFiles

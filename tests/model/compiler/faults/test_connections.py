@@ -6,10 +6,10 @@ from random import Random
 import pytest
 
 from roamcheck import ALL, Close, Crash, ModelError, Network, Node, Open, Send, check, search
-from roamcheck.checker.core.engines import auto
-from roamcheck.checker.core.engines.memoized.partial_order import attempt
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.search.reference import explore
+from roamcheck.checker.engines import auto
+from roamcheck.checker.engines.memoized.partial_order import attempt
+from roamcheck.checker.engines.reference import explore
 from roamcheck.nodes.learned import Learned
 from support.oracle.generator import pick
 from support.tables import sample

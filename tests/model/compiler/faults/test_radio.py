@@ -20,8 +20,8 @@ from roamcheck import (
     hunt,
     search,
 )
-from roamcheck.checker.core.engines import auto
-from roamcheck.checker.core.engines.memoized.partial_order import attempt
+from roamcheck.checker.engines import auto
+from roamcheck.checker.engines.memoized.partial_order import attempt
 
 PAIR = {"n00": ["n01"], "n01": ["n00"]}
 LINE = {"n00": ["n01"], "n01": ["n00", "n02"], "n02": ["n01"]}

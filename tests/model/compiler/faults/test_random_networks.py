@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 
 from roamcheck import ALL, check
-from roamcheck.checker.core.engines import auto
-from roamcheck.checker.core.engines.memoized.partial_order import attempt
+from roamcheck.checker.engines import auto
+from roamcheck.checker.engines.memoized.partial_order import attempt
 from support.oracle.comparison import actual, expected
 from support.oracle.explorer import TooLarge, explore
 from support.oracle.generator import (

@@ -7,7 +7,7 @@ import pytest
 
 import roamcheck as api
 from roamcheck import IN_RANGE, Crash, LinkDown, LinkUp, Network, Node, Restart, Walk
-from roamcheck.checker.core.verdicts.gate import Gate
+from roamcheck.checker.verdicts.gate import Gate
 from support.commands import roamcheck as command
 
 PAIR = {"n00": ["n01"], "n01": ["n00"]}

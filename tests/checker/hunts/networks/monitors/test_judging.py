@@ -7,10 +7,10 @@ import pytest
 
 import roamcheck as api
 from roamcheck import Inject, Network, Node, Walk
-from roamcheck.checker.core.verdicts.gate import Gate
 from roamcheck.checker.hunts.networks import graph_hunter
 from roamcheck.checker.hunts.networks.counterexamples import shrinking
 from roamcheck.checker.hunts.networks.long_runs import MORE_ROUNDS, MOST_ROUNDS, rounds_of
+from roamcheck.checker.verdicts.gate import Gate
 from support.commands import roamcheck as command
 from support.probes import network_of
 

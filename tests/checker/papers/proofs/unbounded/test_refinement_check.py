@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 import roamcheck
-from roamcheck.checker.core.search.reference import explore
+from roamcheck.checker.engines.reference import explore
 from roamcheck.checker.papers.config import make_config
 from roamcheck.checker.papers.mutants import MUTANTS, protocols_of
 from roamcheck.checker.papers.proofs.unbounded import abstraction, refinement_check, scenarios

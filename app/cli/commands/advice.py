@@ -1,0 +1,107 @@
+"""What `check` adds to the ending of a result, such as the commands that it suggests."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from roamcheck.app.cli.terminal.next_steps import again, given_words
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.questions.checks import Check, Deviations, GraphScopes, Scopes
+from roamcheck.checker.support.facts import Fact, as_fact
+from roamcheck.checker.support.options import as_sizes
+from roamcheck.checker.support.output import output_hidden
+from roamcheck.checker.verdicts.ending import Command, Ending
+from roamcheck.checker.verdicts.unreached import PassableLimit
+from roamcheck.nodes.errors import ModelError, UsageError
+
+if TYPE_CHECKING:
+    from roamcheck.checker.questions.samples import AnyHunt
+
+
+def model_flags(question: Check | Deviations | GraphScopes, result: Result) -> list[str]:
+    """Return the options that ask for the same model and properties again."""
+    values = {
+        "--set": [f"{name}={value}" for name, value in (question.params or {}).items()],
+        "--property": question.selected,
+        "--world": [result.system.world] if question.world else [],
+        "--losses": [] if question.losses is None else [str(question.losses)],
+    }
+    return [word for flag, given in values.items() for value in given for word in (flag, value)]
+
+
+def further_checks(question: Check | Deviations, result: Result) -> Iterator[Command]:
+    """Yield a command that covers more than this check has, if one is known."""
+    stats = result.stats
+    variant = result.system.trace_files.required_protocol
+    if result.ok and variant:
+        words = ["hunt", "--protocol", variant, "--regressions"]
+        words += given_words("readings", "reading", "radio", "losses")
+        if question.world:  # a hunt takes one world, and of both the real one decides
+            words += ["--world", result.system.world]
+        yield Command.of(*words, purpose="to try other networks")
+    elif result.ok and stats.deviations is not None:
+        yield again("--deviations", str(stats.deviations + 1), purpose="to go one level deeper")
+    elif not stats.complete and stats.states and result.system.trace_files.required_target:
+        words = ["search", str(question.target), *model_flags(question, result)]
+        yield Command.of(*words, purpose="to go deeper, sample runs instead")
+
+
+def with_bursts(
+    ending: Ending, question: Check | Deviations | GraphScopes | Scopes | AnyHunt, result: Result
+) -> Ending:
+    """After a pass that names a limit, first advise the hunt that goes past that limit."""
+    if not result.ok or not any(isinstance(each, PassableLimit) for each in result.unreached):
+        return ending
+    from roamcheck.checker.questions.samples import AnyHunt, GraphHunt
+
+    from .limit_advice import network_hunt, variant_hunt
+
+    is_hunt = isinstance(question, AnyHunt)
+    command = None
+    if variant := result.system.trace_files.required_protocol:
+        command = variant_hunt(variant, result, is_hunt)
+    elif isinstance(question, GraphHunt):
+        command = network_hunt(question, result, is_hunt)
+    elif isinstance(question, Check | Deviations | GraphScopes):
+        hunt = GraphHunt(target=question.target, params=question.params, losses=question.losses)
+        command = network_hunt(hunt, result, is_hunt)
+    return ending._replace(commands=[command, *ending.commands]) if command else ending
+
+
+def with_ideal_world(ending: Ending, ideal: Result) -> Ending:
+    """Add to the real world's ending, which decides, whatever differs in the ideal world."""
+    other = ideal.ending()
+    known = {*ending.facts, *ideal.gate_facts(is_command=True)}
+    own = (as_fact(line) for line in other.facts if line not in known)
+    return ending._replace(headline=f"{ending.headline}, in the real world").adding(
+        Fact("ideal", f"{other.word.lower()}: {ideal.tallies()}; {ideal.extent()}"),
+        *(fact.reworded("ideal", fact) for fact in own),
+    )
+
+
+def with_races(
+    ending: Ending, question: Check | Deviations | GraphScopes, result: Result
+) -> Ending:
+    """After a pass, say how to turn races on. To do so unasked fails designs that exclude them."""
+    if not result.ok or not (settings := result.system.racing_settings()):
+        return ending
+    racing = replace(question, params={**(question.params or {}), **settings})
+    # The user's own function may wrap the library's, and refuse or ignore these parameters.
+    with suppress(ModelError, UsageError):
+        with output_hidden():
+            system = replace(racing, world=result.system.world).load()
+        if system.fault_model_lines() == result.system.fault_model_lines():
+            return ending
+        words = ["check", str(question.target), *model_flags(racing, result)]
+        if isinstance(question, GraphScopes):
+            sizes = as_sizes("--nodes", question.nodes) or ()
+            words += ["--nodes", f"{min(sizes)}-{max(sizes)}"]
+        if result.gate.is_strict:
+            words += ["--strict", *(f"--accept={label}" for label in result.gate.accept)]
+        command = Command.of(*words, "--first", purpose="to check with races on")
+        ending = ending.adding(Fact("untested", "by default, moves do not race"))
+        return ending._replace(commands=[command, *ending.commands])
+    return ending

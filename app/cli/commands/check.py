@@ -1,0 +1,220 @@
+"""`roamcheck check`: explore every state of each model, and print verdicts and traces."""
+
+from __future__ import annotations
+
+import sys
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+import click
+
+from roamcheck.app.cli.options.flags import QuestionCommand, ask
+from roamcheck.app.cli.reporter import Reporter
+from roamcheck.app.cli.terminal import report
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.questions.checks import Check, Deviations, Enumeration, GraphScopes, Scopes
+from roamcheck.checker.questions.question import BOTH_WORLDS
+from roamcheck.checker.support.facts import Fact
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.support.storage.files import FileError
+from roamcheck.checker.support.time_limit import TimeLimitReached
+from roamcheck.checker.verdicts.ending import Command
+from roamcheck.checker.verdicts.verdict import ExitCode
+from roamcheck.model.worlds import WORLDS
+from roamcheck.nodes.errors import UsageError
+
+from .advice import further_checks, model_flags, with_bursts, with_ideal_world, with_races
+
+
+@click.command(
+    cls=QuestionCommand,
+    everyday="--set --property --losses --strict --accept --first --seconds --deviations"
+    " --max-states --nodes --concurrent-moves --world --protocol --open --traces --json",
+    epilog="Example: roamcheck check protocol.py --losses 2 --open",
+)
+@click.argument("models", nargs=-1, metavar="MODEL…")
+@click.option(
+    "--without", multiple=True, type=click.Choice(["partial-order", "symmetry"]), hidden=True
+)
+def check(models: tuple[str, ...], without: tuple[str, ...], **flags: Any) -> None:
+    """Explore all interleavings of each MODEL and give a verdict per property.
+
+    MODEL is FILE.py, FILE.py:NAME, package.module:NAME, FILE.toml or a bundled scenario.
+
+    With --nodes 3, check MODEL on every graph of that size, under any number of moves, or at most
+    --moves. With --brokers 2-3 and no MODEL, check every network of a publish/subscribe protocol.
+
+    Exit code: 0 all hold, 1 a property is violated, 2 bad input, 3 undecided, 130 interrupted.
+    """
+    if without:  # partial order is the only reduction, so "symmetry" is already off
+        report.warn("warning: --without is deprecated; use --no-reduction")
+        flags["reduce"] |= "partial-order" in without  # as if --no-reduction were given
+    question = ask("check", models, flags)
+    if isinstance(question, Enumeration):
+        from .papers.enumerate import check_all
+
+        check_all(question)  # exits
+    assert isinstance(question, Check | Deviations | Scopes | GraphScopes)
+    reporter = Reporter(question.json, question.traces, question.tell)
+    reporter.hides_output = not question.debug
+
+    def show_pages() -> None:
+        if question.pages:
+            reporter.codes.append(write_pages(reporter))
+        if question.open:
+            open_printed_trace(reporter)
+
+    if isinstance(question, Scopes | GraphScopes):
+        from .scopes import check_sizes
+
+        sys.exit(
+            reporter.answer_each(question, partial(check_sizes, reporter), "closure", show_pages)
+        )
+    sys.exit(reporter.answer_each(question, partial(check_target, reporter), afterwards=show_pages))
+
+
+def write_pages(reporter: Reporter) -> ExitCode:
+    """Write the page of each saved trace. Return the exit code for a failure to do so, or 0."""
+    from roamcheck.app.pages.export import write_page
+
+    if reporter.folder is None:
+        from roamcheck.app.cli.options.common import warn_unused
+
+        warn_unused(["pages"], "while no traces are saved; add --traces DIR")
+    for _, path, trace in reporter.saved:
+        try:
+            with reporter.model_output():
+                page = write_page(trace, path)
+        except FileError as error:
+            from roamcheck.app.cli.options.common import refuse
+
+            return refuse(error)
+        report.warn(f"note: wrote {page}")
+    return ExitCode.HOLDS
+
+
+def open_printed_trace(reporter: Reporter) -> None:
+    """Open the most relevant saved trace, which the terminal also shows, in the browser."""
+    from .replay import open_page
+
+    if not reporter.saved:
+        report.warn("note: --open: there is no counterexample file to open")
+        return
+    _, path, trace = min(reporter.saved, key=lambda saved: saved.priority)
+    open_page(trace, path)
+
+
+def check_target(reporter: Reporter, question: Check | Deviations) -> ExitCode:
+    """Check one target in one world or in both; with both, the real one decides the exit code.
+
+    A world is a set of network assumptions. The two ends of a link detect a disconnect separately
+    in the real world, and at once in the ideal one.
+    """
+    target = str(question.target)
+    limits = question.limits()
+    has_counts = isinstance(question, Check) and question.counts
+    cost_config = None
+    if has_counts:
+        from .counts import coverage, print_counts
+    if isinstance(question, Check) and question.cost:
+        from .papers.costs import cost_record, countable_config, print_cost
+
+        # A scenario whose messages cannot be counted is refused before the search.
+        cost_config = countable_config(target, question)
+    results: list[Result] = []
+    has_both = question.world == BOTH_WORLDS
+    announce = partial(reporter.announce, name_world=has_both)
+    for world in WORLDS if has_both else (question.world,):
+        limit = question.time_limit()
+        try:
+            with report.redirect_model_output():
+                system = limit.run(replace(question, world=world).load)
+        except TimeLimitReached as reached:
+            if not results:
+                raise
+            report.warn(f"warning: {target}: in the {world} world, {reached}")
+            break
+        with reporter.model_output(), report.progress(system.name) as progress:
+            on_found = None if results else announce  # the first world decides
+            results.append(question.examine(system, limit, progress, on_found))
+        warn_if_stopped(target, results[-1], limits)
+        if results[-1].stats.interrupted:
+            break
+    result = results[0]  # with both worlds, the real one
+    is_both = len(results) > 1
+    costs = cost_record(cost_config, limits.max_states) if cost_config and result.model else {}
+    paths = []
+    commands = [next_command(each, target, question) for each in results]
+    for each, command in zip(results, commands, strict=True):
+        extra = costs | (coverage(each) if has_counts else {})
+        if command:
+            extra["next_command"] = command.line
+        paths.append(reporter.record(each, extra, name_world=has_both))
+    if not reporter.lines.quiet:
+        if is_both:
+            reporter.print_worlds(result, results[1], paths[0])
+        else:
+            reporter.print_result(result, paths[0])
+        if has_counts and result.model is not None:
+            print_counts(result)
+        if costs:
+            print_cost(costs["cost"])
+        reporter.print_traces(result)
+        steps = [*filter(None, commands), *further_checks(question, result)]
+        ending = reporter.ending(result, paths[0], steps, others=results[1:])
+        if result.exit_code is ExitCode.VIOLATED and commands[0]:  # its trace may mislead
+            ending = ending.adding(Fact("advice", f"{commands[0].purpose}: `{commands[0].line}`"))
+        ending = with_bursts(with_races(ending, question, result), question, result)
+        reporter.conclude(with_ideal_world(ending, results[1]) if is_both else ending)
+        # Advice is for a person; in a log it is noise.
+        if report.is_terminal() and is_violated_by_loss(result):
+            report.warn("note: how likely is that? `roamcheck probability` takes a rate of loss")
+    return ExitCode.INTERRUPTED if results[-1].stats.interrupted else result.exit_code
+
+
+def next_command(result: Result, target: str, question: Check | Deviations) -> Command | None:
+    """Return a command that gets past an unlikely counterexample, a limit or Ctrl-C, if any."""
+    flags = model_flags(question, result)
+    for name, trace in result.traces.items():
+        level = trace.system.presenter.advised_deviations(trace) if result[name].failed else None
+        if level is not None:
+            words = ["check", target, *flags, "--deviations", str(level)]
+            if question.first:
+                words.append("--first")
+            return Command.of(*words, purpose="to check only the likely executions")
+    stats = result.stats
+    is_cut_short = stats.interrupted or (stats.time_limit is not None and stats.states > 0)
+    is_stopped = not stats.complete and (is_cut_short or stats.diagnosis is not None)
+    engine = result.system.runtime.deeper_engine
+    if not is_stopped or not engine or stats.deviations is not None:
+        return None
+    return Command.of(engine, target, *flags, purpose="to go deeper, sample runs instead")
+
+
+def is_violated_by_loss(result: Result) -> bool:
+    """Return whether a counterexample loses a message, in a model that `probability` takes."""
+    traces = (trace for name, trace in result.traces.items() if result[name].failed)
+    if not any(step.action == "lose" for trace in traces for step in trace.steps):
+        return False
+    try:
+        result.system.with_random_losses(None)
+    except UsageError:
+        return False
+    return not result.system.learned.clock_readers
+
+
+def warn_if_stopped(target: str, result: Result, options: EngineOptions) -> None:
+    """Say why a search ended early, unless a violation ended it."""
+    # A handler's exception ends the search, unless the search went on without the steps that raise.
+    # Only in that case do verdicts exclude exceptions.
+    is_past_failures = any(prop.excludes_exceptions for prop in result.properties.values())
+    ended_by_exception = result.failure and not is_past_failures
+    ended_by_first = options.first and result.exit_code is ExitCode.VIOLATED
+    if result.stats.stopped is not None and not (ended_by_exception or ended_by_first):
+        from roamcheck.checker.core.checkpoints import checkpoint_file
+
+        why = result.stats.stop_reason
+        hint = "; --resume continues from the last level" if checkpoint_file(options) else ""
+        detail = f": {why}" if why else ""
+        report.warn(f"warning: {target}: the search ended early{detail}{hint}")

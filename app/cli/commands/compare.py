@@ -1,0 +1,109 @@
+"""`roamcheck compare`: say whether a variant is better than its base."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Sequence
+from textwrap import shorten
+from typing import Any
+
+import click
+
+from roamcheck.app.cli.options.common import debug_option
+from roamcheck.app.cli.options.flags import QuestionCommand, ask
+from roamcheck.app.cli.terminal import report
+from roamcheck.app.comparing import run_comparison
+from roamcheck.checker.questions.comparisons import Compare
+from roamcheck.checker.support.facts import Fact
+from roamcheck.checker.sweeps.comparison.result import Change, Comparison
+from roamcheck.checker.verdicts.ending import Command, Ending, Word
+
+NAME_WIDTH = 12  # of a protocol in the table, which must fit 80 columns
+ROW_WIDTH = 66  # beside a label
+
+
+@click.command(
+    cls=QuestionCommand,
+    everyday="--out --base --scenarios --seeds --seconds --resume --master --strict --accept"
+    " --json",
+    epilog="Example: roamcheck compare mine.py --out mine.d",
+)
+@click.argument("protocol")
+@debug_option
+def compare(protocol: str, **flags: Any) -> None:
+    """Say what a variant fixes, breaks and costs, against its base.
+
+    PROTOCOL is a variant's FILE.py, or one of `roamcheck list protocols`. --out is required.
+
+    Exit code: 0 better or same, 1 mixed or worse, 2 bad input, 3 undecided, 130 interrupted.
+    """
+    question = ask("compare", [protocol], flags)
+    assert isinstance(question, Compare)
+    lines = report.JsonLines(question.json)
+    with report.status() as set_status, report.redirect_model_output():
+        result = run_comparison(question, set_status)
+    lines.add(result.to_json())
+    lines.close()
+    if not lines.quiet:
+        for warning in result.warnings:
+            report.warn(f"warning: {warning}")
+        print_measures(result)
+        report.print_ending(ending_of(result, str(question.out)))
+    sys.exit(result.exit_code)
+
+
+def print_measures(result: Comparison) -> None:
+    names = [
+        name if len(name) <= NAME_WIDTH else role
+        for name, role in ((result.base, "base"), (result.protocol, "variant"))
+    ]
+    rows = [
+        [
+            f"{each.title} (%)" if each.unit == "%" else each.title,
+            f"{each.pairs:,}",
+            f"{each.base:.1f}",
+            f"{each.variant:.1f}",
+            f"{each.difference:+.1f} ± {each.margin:.1f}",
+        ]
+        for each in result.measures
+    ]
+    if rows:
+        report.table(["", "pairs", *names, "difference"], rows)
+
+
+def ending_of(result: Comparison, out: str) -> Ending:
+    """Return the closing block. A list shows only its first entry, so that it fits a screen."""
+    tried = result.tried
+    scenarios = f"{tried.listed} listed and {tried.found} found scenarios"
+    alike = f"both fail {tried.both_fail}, both pass {tried.both_pass}, undecided {tried.undecided}"
+    rows = [
+        ("fixes", first_of([*map(named, result.fixed)])),
+        ("breaks", first_of([*map(named, result.broken)])),
+        ("lacks", ", ".join(result.unsupported)),
+        ("doubt", first_of(result.doubts) if result.verdict == "undecided" else ""),
+        ("never ran", first_of([each.partition(": ")[0] for each in result.unreached])),
+        ("tried", f"{scenarios}, {tried.hunted:,} hunted runs" if tried.hunted else scenarios),
+        ("the rest", alike),
+        ("assumes", "; ".join(result.assumptions[:3])),
+        ("strict", f"refuses {', '.join(result.refused)}" if result.refused else ""),
+        ("partial", f"{', '.join(result.unfinished)}; add --resume" if result.unfinished else ""),
+        ("files", os.path.join(out, "compare.html, .csv, .tex, .pdf, .json")),
+    ]
+    return Ending(
+        Word.of(result.exit_code, is_refused=result.verdict != "undecided"),
+        result.headline,
+        result.first_to_fail if result.failures.pairs else "",
+        facts=[Fact(label, text) for label, text in rows if text],
+        commands=[Command.of(*each.replay) for each in (*result.broken, *result.fixed)[:1]],
+        exit_code=result.exit_code,
+    )
+
+
+def named(change: Change) -> str:
+    return f"{change.scenario} ({change.property})"
+
+
+def first_of(texts: Sequence[str]) -> str:
+    more = f", and {len(texts) - 1} more" if len(texts) > 1 else ""
+    return shorten(texts[0], 2 * ROW_WIDTH - len(more), placeholder="…") + more if texts else ""

@@ -1,0 +1,205 @@
+"""`roamcheck hunt`: run a protocol on many random networks, and shrink what fails."""
+
+from __future__ import annotations
+
+import sys
+from contextlib import suppress
+from functools import partial
+from typing import Any
+
+import click
+
+from roamcheck.app.cli.options.common import debug_option, load_options
+from roamcheck.app.cli.options.flags import QuestionCommand, ask
+from roamcheck.app.cli.reporter import Reporter
+from roamcheck.app.cli.terminal import report
+from roamcheck.app.cli.terminal.next_steps import again, given_words
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.explorer.sampler import SamplingProgress
+from roamcheck.checker.questions.question import Asked
+from roamcheck.checker.questions.samples import AnyHunt, GraphHunt, Sample
+from roamcheck.checker.support.options import MAX_RUN_LENGTH
+from roamcheck.checker.support.output import output_hidden
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.targets import takes_params
+from roamcheck.checker.verdicts.ending import Command
+from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.nodes.errors import ModelError, UsageError
+
+PROGRESS_WIDTH = 66  # 80 columns, less the spinner and the elapsed time
+LOG_WIDTH = 80
+ADVISED_LOSSES = 3  # enough to defeat two retries
+
+
+@click.command(
+    cls=QuestionCommand,
+    everyday="--nodes --graph --set --protocol --brokers --regressions --property --examples"
+    " --seconds --seed --first --workers --strict --accept --json",
+    epilog="Example: roamcheck hunt routing.py --seconds 60",
+)
+@click.argument("models", nargs=-1, metavar="[MODEL…]")
+@click.option("--loss", hidden=True, multiple=True)  # only to say where a rate belongs
+@debug_option
+def hunt(models: tuple[str, ...], loss: tuple[str, ...], **flags: Any) -> None:
+    """Run a protocol on many random networks, and shrink each failure.
+
+    MODEL is FILE.py[:NAME] or package.module:NAME. Each run passes its function another `graph`, as
+    {name: [neighbours]}. A model without that parameter runs its own network. Without a MODEL, hunt
+    a bundled publish/subscribe protocol or a variant.
+
+    A hunt is a sample: it finds bugs, but proves nothing.
+
+    Exit code: 0 no run failed, 1 a property is violated, 2 bad input, 3 undecided or not passed by
+    --strict, 4 a trace does not replay, 130 interrupted.
+    """
+    if loss:
+        advice = advice_on_rates(models, flags)
+        raise UsageError(f"--loss is a rate, but a hunt takes a number of --losses; {advice}")
+    question = ask("hunt", models, flags)
+    assert isinstance(question, AnyHunt)
+    reporter = Reporter(question.json, question.traces, question.tell)
+    sys.exit(reporter.answer_each(question, partial(hunt_target, reporter)))
+
+
+def advice_on_rates(models: tuple[str, ...], flags: dict[str, Any]) -> str:
+    """Return what to run in place of `hunt --loss`, for the same model or protocol."""
+    if models:
+        command = lossy_sample(models, flags)
+        return "`probability` takes a rate" + (f", or run: {command.line}" if command else "")
+    words = given_words("brokers") or ["--brokers", "8"]
+    words += given_words("protocol", "readings", "reading", "subscribers", "loss")
+    if (flags["radio"] or "").startswith("detected"):  # without its budget; silent is the default
+        words += ["--radio", "detected"]
+    command = Command.of("sweep", *words, "--master", "none", "--out", "loss.d")
+    return f"to measure delivery at a rate, run: {command.line}"
+
+
+def lossy_sample(models: tuple[str, ...], flags: dict[str, Any]) -> Command | None:
+    """Return a command that samples the models with a budget of losses, if they load with one.
+
+    Only `hunt` supplies a `graph`, and only `search` takes a scenario.
+    `simulate` and `probability` refuse more kinds of models than either.
+    """
+    words = [*models, "--losses", str(ADVISED_LOSSES), *given_words("params")]
+    params = load_options({}, flags["params"]).get("params")
+    keywords: dict[str, Any] = {"params": params, "losses": ADVISED_LOSSES}
+    with suppress(ModelError, UsageError), output_hidden():
+        for model in models:
+            sizes = {name: flags[name] for name in ("nodes", "graph") if given_words(name)}
+            asked = Asked(given=frozenset(sizes))
+            GraphHunt(target=model, asked=asked, **keywords, **sizes).load()
+        return Command.of("hunt", *words, *given_words("nodes", "graph"))
+    if not any(map(takes_params, models)):  # a scenario's radio is reliable by default
+        keywords |= {"params": None, "radio": "silent"}
+        words += ["--radio", "silent"]
+    with suppress(ModelError, UsageError), output_hidden():
+        for model in models:
+            Sample(target=model, **keywords).load().with_model(lambda _: None)
+        return Command.of("search", *words)
+    return None
+
+
+def hunt_target(reporter: Reporter, question: AnyHunt) -> ExitCode:
+    from .advice import with_bursts
+    from .hunt_output import FindingOutput
+
+    limit = question.time_limit()
+    with report.redirect_model_output():
+        system: Any = limit.run(question.load)
+    output: FindingOutput[Any]
+    if isinstance(question, GraphHunt):
+        from .network_hunt import GraphOutput, small_scope, wider_hunts
+
+        output = GraphOutput(reporter, question.first)
+    else:
+        from .papers.hunt import HuntOutput
+
+        output = HuntOutput(reporter, system, question.first)
+    notices = {""}  # that were shown
+    log = ProgressLog(system.name, limit.seconds_left)
+    with reporter.model_output(), report.status() as show, report.periodic_log(log.line):
+
+        def show_progress(done: SamplingProgress) -> None:
+            log.latest = done
+            if done.notice not in notices:
+                notices.add(done.notice)
+                report.remark(done.notice)
+            show(progress_text(system.name, done))
+
+        result = question.examine(system, limit, show_progress, output.announce)
+    wider = []
+    if isinstance(question, GraphHunt) and result.ok and not reporter.lines.quiet:
+        wider = [*wider_hunts(question, system), *small_scope(question, system, result)]
+    if ending := output.finish(result, [*wider, *more_runs(question, result)]):
+        reporter.conclude(with_bursts(ending, question, result))
+    return result.exit_code
+
+
+def more_runs(question: AnyHunt | Sample, result: Result) -> list[Command]:
+    """Return the commands for ten times as many runs or steps, unless this sample has failed."""
+    if result.exit_code not in (ExitCode.HOLDS, ExitCode.UNDECIDED):
+        return []
+    if question.seconds is not None and result.stats.examples != question.examples:
+        option = "--seconds", f"{10 * question.seconds:g}"
+    else:
+        option = "--examples", str(10 * max(result.stats.examples, 1))
+    commands = [again(*option, purpose="to sample more runs")]
+    stats = result.stats
+    if question.steps and question.steps <= min(stats.depth, MAX_RUN_LENGTH - 1):
+        steps = min(10 * question.steps, MAX_RUN_LENGTH)
+        longer = again("--steps", str(steps), purpose="to sample longer runs")
+        # More runs are of little use if the typical run ends at the limit.
+        is_typical = 2 * stats.transitions > stats.examples * question.steps
+        commands.insert(0 if is_typical else 1, longer)
+    return commands
+
+
+class ProgressLog:
+    """Words the progress for a log, and for a terminal until its status line appears."""
+
+    def __init__(self, name: str, time_limit: float | None) -> None:
+        self.name = name
+        self.time_limit = time_limit
+        self.has_status_line = report.has_status_line()
+        self.latest: SamplingProgress | None = None
+
+    def line(self, seconds: float) -> str | None:
+        done = self.latest
+        if self.has_status_line and done and done.seconds >= report.SECONDS_BEFORE_STATUS:
+            return None
+        estimates = [] if self.time_limit is None else [self.time_limit - seconds]
+        if done is None or not done.examples:
+            text = f"still in its first run after {rough_time(seconds)}"
+        else:
+            runs = plural(done.examples, "run")
+            if done.max_examples is not None:
+                runs = f"{done.examples:,} of {plural(done.max_examples, 'run')}"
+                estimates.append(seconds * (done.max_examples / done.examples - 1))
+            text = f"{runs} in {rough_time(seconds)}, {plural(done.traces, 'trace')}"
+        if (left := min(estimates, default=0)) >= 1:
+            text += f", about {rough_time(left)} left"
+        return after_name(self.name, f": {text}", LOG_WIDTH)
+
+
+def rough_time(seconds: float) -> str:
+    if seconds < 120:
+        return f"{seconds:.0f} s"
+    return f"{seconds / 60:.0f} min" if seconds < 7200 else f"{seconds / 3600:,.0f} h"
+
+
+def progress_text(name: str, progress: SamplingProgress) -> str:
+    """Return the progress line, shortening the model's name if the line would be too long."""
+    rate = progress.steps / progress.seconds if progress.seconds else 0
+    limit = "" if progress.max_examples is None else f" of {progress.max_examples:,}"
+    counts = (
+        f": {progress.examples:,}{limit} runs, {rate:,.0f} steps/s,"
+        f" {progress.traces} {'trace' if progress.traces == 1 else 'traces'}"
+    )
+    if progress.activity:
+        counts = f": run {progress.examples:,}, {progress.activity}"
+    return after_name(name, counts, PROGRESS_WIDTH)
+
+
+def after_name(name: str, counts: str, columns: int) -> str:
+    width = max(1, columns - len(counts))
+    return (name if len(name) <= width else f"{name[: width - 1]}…") + counts

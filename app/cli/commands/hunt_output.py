@@ -1,0 +1,132 @@
+"""What is saved and printed in either kind of hunt."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Generic
+
+from roamcheck.app.cli.options.common import refuse
+from roamcheck.app.cli.reporter import Reporter, SavedTrace, save_traces
+from roamcheck.app.cli.terminal import report
+from roamcheck.app.cli.terminal.next_steps import replay_command
+from roamcheck.checker.core.traces.stored.folder import TraceFolder
+from roamcheck.checker.hunts.interface import F, FindingFiles
+from roamcheck.checker.hunts.result import SeedResult
+from roamcheck.checker.support.facts import Fact
+from roamcheck.checker.support.storage.files import FileError
+from roamcheck.checker.verdicts.ending import Command, Ending
+
+
+class FindingOutput(ABC, Generic[F]):
+    """Saves each finding as soon as it is confirmed, so that even a killed hunt loses none."""
+
+    def __init__(
+        self,
+        reporter: Reporter,
+        stops_at_first: bool,
+        activity: str = "hunting",
+    ) -> None:
+        self.activity = activity
+        self.reporter = reporter
+        self.stops_at_first = stops_at_first
+        self.files: dict[F, FindingFiles] = {}
+
+    def announce(self, finding: F) -> None:
+        files = self.saved(finding)
+        path = files.scenario or files.trace
+        if self.stops_at_first:  # the result follows at once
+            return
+        verdict, _, _ = finding.outcome.cells()
+        where = "" if path is None else f"; {path}"
+        report.remark(f"{finding.shown_name}: {verdict} with {finding.source()}{where}")
+        if len(self.files) == 1:
+            report.remark(f"still {self.activity} (Ctrl-C stops; --first stops at a violation)")
+
+    def saved(self, finding: F) -> FindingFiles:
+        """Return the finding's files, which the first call writes."""
+        if finding not in self.files:
+            folder = self.reporter.folder
+            try:
+                self.files[finding] = (
+                    FindingFiles() if folder is None else self.save(finding, folder)
+                )
+            except FileError as error:
+                self.files[finding] = FindingFiles()
+                self.reporter.codes.append(refuse(error))
+        return self.files[finding]
+
+    def trace_file(self, result: SeedResult[F], name: str) -> Path | None:
+        """Return the file of a property's trace. A trace names only one property."""
+        finding = result.finding(name)
+        if finding is None:
+            return None
+        path = self.saved(finding).trace
+        if path is None or finding.name == name:
+            return path
+        trace = result[name].trace
+        folder = self.reporter.folder
+        if trace is None or folder is None:
+            return None
+        try:
+            return folder.save(trace, f"{path.stem}.{name}")
+        except FileError as error:
+            self.reporter.codes.append(refuse(error))
+            return None
+
+    def finish(self, result: SeedResult[F], commands: Sequence[Command] = ()) -> Ending | None:
+        """Save and print the result. Return its ending, unless JSON takes the place of text."""
+        reporter = self.reporter
+        paths = {name: path for name in result if (path := self.trace_file(result, name))}
+        goals = {name: result[name] for name in result.traces if result[name].ok}
+        try:  # witnesses and the traces of warnings have no finding
+            paths |= save_traces(replace(result, properties=goals), reporter.folder)
+        except FileError as error:
+            reporter.codes.append(refuse(error))
+        findings = [finding.to_json(self.saved(finding)) for finding in result.findings]
+        reporter.emit(result, paths, {"findings": findings})
+        for finding in result.findings:  # for `--pages` and `--open`
+            if finding.trace is not None and (saved := self.saved(finding).trace):
+                reporter.saved.append(SavedTrace(finding.priority(), saved, finding.trace))
+        if reporter.lines.quiet:
+            return None
+        reporter.print_result(result, paths)
+        if report.is_verbose():
+            self.print_causes(result.findings)
+        shown = self.print_traces(result)
+        # A finding that gives no verdict, as when its blame is open, has no entry in `paths`.
+        steps = []
+        for finding in shown:
+            path = self.saved(finding).trace
+            if path is not None and path not in paths.values():
+                steps.append(replay_command(path, finding.result.system))
+            steps += self.checks_of(finding)
+        ending = reporter.ending(result, paths, [*steps, *commands])
+        causes = len({finding.cause.key for finding in result.findings})
+        if causes > 1:
+            ending = ending.adding(Fact("found", f"{causes} causes in all, which -v lists"))
+        return ending
+
+    def print_traces(self, result: SeedResult[F]) -> list[F]:
+        """Print the trace that the ending is about, or as `--tell` says. Return their findings."""
+        leading = result.finding(result.culprit() or "")
+        findings = sorted(result.findings, key=lambda each: each is not leading)
+        traced = [finding for finding in findings if finding.trace is not None]
+        chosen = traced if self.reporter.tell == "all" else traced[:1]
+        if self.reporter.shows_traces(result):
+            for finding in (*chosen[1:], *chosen[:1]):  # the ending follows its own trace
+                self.reporter.print_trace(finding.name, finding.outcome)
+        return chosen
+
+    @abstractmethod
+    def save(self, finding: F, folder: TraceFolder) -> FindingFiles:
+        """Write the finding's files. Raises FileError."""
+
+    @abstractmethod
+    def print_causes(self, findings: Sequence[F]) -> None: ...
+
+    @abstractmethod
+    def checks_of(self, finding: F) -> list[Command]:
+        """Return the command that checks the finding's network exhaustively, if one would end."""

@@ -1,0 +1,57 @@
+"""`roamcheck check --cost`: report worst-case message costs as JSON or as a table."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from roamcheck.app.cli.options.common import to_config
+from roamcheck.app.cli.terminal import report
+from roamcheck.checker.loader import read_scenario
+from roamcheck.checker.questions.checks import Check
+
+if TYPE_CHECKING:
+    from roamcheck.checker.papers.config import ScenarioConfig
+    from roamcheck.checker.papers.costs import Cost
+
+
+def countable_config(target: str, question: Check) -> ScenarioConfig:
+    """Return the target's configuration, or refuse it if its messages cannot be counted."""
+    from roamcheck.checker.papers.costs import require_countable_messages
+
+    config = to_config(read_scenario(target), question)
+    require_countable_messages(config)
+    return config
+
+
+def cost_record(config: ScenarioConfig, max_states: int | None) -> dict[str, Any]:
+    """Return the `cost` entry of the JSON result. A null value means unbounded."""
+    from roamcheck.checker.papers.costs import DEFAULT_MAX_STATES, worst_case_cost
+
+    with report.progress(f"{config.scenario.name}, cost") as observe:
+        result = worst_case_cost(config, max_states or DEFAULT_MAX_STATES, observe)
+    # A string is the reason why the cost could not be determined.
+    return {"cost": {"unknown": result} if isinstance(result, str) else cost_to_json(result)}
+
+
+def cost_to_json(result: Cost) -> dict[str, Any]:
+    """Return the message count and the longest causal chains. None stands for unbounded."""
+    chains = {name: chain and chain._asdict() for name, chain in result.chains.items()}
+    return {"messages": result.messages, "chains": chains}
+
+
+def print_cost(data: dict[str, Any]) -> None:
+    """Print the `cost` entry of a JSON result as a table."""
+    if "unknown" in data:
+        report.say(f"cost unknown: {data['unknown']} (--max-states sets the state limit)")
+        return
+    messages = data["messages"]
+    bound = "unbounded (a cycle keeps sending)" if messages is None else f"at most {messages:,}"
+    report.say(f"messages in a run: {bound}; longest causal chains:")
+    report.table(
+        ("first message", "client links", "broker links", "matched or handled"),
+        [
+            # A chain has a number for each of the last three columns, or is None if unbounded.
+            (name, *(map(str, chain.values()) if chain else ["unbounded"] * 3))
+            for name, chain in data["chains"].items()
+        ],
+    )

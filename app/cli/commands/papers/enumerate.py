@@ -1,0 +1,553 @@
+"""`scenarios --enumerate` and `check --enumerate`: list, save or check all bounded scenarios."""
+
+from __future__ import annotations
+
+import sys
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
+from functools import partial
+from itertools import islice, product
+from math import factorial, inf, prod
+from pathlib import Path
+from time import monotonic
+from typing import TYPE_CHECKING, NamedTuple
+
+from roamcheck.app.cli.options.common import refuse, to_config
+from roamcheck.app.cli.reporter import save_traces, trace_folder
+from roamcheck.app.cli.terminal import report
+from roamcheck.app.cli.terminal.next_steps import details_command, given_words, replay_command
+from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.traces.stored.folder import TraceFolder
+from roamcheck.checker.papers.enumeration.space import (
+    DEFAULT_KINDS,
+    KINDS,
+    LINK_KINDS,
+    NONE,
+    BoundsError,
+    Candidate,
+    EnumerationBounds,
+    Filters,
+    ScenarioSize,
+    to_scenario,
+)
+from roamcheck.checker.questions.checks import Enumeration
+from roamcheck.checker.questions.sizes import CLIENT_SIZES, MAX_CANDIDATES, SIZES, GeneratedSizes
+from roamcheck.checker.support.extras import require_z3
+from roamcheck.checker.support.facts import Fact, detail
+from roamcheck.checker.support.interrupts import check_interrupt, defer_interrupts
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.support.text import plural, shell_command
+from roamcheck.checker.support.time_limit import TimeLimit, TimeLimitReached
+from roamcheck.checker.verdicts.ending import Command, Ending, Word
+from roamcheck.checker.verdicts.exit_code import worst
+from roamcheck.checker.verdicts.verdict import ExitCode
+from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
+
+if TYPE_CHECKING:
+    from roamcheck.checker.core.system import System
+    from roamcheck.checker.core.traces.trace import Trace
+    from roamcheck.checker.papers.causes import Cause
+    from roamcheck.checker.papers.enumeration.batch import BatchSummary, ScenarioResult
+    from roamcheck.model.papers.scenario import Scenario
+
+MAX_SIZE = 99  # of each of SIZES in a generated scenario; hunts and scopes have their own limits
+MAX_CAUSES_SHOWN = 20  # JSON lists all of them
+
+
+def parse_kinds(text: str | None, heartbeats: bool = False) -> tuple[int, ...]:
+    """Return the kinds of move that `--kinds` names, or the default ones. Raises BoundsError."""
+    if text is None:
+        return LINK_KINDS if heartbeats else DEFAULT_KINDS
+    names = text.replace(" ", "").split(",")
+    for name in names:
+        if name not in KINDS:
+            raise BoundsError(
+                f"--kinds: unknown kind of move {name!r}; choose from {', '.join(KINDS)}"
+            )
+    return tuple(sorted({KINDS.index(name) for name in names}))
+
+
+def require_small_sizes(question: GeneratedSizes) -> None:
+    """Raise BoundsError for a size that no generator of scenarios takes."""
+    for name in SIZES:
+        if (largest := getattr(question, name)[-1]) > MAX_SIZE:
+            raise BoundsError(
+                f"--{name} {largest}: too many; --generate takes at most {MAX_SIZE}, and"
+                " --enumerate far fewer"
+            )
+
+
+def to_bounds(question: GeneratedSizes) -> EnumerationBounds:
+    """Validate the command-line options and convert them to bounds. Raises BoundsError."""
+    from roamcheck.spec.protocols import OVERLAY
+
+    require_small_sizes(question)
+    heartbeats = question.overlay == "heartbeat"
+    # Each option in `SIZES` is a range. Every combination of their values is one size of scenario.
+    values = question.values(*SIZES, "protocol")
+    if values.get("protocol") == OVERLAY:  # this protocol has no clients
+        values |= dict.fromkeys(CLIENT_SIZES, (0,))
+    sizes = tuple(ScenarioSize(*numbers) for numbers in product(*(values[name] for name in SIZES)))
+    for name in ("brokers", "components"):
+        if 0 in values[name]:
+            raise BoundsError(f"--{name} 0: must be at least 1")
+    if question.overlapping_filters and values["filters"][-1] < 2:
+        needed = (
+            "a protocol with clients"
+            if values.get("protocol") == OVERLAY
+            else "--filters 2 or more"
+        )
+        raise BoundsError(f"--overlapping-filters needs {needed}")
+    return EnumerationBounds(
+        sizes=sizes,
+        kinds=parse_kinds(question.kinds, heartbeats),
+        rooted=question.leaders == "each",
+        ordered=not question.unordered,
+        heartbeats=heartbeats,
+        overlapping_filters=question.overlapping_filters,
+    )
+
+
+def require_few_renamings(bounds: EnumerationBounds) -> None:
+    """Raise BoundsError if the sizes are too large to find one scenario of each class."""
+    largest = {name: max(getattr(size, name) for size in bounds.sizes) for name in SIZES}
+    # Symmetry reduction permutes the nodes, filters and events of each kind, and the moves.
+    renamings = prod(
+        map(factorial, (largest["brokers"] - 1, *(largest[name] for name in CLIENT_SIZES)))
+    )
+    if max(renamings, factorial(largest["moves"])) > MAX_CANDIDATES:
+        name = max(largest, key=lambda name: largest[name])
+        raise BoundsError(
+            f"--{name} {largest[name]}: too many for symmetry reduction, which tries at most"
+            f" {MAX_CANDIDATES:,} renamings per scenario; use a smaller value"
+        )
+
+
+def generate_scenarios(question: GeneratedSizes) -> Iterator[Scenario]:
+    """Yield the scenarios while showing progress. Raises BoundsError, PhraseError or Undecided."""
+    from roamcheck.checker.papers.enumeration import generator
+    from roamcheck.checker.papers.enumeration.constraints import parse_constraint
+
+    bounds = to_bounds(question)
+    require_few_renamings(bounds)
+    constraints = tuple(parse_constraint(text) for text in question.where)
+    # A large enumeration needs `--yes` or `--at-most`. Otherwise the estimate may stop at the
+    # limit.
+    is_confirmed = question.yes or question.at_most is not None
+    estimate = question.at_most or generator.estimate(
+        bounds, constraints, limit=inf if is_confirmed else MAX_CANDIDATES
+    )
+    if estimate > MAX_CANDIDATES and not is_confirmed:
+        hint = "narrow the bounds, or add --where, --at-most N or --yes"
+        raise BoundsError(f"the bounds allow about {estimate:,.0f} candidates or more; {hint}")
+    candidates = islice(generator.enumerate_scenarios(bounds, constraints), question.at_most)
+    with report.counting("candidates", estimate) as tick:
+        for number, candidate in enumerate(candidates, 1):
+            tick(number)
+            yield to_scenario(
+                candidate, scenario_name(candidate.size, number), scenario_title(candidate)
+            )
+
+
+def scenario_name(size: ScenarioSize, number: int) -> str:
+    """Return a name such as `b4-s1-m2-000017`."""
+    return f"b{size.brokers}-s{size.subscribers}-m{size.moves}-{number:06}"
+
+
+def scenario_title(candidate: Candidate) -> str:
+    """Summarize the overlay, client placement, moves and their order in one line.
+
+    `b2<b1` means that b1 is the parent of broker b2. `s1@b2` and `p1@b2` attach a subscriber and a
+    publisher to b2. The candidate counts nodes from 0, and names count from 1.
+    """
+    overlay = " ".join(
+        f"b{b + 1}" if parent == NONE else f"b{b + 1}<b{parent + 1}"
+        for b, parent in enumerate(candidate.parents)
+    )
+    if candidate.radio is not None:
+        overlay += "; radio links: " + " ".join(f"b{u + 1}–b{v + 1}" for u, v in candidate.radio)
+    clients = [_format_subscriber(s, b, f) for s, (b, f) in enumerate(candidate.subscribers)]
+    clients += [f"p{p + 1}@b{b + 1}" for p, b in enumerate(candidate.publishers)]
+    # `candidate.before` orders pairs of indices into the moves, followed by the publications.
+    units = [_format_move(kind, x, y) for kind, x, y in candidate.moves]
+    units += [f"publish e{e + 1}{_format_filters(f)}" for e, (_, f) in enumerate(candidate.events)]
+    order = [f"{units[i]} before {units[j]}" for i, j in candidate.before]
+    return "; ".join(filter(None, (overlay, " ".join(clients), ", ".join(units), *order)))
+
+
+def _format_subscriber(s: int, b: int, filters: Filters) -> str:
+    """Describe a subscriber that starts at broker `b`, which may be NONE."""
+    place = f"s{s + 1}" if b == NONE else f"s{s + 1}@b{b + 1}"
+    return place + _format_filters(filters)
+
+
+def _format_filters(filters: Filters) -> str:
+    """Return a suffix such as ` (f1+f2)`, or none for the usual single filter."""
+    names = "+".join(f"f{f + 1}" for f in filters) or "no filter"
+    return "" if len(filters) == 1 else f" ({names})"
+
+
+def _format_move(kind: int, x: int, y: int) -> str:
+    """Describe a move, whose subject has the index `x` and whose target has the index `y`."""
+    name = KINDS[kind]
+    if name == "subscribe":
+        return f"s{x + 1} subscribes to f{y + 1}"
+    if name == "unsubscribe":
+        return f"s{x + 1} unsubscribes from f{y + 1}"
+    if name == "join":
+        return f"s{x + 1} joins b{y + 1}"
+    if name == "client-move":
+        return f"s{x + 1} to b{y + 1}"
+    if name == "publisher-move":
+        return f"p{x + 1} to b{y + 1}"
+    if y == NONE:  # a move that involves only one broker
+        return f"{name} b{x + 1}"
+    return (
+        f"{name} b{x + 1}–b{y + 1}" if name.startswith("link") else f"{name} b{x + 1} to b{y + 1}"
+    )
+
+
+def run_enumeration(task: Callable[[], int], question: GeneratedSizes) -> ExitCode | None:
+    """Run `task`, which returns the number of scenarios, and report any failure.
+
+    Return the exit code of the failure or interrupt, or None on success.
+    """
+
+    try:
+        require_z3("--enumerate")
+    except EngineSetupError as error:
+        return refuse(error)
+    # The solver module needs Z3, so it is imported only after that check.
+    from concurrent.futures.process import BrokenProcessPool
+
+    from roamcheck.checker.papers.solver import Undecided
+
+    try:
+        with defer_interrupts():
+            count = task()
+        # Bounds that allow no scenario are bad input.
+        return None if count else refuse(BoundsError(explain_empty_result(question)))
+    except RoamcheckError as error:
+        return refuse(error)
+    except Undecided as error:
+        report.warn(f"error: {error}")
+        return ExitCode.UNDECIDED
+    except (MemoryError, BrokenProcessPool):
+        report.warn("error: out of memory, or a worker was killed; the results are partial")
+        return ExitCode.UNDECIDED
+    except KeyboardInterrupt:
+        return ExitCode.INTERRUPTED
+
+
+def explain_empty_result(question: GeneratedSizes) -> str:
+    """Return a message that names the unsatisfiable constraint or bounds."""
+    from roamcheck.checker.papers.enumeration import generator
+    from roamcheck.checker.papers.enumeration.constraints import parse_constraint
+
+    bounds = to_bounds(question)
+    for text in question.where:
+        # Try each constraint alone. Only whether the estimate is zero matters, so one probe will
+        # do.
+        if not generator.estimate(bounds, (parse_constraint(text),), probes=1):
+            return f"no scenario within these bounds satisfies --where {text!r}; widen them"
+    return (
+        "no scenario within these bounds satisfies all --where constraints together"
+        if question.where
+        else "no scenario within these bounds can fire all its moves; change the sizes or --kinds"
+    )
+
+
+# ---- scenarios --enumerate -----------------------------------------------------------------------
+
+
+def list_all(question: GeneratedSizes, out: str | None, json_to: str | None) -> None:
+    """Print one line per scenario, or save each in the folder `out`, then exit."""
+    from roamcheck.checker.support.storage.files import require_writable_folder, write_text
+    from roamcheck.model.papers.scenario import to_toml
+    from roamcheck.model.papers.scenario.serializer import as_json_output
+
+    lines = report.JsonLines(json_to)
+    start_time = monotonic()
+    count = 0
+
+    def show() -> int:
+        nonlocal count
+        if out is not None:
+            require_writable_folder(Path(out))
+        for scenario in generate_scenarios(question):
+            count += 1
+            lines.add(as_json_output(scenario))
+            if out is not None:
+                write_text(Path(out) / f"{scenario.name}.toml", to_toml(scenario))
+            elif not lines.quiet:
+                report.say(f"{scenario.name}  {scenario.title}")
+        return count
+
+    code = run_enumeration(show, question)
+    if count:
+        where = f", written to {out}" if out is not None else ""
+        prefix = "interrupted after " if code is ExitCode.INTERRUPTED else ""
+        noun = "scenario" if count == 1 else "scenarios"
+        report.warn(f"{prefix}{count:,} {noun}{where}, {monotonic() - start_time:.1f} s")
+    sys.exit(ExitCode.HOLDS if code is None else code)
+
+
+# ---- check --enumerate ---------------------------------------------------------------------------
+
+
+class Example(NamedTuple):
+    """The saved counterexample of a cause."""
+
+    path: Path
+    trace: Trace
+    system: System
+
+
+class Caveats:
+    """What limits the verdict of an enumeration, and is not among its totals."""
+
+    def __init__(self) -> None:
+        self.first: Scenario | None = None  # all have the same protocol and assumptions
+        self.judged = Counter[str]()  # scenarios, by property
+        self.inapplicable = 0
+        self.warnings = Counter[str]()  # scenarios, by code
+
+    def add(self, result: ScenarioResult) -> None:
+        self.first = self.first or result.scenario
+        judged = [name for name, verdict, _ in result.verdicts if verdict != "not-applicable"]
+        self.judged.update(judged)
+        self.inapplicable += not judged
+        self.warnings.update({warning.code for warning in result.warnings})
+
+
+def check_all(question: Enumeration) -> None:
+    """Check every scenario, summarize the violations by property and cause, then exit."""
+    from roamcheck.checker.papers.config import split_protocol
+    from roamcheck.checker.papers.enumeration import batch
+    from roamcheck.checker.support.storage.files import require_writable_folder
+
+    lines = report.JsonLines(question.json)
+    start_time = monotonic()
+    summary = batch.BatchSummary()
+    caveats = Caveats()
+    written: dict[Cause, Example] = {}
+    folder = trace_folder(question.traces, lines)
+
+    def explore() -> int:
+        nonlocal question
+        if folder is not None:
+            require_writable_folder(Path(folder))
+        # A variant is loaded once, so that an edit during the run does not mix two versions.
+        if question.protocol is not None:
+            name, variant = split_protocol(question.protocol)
+            question = replace(question, protocol=variant or name)
+        task = batch.BatchOptions(
+            configure=partial(to_config, question=question),
+            mutant=question.mutant,
+            max_states=question.max_states,
+            max_depth=question.max_depth,
+            reduce=question.reduce,
+            fingerprint_bits=question.fingerprint_bits,
+        )
+        for result in batch.check_scenarios(generate_scenarios(question), task, question.workers):
+            summary.add(result)
+            caveats.add(result)
+            lines.add(batch.result_record(result))
+            check_interrupt()
+        return summary.scenarios
+
+    limit = TimeLimit(question.seconds)
+    try:
+        code = limit.run(partial(run_enumeration, explore, question))
+    except TimeLimitReached:
+        code = ExitCode.INTERRUPTED
+    seconds = monotonic() - start_time
+    # Reaching `--at-most` may have left scenarios out.
+    complete = code is None and (question.at_most is None or summary.scenarios < question.at_most)
+    if code is ExitCode.INTERRUPTED and limit.has_stopped:
+        report.warn(f"warning: {limit} was reached; the results are partial")
+        code = worst([ExitCode.UNDECIDED, summary.exit_code])
+    elif code is ExitCode.INTERRUPTED:
+        report.warn("interrupted; the results are partial")
+    try:
+        if summary.scenarios:
+            lines.add(batch.summary_record(summary, complete, seconds))
+            written = write_examples(summary, question, folder)
+        lines.close()
+    except RoamcheckError as error:
+        code = refuse(error)
+    for name, reason in summary.failed:
+        report.warn(f"error: {name}: the model failed: {reason}")
+    code = summary.exit_code if code is None else code
+    if not lines.quiet and (summary.scenarios or code is not ExitCode.USAGE):
+        if report.is_verbose():
+            print_causes(summary, written)
+        ending = ending_of(summary, caveats, complete, code)
+        if limit.has_stopped:
+            ending = ending.adding(Fact("stopped", f"{limit} was reached"))
+        ending = ending.adding(*bound_facts(question, caveats), detail("time", f"{seconds:.1f} s"))
+        ending = with_next_step(ending, question, summary, written)
+        report.print_ending(ending.adding(commands=details_command()))
+    sys.exit(code)
+
+
+def write_examples(
+    summary: BatchSummary, question: Enumeration, folder: str | None
+) -> dict[Cause, Example]:
+    """Save the shortest trace of each cause and return them by cause. Raises FileError.
+
+    A cause groups the violations with the same property, failed condition and executed pseudocode
+    lines. The summary keeps an example scenario for each, which is checked again here to get its
+    trace.
+    """
+    # Replay uses the unmodified algorithms, so a mutant's traces are not saved.
+    if folder is None or not summary.causes or question.mutant is not None:
+        return {}
+    traces = TraceFolder(Path(folder))
+    saved = dict[str, dict[str, Example]]()  # by scenario, then by property
+    examples = {}
+    limits = EngineOptions(
+        max_states=question.max_states, max_depth=question.max_depth, reduce=False
+    )
+    for cause, example in summary.ranked_causes():
+        name = example.scenario.name
+        if name not in saved:
+            with report.redirect_model_output():
+                system = replace(question, target=example.scenario).load()
+            result = check_system(system, options=limits)
+            paths = save_traces(result, traces)
+            saved[name] = {p: Example(paths[p], t, system) for p, t in result.traces.items()}
+        examples[cause] = saved[name][cause.property]
+    return examples
+
+
+def ending_of(totals: BatchSummary, caveats: Caveats, complete: bool, code: ExitCode) -> Ending:
+    """Return the verdict and the counts. `complete` says that no scenario was left out."""
+    from roamcheck.spec.properties import is_required
+
+    word = Word.of(code, has_failed=totals.violating > 0)
+    extent = f"{'all' if complete else 'the first'} {plural(totals.scenarios, 'scenario')}"
+    if not totals.scenarios:
+        headline = "stopped before the first scenario was checked"
+    elif totals.violating:
+        share = f"{totals.violating:,} ({totals.violating / totals.scenarios:.1%})"
+        headline = f"a required property is violated in {share} of {extent}"
+    elif word is Word.PASSED and not any(map(is_required, caveats.judged)):
+        word = Word.MEASURED if caveats.judged else Word.UNDECIDED
+        headline = f"no required property was judged in {extent}"
+    else:
+        headline = f"no violation of a required property in {extent}"
+    facts = [*outcome_facts(totals, caveats)]
+    if not complete:
+        facts.append(Fact("untested", "any further scenarios of these sizes"))
+    return Ending(
+        word,
+        f"{headline}; {plural(totals.states, 'state')}",
+        facts=facts,
+        exit_code=code,
+        exit_reason="the enumeration broke off" if code else "nothing was violated",
+    )
+
+
+def outcome_facts(totals: BatchSummary, caveats: Caveats) -> Iterator[Fact]:
+    """Yield a row for the properties with the same counts, and the doubts about the scenarios."""
+    from roamcheck.checker.verdicts.gate import NOT_STRICT
+    from roamcheck.spec.properties import is_required
+
+    groups: dict[tuple[str, str], list[str]] = {}
+    for name in sorted(caveats.judged, key=lambda n: (not is_required(n), -totals.violated[n])):
+        if count := totals.violated[name]:
+            steps = plural(totals.shortest[name], "step")
+            key = "violated", f"in {plural(count, 'scenario')}, the shortest in {steps}"
+        else:
+            label = "not seen" if totals.undecided or totals.failed else "hold"
+            key = label, f"in {plural(caveats.judged[name], 'scenario')}"
+        groups.setdefault(key, []).append(name if is_required(name) else f"{name} (not promised)")
+    for (label, text), names in groups.items():
+        yield Fact(label, f"{', '.join(names)}: {text}")
+    if totals.violating:
+        yield Fact(
+            "causes", f"{plural(len(totals.causes), 'distinct cause')}; -v lists the most frequent"
+        )
+    doubts = [
+        ("undecided", totals.undecided, "not fully explored"),
+        ("undecided", len(totals.failed), "in which the model failed"),
+        ("skipped", caveats.inapplicable, "to which the protocol does not apply"),
+        ("untested", totals.unfired, "with a move that never fires"),
+        ("strict", totals.holds_not_strict, f"passed, but {NOT_STRICT}"),
+        *(("warnings", count, f"with {code}") for code, count in sorted(caveats.warnings.items())),
+    ]
+    for label, count, text in doubts:
+        if count:
+            yield Fact(label, f"{plural(count, 'scenario')} {text}")
+
+
+def bound_facts(question: Enumeration, caveats: Caveats) -> Iterator[str]:
+    """Yield which scenarios were generated, and what their checks assume."""
+    from roamcheck.checker.hunts.sizes import counted
+
+    bounds = to_bounds(question)
+    sizes = []
+    for name in SIZES:
+        values = [getattr(size, name) for size in bounds.sizes]
+        sizes.append(counted(range(min(values), max(values) + 1), name.removesuffix("s")))
+    yield Fact("sizes", ", ".join(sizes))
+    order = "in every partial order" if bounds.ordered else "all concurrent"
+    yield Fact("moves", f"{', '.join(KINDS[kind] for kind in bounds.kinds)}; {order}")
+    if limits := given_words("where", "leaders", "at_most", "max_states", "max_depth"):
+        yield Fact("limits", shell_command(*limits))
+    if caveats.first is not None:
+        with report.redirect_model_output():
+            system = replace(question, target=replace(caveats.first, title="")).load()
+        yield from system.heading()[1:]
+
+
+def with_next_step(
+    ending: Ending, question: Enumeration, totals: BatchSummary, examples: Mapping[Cause, Example]
+) -> Ending:
+    """Add the most frequent cause of a failure, and the command that shows it or goes further."""
+    if totals.violating:
+        cause, group = totals.ranked_causes()[0]
+        where = f"{cause.property}, in {group.scenario.name}"
+        if cause not in examples:  # as for a mutant
+            return ending._replace(cause=f"{where}; expected: {cause.conjunct}")
+        path, trace, system = examples[cause]
+        return ending.showing(trace)._replace(
+            cause=f"{where}: {trace.violation_line}",
+            commands=[replay_command(path, system)],
+        )
+    if totals.failed:
+        name, reason = totals.failed[0]
+        ending = ending._replace(cause=f"The model failed in {name}: {reason.splitlines()[-1]}")
+    if question.overlay == "heartbeat":  # hunts have no such overlay
+        return ending
+    flags = given_words("protocol", "readings", "reading", "world", "mutant", "properties")
+    hunt = Command.of("hunt", "--brokers", "2-32", *flags, purpose="to sample larger networks")
+    return ending.adding(commands=[hunt])
+
+
+def print_causes(totals: BatchSummary, examples: Mapping[Cause, Example]) -> None:
+    """Print the smallest scenario for each distinct cause."""
+    from roamcheck.checker.papers.coverage.line_tags import describe
+
+    paths = {cause: example.path for cause, example in examples.items()}
+    causes = totals.ranked_causes()
+    if causes:
+        report.prose(
+            f"{len(causes):,} distinct causes (property, failed condition, lines executed);"
+            f" the {min(len(causes), MAX_CAUSES_SHOWN)} most frequent:"
+        )
+        report.table(
+            ("property", "scenarios", "steps", "smallest example", "lines"),
+            [
+                (
+                    cause.property,
+                    f"{example.count:,}",
+                    str(example.length),
+                    str(paths.get(cause, example.scenario.name)),
+                    describe(cause.lines),
+                )
+                for cause, example in causes[:MAX_CAUSES_SHOWN]
+            ],
+        )

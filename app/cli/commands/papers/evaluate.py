@@ -1,0 +1,347 @@
+"""`roamcheck evaluate`: reproduce the papers' evaluation and compare it with their results."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Mapping, Sequence
+from functools import partial
+from pathlib import Path
+from statistics import quantiles
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from roamcheck.app.cli.options.common import common_options, parse_assignments, refuse, warn_unused
+from roamcheck.app.cli.options.sampling import SEED
+from roamcheck.app.cli.options.sweeps import (
+    NO_SPARK,
+    spark_options,
+    spark_properties,
+)
+from roamcheck.app.cli.terminal import report
+from roamcheck.app.pages.exhibits import write_figures
+from roamcheck.app.sweep_setup import local_folder, require_extra
+from roamcheck.checker.cluster.failures import SparkJobError
+from roamcheck.checker.probability.rates import format_rate
+from roamcheck.checker.support.storage.files import FileError
+from roamcheck.checker.sweeps.plans import grid
+from roamcheck.checker.verdicts.verdict import ExitCode
+from roamcheck.model.support.percentages import parse_rate
+from roamcheck.nodes.errors import RoamcheckError, UsageError
+from roamcheck.simulator.radio.parameters import CONFIGURATIONS
+
+from .radio_simulation import (
+    MetricsRow,
+    describe_loss,
+    measured,
+    medians,
+    print_metrics,
+    published_metrics,
+    warn_about_parameters,
+    warn_unused_by_aodv,
+    warn_unused_readings,
+)
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+    from matplotlib.figure import Figure
+
+    from roamcheck.checker.sweeps.jobs import Job
+    from roamcheck.checker.sweeps.stores.storage import Store
+
+    from .evaluation_jobs import Evaluation
+
+RESUME_HINT = "finished runs are kept, and --resume continues"
+PROTOCOLS = ("mft-pubsub", "mft-pubsub amended", "mft-pubsub-r", "aodv")
+Cell = tuple[str, str, str]  # configuration, speed, protocol
+
+
+@click.command(
+    epilog="Example: roamcheck evaluate C2 C4 --speeds 2,10 --out evaluation.d --figures figures"
+)
+@click.argument("names", nargs=-1, metavar="[C2|C4|C8|C16|C32]...")
+@click.option("--speeds", default="2,4,6,8,10", show_default=True, help="In m/s.")
+@click.option(
+    "--protocols",
+    default=",".join(PROTOCOLS),
+    show_default=True,
+    help="Protocols or variants (FILE.py), each optionally followed by a space and a set of"
+    " readings.",
+)
+@click.option(
+    "--seeds",
+    "--runs",
+    type=click.IntRange(min=1),
+    default=10,
+    show_default=True,
+    metavar="N",
+    help="Runs per configuration, speed and protocol.",
+)
+@SEED
+@click.option(
+    "--set",
+    "given",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="As in `simulate`, such as loss=20%.",
+)
+@click.option("--reading", multiple=True, metavar="NAME=VALUE", help="As in `simulate`.")
+@spark_options
+@click.option("--out", required=True, metavar="DIR", help="The output folder: a path or a URI.")
+@click.option("--resume", is_flag=True, help="Continue the evaluation in DIR.")
+@click.option("--figures", metavar="DIR", help="Draw the papers' figures 5 to 9 into DIR.")
+@common_options
+def evaluate(
+    names: tuple[str, ...],
+    speeds: str,
+    protocols: str,
+    seeds: int,
+    seed: int,
+    given: tuple[str, ...],
+    reading: tuple[str, ...],
+    master: str | None,
+    conf: tuple[str, ...],
+    out: str,
+    resume: bool,
+    figures: str | None,
+    json_to: str | None,
+) -> None:
+    """Reproduce the papers' evaluation: C2 to C32, at every speed, with every protocol.
+
+    The runs are stored in DIR as Parquet. Their medians are printed with the published values,
+    unless --set loss drops frames.
+
+    Exit code: 0 finished, 2 bad input, 3 a run or Spark failed, 130 interrupted. Finished runs are
+    always kept.
+    """
+    require_extra(out, on_spark=master != NO_SPARK)
+    from roamcheck.checker.sweeps.runners.pipeline import sweep_session
+    from roamcheck.checker.sweeps.stores.storage import open_store
+
+    from .evaluation_jobs import SCHEMA, Evaluation, collect_records
+
+    lines = report.JsonLines(json_to)
+    try:
+        points = grid_points(
+            names or tuple(CONFIGURATIONS), speeds, protocols, range(seed, seed + seeds)
+        )
+        params = parse_assignments(given, "--set")
+        if rate := params.get("loss"):  # --resume compares texts, and 20% is 0.2
+            params["loss"] = format_rate(parse_rate(rate, f"--set loss={rate}"))
+        evaluation = Evaluation(params, parse_assignments(reading, "--reading"))
+        if "speed" in evaluation.params:
+            raise UsageError("--set speed would override the speed of every row; use --speeds")
+        if all(point["protocol"] == "aodv" for point in points):
+            warn_unused(["reading"], "on aodv, which has no readings")
+            warn_unused_by_aodv(evaluation.params)
+        jobs = [*evaluation.jobs(points)]
+        warn_about_parameters(evaluation.params)
+        figure_folder = local_folder("--figures", figures)
+        warn_unused_readings((p["protocol"].partition(" ")[0] for p in points), evaluation.reading)
+        with sweep_session(master, spark_properties(master, conf)) as session:
+            store = open_store(out, session, SCHEMA)
+            with store.locked():
+                code = run_evaluation(evaluation, jobs, store, resume)
+                try:
+                    records = collect_records(store, jobs)
+                except FileError:
+                    if code:  # after an early end, Spark may be unable to read the results
+                        sys.exit(code)
+                    raise
+        finished = [record for record in records if "error" not in record]
+        figure_paths = [] if figure_folder is None else save_figures(figure_folder, finished)
+    except RoamcheckError as error:
+        lines.add({"error": str(error)})
+        sys.exit(refuse(error))
+    for record in records:
+        lines.add(record)
+        if "error" in record:
+            run = " ".join(f"{name}={value}" for name, value in record["set"].items())
+            report.warn(f"error: {run}: {record['error']}")
+            code = code or ExitCode.UNDECIDED
+    lines.close()
+    if not lines.quiet:
+        print_medians(finished)
+        report.say("\n".join([f"{len(finished):,} runs in {out}", *map(str, figure_paths)]))
+    sys.exit(code)
+
+
+def grid_points(
+    names: Sequence[str], speeds: str, protocols: str, seeds: Sequence[int]
+) -> list[grid.Point]:
+    """Return all runs, ordered by seed so that an interrupt leaves some results in every cell.
+
+    A cell of the results is one configuration (from `names`), speed and protocol. `speeds` and
+    `protocols` are separated by commas.
+    """
+    axes = {
+        "seed": ",".join(map(str, seeds)),
+        "configuration": ",".join(names),
+        "speed": speeds,
+        "protocol": protocols,
+    }
+    return grid.expand_grid(axes)
+
+
+def run_evaluation(
+    evaluation: Evaluation, jobs: Sequence[Job], store: Store, resume: bool
+) -> ExitCode:
+    """Run the jobs that `store` lacks. If they end early, say why and return the exit code."""
+    from roamcheck.checker.sweeps.runners.pipeline import run_jobs
+
+    inputs = {"--set": evaluation.params, "--reading": evaluation.reading}
+    # Record the inputs in the folder, or verify that the stored runs had the same ones.
+    store.prepare("evaluation", inputs, len(jobs), resume)
+    try:
+        with report.status() as set_status:
+            run_jobs(store, jobs, evaluation, set_status)
+    except KeyboardInterrupt:
+        report.warn(f"interrupted; {RESUME_HINT}")
+        return ExitCode.INTERRUPTED
+    except (FileError, SparkJobError, OSError, MemoryError) as error:
+        report.warn(f"error: {str(error) or 'out of memory'}; {RESUME_HINT}")
+        return ExitCode.UNDECIDED
+    return ExitCode.HOLDS
+
+
+# ---- Output --------------------------------------------------------------------------------------
+
+
+def group_by_cell(records: Sequence[Mapping[str, Any]]) -> dict[Cell, list[Mapping[str, Any]]]:
+    """Group the records by configuration, speed and protocol."""
+    groups: dict[Cell, list[Mapping[str, Any]]] = {}
+    for record in records:
+        # "set" holds the settings of the run, as text.
+        point = record["set"]
+        cell = point["configuration"], point["speed"], point["protocol"]
+        groups.setdefault(cell, []).append(record)
+    return groups
+
+
+def frame_loss(records: Sequence[Mapping[str, Any]]) -> float:
+    """Return the rate of `--set loss`, which all runs share. Earlier releases stored none."""
+    return float(records[0]["world"].get("loss", 0)) if records else 0.0
+
+
+def is_published(protocol: str, records: Sequence[Mapping[str, Any]]) -> bool:
+    """Return whether the papers have such results: they ran two protocols, and added no loss."""
+    return protocol in ("mft-pubsub", "aodv") and not frame_loss(records)
+
+
+def print_medians(records: Sequence[Mapping[str, Any]]) -> None:
+    """Print each cell's medians above the published values."""
+    rows: list[MetricsRow] = []
+    previous = None
+    order = list(CONFIGURATIONS)
+    groups = group_by_cell(records)
+    # A cell is a (configuration, speed, protocol). Sort by configuration, then by speed.
+    cells = sorted(groups, key=lambda cell: (order.index(cell[0]), float(cell[1])))
+    for name, speed, protocol in cells:
+        runs = groups[name, speed, protocol]
+        label = f"{name}, {speed} m/s"
+        rows.append(([label if label != previous else "", protocol], medians(runs)))
+        previous = label
+        if is_published(protocol, runs) and (entry := published_metrics(name, speed, protocol)):
+            rows.append((["", "  published"], entry))
+    print_metrics(["", "medians of"], rows)
+    if loss := frame_loss(records):
+        report.say(f"loss: {describe_loss(loss)}")
+
+
+FIGURES = (  # file name, metric, axis label, and whether the axis is logarithmic
+    ("figure-5-delivery-rate", "rate", "fraction of expected events delivered", False),
+    ("figure-6-delivered", "received", "events received per subscriber", False),
+    ("figure-7-delay", "delay", "seconds from publisher to subscriber", True),
+    ("figure-8-hops", "hops", "hops from publisher to subscriber", False),
+    ("figure-8b-max-hops", "max_hops", "maximum hops of a delivered event", True),
+    ("figure-9-messages", "sent", "frames sent per node", True),
+    ("overall-delivery-rate", "overall_rate", "fraction of all events delivered", False),
+)
+
+
+def save_figures(folder: Path, records: Sequence[Mapping[str, Any]]) -> list[Path]:
+    """Draw figures 5 to 9 and return their paths. Raises FileError, EngineSetupError."""
+    builders = {
+        name: partial(plot_metric, records, key, label, logarithmic)
+        for name, key, label, logarithmic in FIGURES
+        if measured(records, key)
+    }
+    return write_figures(folder, builders)
+
+
+def plot_metric(
+    records: Sequence[Mapping[str, Any]], key: str, label: str, logarithmic: bool
+) -> Figure:
+    """Plot a metric's medians and quartiles, one panel per speed. Published values are dashed.
+
+    `records` has one entry per run, with the metric under `key`. `label` and `logarithmic` describe
+    the y axis. The x axis lists the configurations (network sizes).
+    """
+    from matplotlib.figure import Figure
+
+    groups = group_by_cell(records)
+    present = {name for name, _, _ in groups}
+    names = [name for name in CONFIGURATIONS if name in present]
+    speeds = sorted({speed for _, speed, _ in groups}, key=float)
+    protocols = list(dict.fromkeys(protocol for _, _, protocol in groups))
+    plot = Figure(figsize=(2.4 * len(speeds) + 1, 3))
+    panels = plot.subplots(1, len(speeds), sharey=True, squeeze=False)[0]
+    for axes, speed in zip(panels, speeds, strict=True):
+        for number, protocol in enumerate(protocols):
+            offset = 0.08 * (number - (len(protocols) - 1) / 2)  # keeps the error bars apart
+            samples = {
+                x + offset: sample
+                for x, name in enumerate(names)
+                if (sample := measured(groups.get((name, speed, protocol), []), key))
+            }
+            plot_quartiles(axes, samples, colour=f"C{number}", label=protocol)
+            published = [published_metrics(name, speed, protocol) for name in names]
+            values = [entry[key] for entry in published if entry and key in entry]
+            if is_published(protocol, records) and len(values) == len(names):
+                axes.plot(
+                    range(len(names)),
+                    values,
+                    color=f"C{number}",
+                    linestyle="--",
+                    linewidth=1,
+                    label=f"{protocol}, published",
+                )
+        axes.set_title(f"{speed} m/s")
+        axes.set_xticks(range(len(names)), names)
+        if logarithmic:
+            axes.set_yscale("log")
+        elif key in ("rate", "overall_rate"):
+            axes.set_ylim(0, 1.05)
+    if loss := frame_loss(records):
+        plot.suptitle(describe_loss(loss), y=1.05)
+    panels[0].set_ylabel(label)
+    panels[-1].legend(loc="upper left", bbox_to_anchor=(1.02, 1), frameon=False)
+    return plot
+
+
+def plot_quartiles(
+    axes: Axes, samples: Mapping[float, Sequence[float]], colour: str, label: str
+) -> None:
+    """Plot the median of the sample at each position, with an error bar between its quartiles."""
+    spread = [quartiles(values) for values in samples.values()]
+    below = [median - low for low, median, _ in spread]
+    above = [high - median for _, median, high in spread]
+    axes.errorbar(
+        [*samples],
+        [median for _, median, _ in spread],
+        yerr=[below, above],
+        color=colour,
+        marker="o",
+        markersize=3,
+        capsize=2,
+        linewidth=1,
+        label=label,
+    )
+
+
+def quartiles(values: Sequence[float]) -> tuple[float, float, float]:
+    """Return the lower quartile, the median and the upper quartile."""
+    if len(values) < 2:  # `quantiles` needs two values
+        return values[0], values[0], values[0]
+    low, mid, high = quantiles(values, n=4, method="inclusive")
+    return low, mid, high

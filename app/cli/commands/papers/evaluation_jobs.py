@@ -1,0 +1,129 @@
+"""The runs of `roamcheck evaluate` as jobs of the sweep pipeline, and the files they yield."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, fields
+
+import pyarrow as pa
+
+from roamcheck.checker.papers.variants.variant import Variant
+from roamcheck.checker.sweeps.jobs import Job, signature
+from roamcheck.checker.sweeps.plans.grid import Point
+from roamcheck.checker.sweeps.schema import BOOKKEEPING, Row
+from roamcheck.checker.sweeps.stores.parquet import write_table
+from roamcheck.checker.sweeps.stores.storage import LocalStore, Store
+from roamcheck.model.support import formats
+from roamcheck.nodes.errors import UsageError
+from roamcheck.simulator.radio.experiment import Metrics
+
+from .radio_simulation import ExperimentConfig, parse_config, run_record
+
+RUNS = "runs.parquet"
+RUN_SECONDS = 8.0  # the same for all, so that runs keep their order and each is one Spark task
+METRICS = ("rate", *(each.name for each in fields(Metrics)))
+SCHEMA = pa.schema(
+    [
+        *BOOKKEEPING,
+        ("configuration", pa.string()),
+        ("speed", pa.float64()),
+        ("protocol", pa.string()),
+        *((name, pa.float64()) for name in METRICS),
+        ("result", pa.string()),
+    ]
+)
+
+
+@dataclass(frozen=True)
+class Evaluation:
+    """The job function of an evaluation, with the values of --set and --reading."""
+
+    params: Mapping[str, str]
+    reading: Mapping[str, str]
+    # By file. Each is loaded once, so an edit mixes no two versions, and executors need no file.
+    variants: dict[str, Variant] = field(default_factory=dict)
+
+    def config_at(self, point: Point) -> ExperimentConfig:
+        """Return the configuration of one grid point. Raises UsageError.
+
+        A point gives the configuration, speed, protocol and seed of one run. Its protocol may be
+        followed by a space and a set of readings (interpretations of ambiguous passages in the
+        papers). AODV has no readings.
+        """
+        protocol, _, readings = point["protocol"].partition(" ")
+        overrides = {} if protocol == "aodv" else self.reading
+        config = parse_config(
+            point["configuration"],
+            speed=point["speed"],
+            protocol=self.variants.get(protocol, protocol),
+            readings=readings,
+            reading=overrides,
+            overrides=self.params,
+        )
+        if config.variant is not None:
+            self.variants[protocol] = config.variant
+        return config
+
+    def key_of(self, point: Point) -> str:
+        """Identify a run by all its inputs, so that --resume repeats those of an edited variant."""
+        variant = self.config_at(point).variant
+        code = [] if variant is None else [variant.digest()]
+        return signature(point, self.params, self.reading, *code)
+
+    def jobs(self, points: Sequence[Point]) -> Iterator[Job]:
+        """Yield a job for each distinct point. Raises UsageError for an invalid one."""
+        by_key = {self.key_of(point): point for point in points}
+        for number, (key, point) in enumerate(by_key.items()):
+            seed = int(point["seed"])
+            # Seeds are stored as signed 64-bit integers.
+            if seed.bit_length() > 63:
+                raise UsageError(f"a seed must be below 2**63, got {seed}")
+            yield Job(key=key, number=number, payload=point, seed=seed, cost=RUN_SECONDS)
+
+    def __call__(self, job: Job) -> Row:
+        """Simulate the run that `job` describes, and return its row for the result store.
+
+        The row has a column per metric, and the complete record as JSON under "result".
+        """
+        point = job.payload
+        config = self.config_at(point)
+        record = run_record(config, int(point["seed"]))
+        return {
+            "configuration": config.configuration,
+            "speed": config.world.speed,
+            "protocol": point["protocol"],
+            **{name: record.get(name) for name in METRICS},
+            "result": json.dumps({"set": point, "also": [self.params, self.reading], **record}),
+        }
+
+
+def collect_records(store: Store, jobs: Sequence[Job]) -> list[Row]:
+    """Return the JSON records of the finished `jobs` in order, and update the derived files.
+
+    A failed run has the keys "set" and "error". The files also keep the runs of earlier commands.
+    """
+    stored = store.rows(["job", "number", "result", "error"])
+    # By job key, in the order in which the jobs were planned. A failed row has no "result".
+    rows = {row["job"]: row for row in sorted(stored, key=lambda row: (row["number"], row["job"]))}
+    records = {key: json.loads(row["result"]) for key, row in rows.items() if row["result"]}
+    # The derived files, grid.jsonl and runs.parquet, exist only in a local folder.
+    if records and isinstance(store, LocalStore):
+        store.export_lines(records.values())
+        table = pa.Table.from_pylist(
+            [*map(flatten, records.values())], metadata={"format": formats.EVALUATION}
+        )
+        write_table(store.path / RUNS, table)
+    return [
+        records.get(job.key) or {"set": job.payload, "error": rows[job.key]["error"]}
+        for job in jobs
+        if job.key in rows
+    ]
+
+
+def flatten(record: Row) -> Row:
+    """Return a record as a row of runs.parquet."""
+    # "set" is the run's grid point, which includes its seed and becomes separate columns. "also"
+    # (the values of --set and --reading) and "world" (the radio parameters) are nested.
+    omitted = ("set", "also", "world", "seed")
+    return {**record["set"], **{key: record[key] for key in record if key not in omitted}}

@@ -1,0 +1,161 @@
+"""`--generate` of `sweep` and `search`: random scenarios within the bounds of `--enumerate`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+from itertools import islice
+from random import Random
+from statistics import fmean
+from typing import TYPE_CHECKING
+
+from roamcheck.app.cli.options.common import given_options
+from roamcheck.app.cli.terminal import report
+from roamcheck.checker.explorer.search import import_hypothesis_guide
+from roamcheck.checker.papers.enumeration.space import (
+    KINDS,
+    MERGE,
+    MIGRATE,
+    BoundsError,
+    Candidate,
+    EnumerationBounds,
+    ScenarioSize,
+    protocol_move,
+    to_scenario,
+)
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS
+
+from .enumerate import scenario_title
+
+if TYPE_CHECKING:
+    from roamcheck.model.papers.scenario import Scenario
+
+DEFAULT_MOVES = range(1, 4)  # a merge takes two: a tree must be cut first
+# Draws can repeat a scenario or run into a dead end, so there are some to spare.
+DRAWS_PER_SCENARIO = 2
+MIN_DRAWS = 100
+# Work is counted in choices of Hypothesis, which makes about 15,000 a second. A clock would give a
+# seed different scenarios on different machines.
+QUICK_WORK = 50_000
+BEARABLE_WORK = 1_500_000
+MAX_WORK_PER_DRAW = 1_200
+
+
+def repeats_old_seed(old_options: Iterable[str], new_options: Iterable[str]) -> bool:
+    """Return whether to draw the scenarios of release 0.2.0, which have budgets of free moves.
+
+    A command line that names its seed relies on getting the same scenarios again. So it does if it
+    has one of `old_options`, unless it asks for more with one of `new_options`.
+    """
+    flags = given_options(old_options)
+    if not flags or given_options(new_options):
+        return False
+    report.warn(
+        f"note: with {flags[0]} alone, --generate repeats the scenarios of 0.2.0, without"
+        " partitions or merges; add --moves 1-3 to get them"
+    )
+    return True
+
+
+def with_default_moves(bounds: EnumerationBounds, protocols: Sequence[str]) -> EnumerationBounds:
+    """Return the bounds with the generator's defaults for `--kinds` and `--moves`, if not given."""
+    if not given_options(["kinds"]):
+        supported = {move for name in protocols for move in KNOWN_PROTOCOLS[name].moves}
+        names = {kind: protocol_move(KINDS[kind]) for kind in bounds.kinds}
+        bounds = replace(bounds, kinds=tuple(kind for kind in names if names[kind] in supported))
+    if not given_options(["moves"]):
+        counts = DEFAULT_MOVES if bounds.kinds else (0,)
+        sizes = tuple(replace(size, moves=moves) for size in bounds.sizes for moves in counts)
+        bounds = replace(bounds, sizes=sizes)
+    return bounds
+
+
+def draw_scenarios(
+    bounds: EnumerationBounds, count: int, seed: int, hypothesis: bool = True
+) -> Iterator[Scenario]:
+    """Yield up to `count` distinct scenarios. Raises BoundsError or EngineSetupError."""
+    draws = max(MIN_DRAWS, DRAWS_PER_SCENARIO * count)
+    candidates: Iterable[Candidate]
+    has_pool = can_afford_pool(bounds, draws)
+    if has_pool:
+        candidates = pick_from_pool(
+            bounds, draws=draws, count=count, seed=seed, hypothesis=hypothesis
+        )
+    else:
+        candidates = islice(distinct_candidates(bounds, draws, Random(seed)), count)
+    number = 0
+    with report.counting("scenarios", count) as tick:
+        for number, candidate in enumerate(candidates, 1):
+            tick(number)
+            # A title lists every ordered pair of moves, which would fill pages in a large scenario.
+            title = scenario_title(candidate if has_pool else replace(candidate, before=()))
+            yield to_scenario(candidate, f"generated-{number:06}", title)
+    if not number:
+        raise BoundsError(
+            "--generate found no scenario that can fire all its moves; change the sizes or --kinds"
+            " (a merge needs two trees, or a link-down first)"
+        )
+    if number < count:
+        report.warn(f"warning: --generate found only {number:,} scenarios in these bounds")
+
+
+def can_afford_pool(bounds: EnumerationBounds, draws: int) -> bool:
+    """Return whether to make all `draws` first, and then pick the scenarios among them.
+
+    Releases up to 0.4.0 always did. A command line that names its seed relies on getting their
+    scenarios again, unless they took minutes to draw them.
+    """
+    work = fmean(work_per_draw(size, bounds) for size in bounds.sizes)
+    if work > MAX_WORK_PER_DRAW:
+        return False
+    if {MIGRATE, MERGE} & {*bounds.kinds}:
+        # For each move, those releases built an overlay for every pair of brokers.
+        work += fmean(size.moves * size.brokers**3 / 60 for size in bounds.sizes)
+    return draws * work <= (BEARABLE_WORK if given_options(["seed"]) else QUICK_WORK)
+
+
+def work_per_draw(size: ScenarioSize, bounds: EnumerationBounds) -> float:
+    """Estimate the work of drawing one scenario with Hypothesis."""
+    choices = size.brokers + size.publishers + 2 * (size.subscribers + size.moves) + 4 * size.events
+    if bounds.ordered:
+        choices += size.units**2 // 2
+    if bounds.heartbeats:
+        choices += size.brokers**2 // 2
+    starting_an_example = 10
+    return starting_an_example + choices
+
+
+def pick_from_pool(
+    bounds: EnumerationBounds, *, draws: int, count: int, seed: int, hypothesis: bool
+) -> list[Candidate]:
+    """Make all `draws`, and return up to `count` distinct candidates among them."""
+    from roamcheck.checker.papers.enumeration.drawing import Choose, draw_candidate
+
+    random = Random(seed)
+    draw: Callable[[Choose], Candidate | None] = partial(draw_candidate, bounds=bounds)
+    with report.counting("draws", draws) as tick:
+        if hypothesis:
+            drawn = import_hypothesis_guide().generate_examples(draw, draws, seed, tick)
+        else:
+            drawn = []
+            while len(drawn) < draws:
+                drawn.append(draw(random.randrange))
+                tick(len(drawn))
+    pool = [candidate for candidate in dict.fromkeys(drawn) if candidate is not None]
+    # Hypothesis starts with the simplest choices, so the first ones would all be alike.
+    return [pool[k] for k in sorted(random.sample(range(len(pool)), min(count, len(pool))))]
+
+
+def distinct_candidates(
+    bounds: EnumerationBounds, draws: int, random: Random
+) -> Iterator[Candidate]:
+    """Yield each new candidate as soon as it is drawn."""
+    from roamcheck.checker.papers.enumeration.drawing import draw_candidate
+
+    seen = set()
+    for _ in range(draws):
+        candidate = draw_candidate(random.randrange, bounds)
+        if candidate is not None and candidate not in seen:
+            seen.add(candidate)
+            yield candidate

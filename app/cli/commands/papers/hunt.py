@@ -1,0 +1,81 @@
+"""Save and print what a hunt of a bundled protocol or a variant finds."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import count
+from pathlib import Path
+
+from roamcheck.app.cli.commands.hunt_output import FindingOutput
+from roamcheck.app.cli.reporter import Reporter
+from roamcheck.app.cli.terminal import report
+from roamcheck.checker.core.traces.stored.folder import TraceFolder
+from roamcheck.checker.hunts.interface import FindingFiles
+from roamcheck.checker.papers.hunts.findings import SeedFinding
+from roamcheck.checker.papers.hunts.system import HuntSystem
+from roamcheck.checker.support.storage.files import read_text, write_text
+from roamcheck.checker.verdicts.ending import Command
+from roamcheck.model.papers.scenario import to_toml
+
+BLAMES = {
+    None: "",
+    "own": " (a regression: the base survives these steps)",
+    "inherited": " (inherited from the base protocol)",
+    "undecided": " (perhaps a regression: the base is undecided)",
+}
+
+
+class HuntOutput(FindingOutput[SeedFinding]):
+    def __init__(
+        self,
+        reporter: Reporter,
+        system: HuntSystem,
+        stops_at_first: bool,
+        activity: str = "hunting",
+    ) -> None:
+        super().__init__(reporter, stops_at_first, activity)
+        self.system = system
+
+    def save(self, finding: SeedFinding, folder: TraceFolder) -> FindingFiles:
+        """Write the scenario, and beside it the trace unless that is a mutant's."""
+        text = to_toml(finding.scenario)
+        stem = finding.result.system.trace_files.stem  # the scenario's name includes the property
+        if finding.trace is None or stem is None:
+            return FindingFiles(save_scenario(text, folder.path, finding.scenario.name))
+        trace_path = folder.save(finding.trace, stem)
+        return FindingFiles(save_scenario(text, folder.path, trace_path.stem), trace_path)
+
+    def print_causes(self, findings: Sequence[SeedFinding]) -> None:
+        by_cause: dict[tuple[str, str | None], list[SeedFinding]] = {}
+        for finding in findings:
+            by_cause.setdefault((finding.cause.key, finding.blame), []).append(finding)
+        for number, alike in enumerate(by_cause.values(), 1):
+            blame = BLAMES[alike[0].blame]
+            report.prose(f"\ncause {number}: {alike[0].cause_sentence()}{blame}")
+            for finding in alike:
+                report.prose(f"  {finding.name}: {finding.origin()}")
+                if functions := finding.cause.functions:
+                    report.prose(f"    its trace runs {', '.join(functions)}")
+                if others := finding.also_violates:
+                    report.prose(f"    also violates {', '.join(others)}")
+                if (path := self.saved(finding).scenario) is not None:
+                    report.say(f"    {path}")
+
+    def checks_of(self, finding: SeedFinding) -> list[Command]:
+        scenario = self.saved(finding).scenario
+        # The scenario of a cycle with rising numbers has no last state, so a check would not end.
+        if scenario is None or (finding.trace and finding.trace.has_rising_numbers):
+            return []
+        words = ["check", str(scenario), *self.system.trace_files.replay_options()]
+        if self.system.mutant is not None:
+            words += ["--mutant", self.system.mutant]
+        words += ["--property", finding.name, "--first"]
+        return [Command.of(*words, purpose="to check its scenario")]
+
+
+def save_scenario(text: str, folder: Path, stem: str) -> Path:
+    """Write STEM.toml, or STEM.2.toml and so on: the user may have edited an earlier one."""
+    paths = (folder / (f"{stem}.toml" if n == 1 else f"{stem}.{n}.toml") for n in count(1))
+    path = next(path for path in paths if not path.exists() or read_text(str(path)) == text)
+    write_text(path, text)
+    return path

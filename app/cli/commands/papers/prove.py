@@ -1,0 +1,339 @@
+"""`roamcheck prove`: prove invariants by induction, or compare the filters of a scenario."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import filterfalse
+from typing import TYPE_CHECKING, TypedDict, Unpack
+
+import click
+
+from roamcheck.app.cli.options.common import (
+    common_options,
+    parse_assignments,
+    refuse,
+    reject_options,
+    set_option,
+    warn_unused,
+)
+from roamcheck.app.cli.options.flags import flags_of, verbose_option
+from roamcheck.app.cli.reporter import Reporter
+from roamcheck.app.cli.terminal import report
+from roamcheck.app.cli.terminal.next_steps import again, details_command, given_words
+from roamcheck.checker import loader
+from roamcheck.checker.core.loading.projects import FILE_TARGET
+from roamcheck.checker.questions.checks import Exhaustive
+from roamcheck.checker.support.extras import require_z3
+from roamcheck.checker.support.facts import Fact, detail
+from roamcheck.checker.support.interrupts import defer_interrupts
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.targets import takes_params
+from roamcheck.checker.verdicts.ending import Command, Ending, Word
+from roamcheck.checker.verdicts.gate import Gate
+from roamcheck.checker.verdicts.verdict import ExitCode
+from roamcheck.nodes.errors import RoamcheckError, UsageError
+
+if TYPE_CHECKING:  # the prover imports Z3, which is optional
+    from roamcheck.checker.papers.proofs.prover import Proof
+
+DEFAULT_TIMEOUT = 300.0
+
+
+class ProveOptions(TypedDict):
+    """The command-line options that select and limit the proofs."""
+
+    properties: tuple[str, ...]
+    readings: str
+    reading: tuple[str, ...]
+    mutant: str | None
+    all_scenarios: bool
+    timeout: float
+
+
+@click.command(epilog="Example: roamcheck prove aodvv2.py --set fixed=true")
+@click.argument("protocols", nargs=-1, metavar="[MODEL|PROTOCOL]…")
+@set_option
+@click.option(
+    "--peers",
+    type=click.IntRange(min=1),
+    metavar="K",
+    help="Accept a proof that holds only while a node deals with at most K others.",
+)
+@click.option(
+    "--graph",
+    metavar="FILE",
+    help="Also test the proof's premises on this topology, and hunt there.",
+)
+@click.option("--strict", is_flag=True, help="Do not pass a MODEL whose handlers may raise.")
+@flags_of(Exhaustive, "accept", "traces")
+@click.option(
+    "--property",
+    "properties",
+    multiple=True,
+    metavar="NAME",
+    help="Prove only this property (repeatable).",
+)
+@click.option(
+    "--readings",
+    default="printed",
+    show_default=True,
+    metavar="SET",
+    help="A named set of readings: printed, amended.",
+)
+@click.option(
+    "--reading",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="One reading (repeatable); see `roamcheck list readings`.",
+)
+@click.option(
+    "--mutant",
+    metavar="NAME",
+    help="Inject a bug into the algorithms (see `roamcheck list mutants`).",
+)
+@click.option(
+    "--all-scenarios",
+    is_flag=True,
+    help="Compare mft-pubsub-r with its abstract protocol in every bundled and enumerated scenario"
+    " (minutes), not only in a selection.",
+)
+@click.option(
+    "--timeout",
+    type=click.FloatRange(min=0, min_open=True),
+    default=DEFAULT_TIMEOUT,
+    show_default=True,
+    metavar="S",
+    help="Time limit for all proofs together, in seconds.",
+)
+@click.option(
+    "--filters",
+    "scenario",
+    metavar="SCENARIO",
+    help="Instead, decide which filters of SCENARIO cover, overlap or equal each other.",
+)
+@verbose_option
+@common_options
+def prove(
+    protocols: tuple[str, ...],
+    json_to: str | None,
+    scenario: str | None,
+    given: tuple[str, ...],
+    peers: int | None,
+    graph: str | None,
+    strict: bool,
+    accept: tuple[str, ...],
+    traces: str | None,
+    **options: Unpack[ProveOptions],
+) -> None:
+    """Prove that a MODEL forms no loop, or the invariants of a published PROTOCOL (default: all).
+
+    MODEL is FILE.py[:NAME] or package.module:NAME. Its `acyclic` properties are proved from its
+    handlers, for any number of nodes. A short check and a short hunt then look for a loop. It takes
+    only --set, --peers, --graph, --strict, --accept, --traces, --json and -v.
+
+    PROTOCOL may also be the FILE.py of a variant. Changed handlers, such as a variant's or a
+    mutant's, are only checked on small sizes: they are violated or unknown, and never proved.
+
+    The proofs cover runs of any length. The invariants are well-formed, one-next-hop,
+    timestamp-bound, timestamps-never-go-back, arrow and no-hop-cycle.
+
+    For mft-pubsub-r, arrow, no-duplicate, delivered, the convergence of routing and termination are
+    proved for any number of brokers. That proof is about an abstract protocol, with which the
+    handlers are compared in small scenarios.
+
+    If a transition does not preserve an invariant, it is printed, and the bundled scenarios are
+    searched for a reachable violation. With --filters, a scenario's filters are compared instead.
+
+    Exit code: 0 all proved, 1 violated, 2 bad input, 3 undecided (not inductive, changed handlers,
+    a bound without --peers, or out of time), 130 interrupted.
+    """
+    if any(map(takes_params, protocols)) and scenario is None:
+        from roamcheck.app.cli.commands.prove_model import is_model, prove_models
+
+        if models := [*filter(is_model, protocols)]:
+            if len(models) < len(protocols):
+                raise UsageError("prove takes either models or protocols; run it once for each")
+            reject_options(options, "applies only to the published protocols and their variants")
+            gate = Gate.of(strict, accept)
+            reporter = Reporter(json_to, traces, "shortest")
+            sys.exit(prove_models(reporter, models, given, peers=peers, graph=graph, gate=gate))
+    reject_options(
+        ["given", "peers", "graph", "strict", "accept", "traces"],
+        "applies only to the proof of a Python model",
+    )
+    lines = report.JsonLines(json_to)
+    try:
+        if scenario is not None:
+            for target in (*filterfalse(FILE_TARGET.fullmatch, protocols), scenario):
+                loader.require_scenario(target, "prove --filters")
+            warn_unused([*options, *(["protocols"] if protocols else [])], "with --filters")
+        require_z3("prove")
+        code = (
+            compare_filters(scenario, lines)
+            if scenario is not None
+            else prove_all(protocols, lines, options)
+        )
+    except RoamcheckError as error:
+        code = refuse(error)
+    sys.exit(code)
+
+
+def prove_all(
+    protocols: tuple[str, ...], lines: report.JsonLines, options: ProveOptions
+) -> ExitCode:
+    """Prove and report the selected properties of each protocol. Raises UsageError."""
+    from roamcheck.checker.papers.config import split_protocol
+    from roamcheck.checker.papers.proofs import formatting, prover
+    from roamcheck.checker.papers.proofs.unbounded.theorems import THEOREMS
+    from roamcheck.spec.readings import REPAIRED
+
+    for name in options["properties"]:
+        if name not in prover.SELECTABLE:
+            raise UsageError(
+                f"--property: no proof is available for {name!r}; choose from"
+                f" {', '.join(prover.SELECTABLE)}"
+            )
+    values = parse_assignments(options["reading"], "--reading")
+    # Each protocol with its readings (interpretations of ambiguous passages) and their label.
+    with report.redirect_model_output():
+        chosen = [*map(split_protocol, prover.select_protocols(protocols, options["mutant"]))]
+    for _, variant in chosen:
+        if variant is not None:
+            variant.require_bundled_types("prove")
+    targets = [
+        (name, variant, *prover.select_readings(options["readings"], values, name))
+        for name, variant in chosen
+    ]
+    names = options["properties"] or None
+    has_theorem = names is None or not THEOREMS.keys().isdisjoint(names)
+    if not has_theorem or REPAIRED not in [name for name, _ in chosen]:
+        warn_unused(["all_scenarios"], "without a proof for any number of brokers")
+    started = time.monotonic()
+    proofs = []
+    interrupted = False
+    with report.status() as observe:
+        shared = prover.Prover(
+            mutant=options["mutant"],
+            deadline=started + options["timeout"],
+            observe=observe,
+            all_scenarios=options["all_scenarios"],
+        )
+        try:
+            with defer_interrupts():
+                for protocol, variant, readings, label in targets:
+                    engine = shared if variant is None else shared.of_variant(variant)
+                    for proof in engine.prove(protocol, readings, label, names):
+                        proofs.append(proof)
+                        lines.add(formatting.as_record(proof))
+        except KeyboardInterrupt:
+            interrupted = True
+    seconds = time.monotonic() - started
+    code = ExitCode.INTERRUPTED if interrupted else exit_code(proofs)
+    if interrupted:
+        report.warn("interrupted; the remaining properties were not checked")
+    lines.close()
+    if not lines.quiet:
+        print_evidence(proofs, has_passed=code is ExitCode.HOLDS)
+        files = {variant.name: str(variant.file) for _, variant in chosen if variant is not None}
+        commands = [*next_commands(proofs, files, options, seconds), *details_command()]
+        ending = formatting.ending_of(proofs, code)
+        report.print_ending(ending.adding(detail("time", f"{seconds:.1f} s"), commands=commands))
+    return code
+
+
+def exit_code(proofs: Sequence[Proof]) -> ExitCode:
+    """Return the overall exit code. A violation takes precedence over an undecided proof."""
+    verdicts = {proof.verdict for proof in proofs}
+    if "violated" in verdicts:
+        return ExitCode.VIOLATED
+    # A proof that relies on an unproved invariant does not decide its property either.
+    undecided = verdicts & {"not-inductive", "unknown"} or any(
+        proof.unproved_assumptions for proof in proofs
+    )
+    return ExitCode.UNDECIDED if undecided else ExitCode.HOLDS
+
+
+def print_evidence(proofs: Sequence[Proof], has_passed: bool) -> None:
+    """Print the step that breaks the worst attempt; with `-v`, a table and every such step."""
+    from roamcheck.checker.papers.proofs import formatting
+
+    if report.is_verbose():
+        rows = [
+            [p.protocol, p.label, p.property, p.verdict, f"{p.paths:,}", f"{p.seconds:.1f}"]
+            for p in proofs
+            if p.verdict != "not-applicable"
+        ]
+        report.table(("protocol", "readings", "property", "verdict", "paths", "s"), rows)
+    elif has_passed:
+        return
+    report.paragraphs(formatting.format_departures(proofs))
+    examples = [(p, each) for p in formatting.worst_first(proofs) for each in p.counterexamples]
+    shown = examples if report.is_verbose() else examples[:1]
+    for p, example in shown:
+        report.prose(
+            f"\n{p.protocol}, {p.property}: counterexample to induction for"
+            f" {'the property' if example.violates_property else 'its strengthening'}"
+        )
+        report.paragraphs(formatting.format_counterexample(example))
+    if len(shown) < len(examples):
+        report.say(f"-v shows {len(examples) - len(shown)} more")
+
+
+def next_commands(
+    proofs: Sequence[Proof], files: Mapping[str, str], options: ProveOptions, seconds: float
+) -> Iterator[Command]:
+    """Yield what to do about the worst attempt. `files` has the file of each variant."""
+    from roamcheck.checker.papers.proofs.formatting import worst_first
+    from roamcheck.checker.papers.proofs.witness import Witness
+    from roamcheck.checker.papers.scenario_files import bundled_scenarios
+    from roamcheck.spec.properties import PROPERTIES
+    from roamcheck.spec.protocols import OVERLAY
+
+    if exit_code(proofs) is ExitCode.HOLDS:
+        return
+    proof = worst_first(proofs)[0]
+    flags = ["--protocol", files.get(proof.protocol, proof.protocol)]
+    flags += ["--readings", options["readings"], *given_words("reading", "mutant")]
+    witness = proof.reached if isinstance(proof.reached, Witness) else None
+    is_checkable = proof.property in PROPERTIES
+    if witness is not None and is_checkable and witness.scenario in bundled_scenarios():
+        # Any overrides after the name of the world are the scenario's own.
+        flags += ["--world", witness.world.partition(",")[0], "--property", proof.property]
+        page = [] if proof.mutant else ["--open"]  # a mutant's trace is not saved
+        yield Command.of("check", witness.scenario, *flags, "--first", *page)
+    elif witness is None and seconds >= options["timeout"]:
+        longer = max(DEFAULT_TIMEOUT, 4 * options["timeout"])
+        yield again("--timeout", f"{longer:g}", purpose="to give it more time")
+    elif is_checkable and proof.protocol != OVERLAY:
+        yield Command.of("hunt", *flags, purpose="to look for a failing run")
+
+
+def compare_filters(name: str, lines: report.JsonLines) -> ExitCode:
+    """Print the relations between the filters of a scenario. Raises RoamcheckError."""
+    from roamcheck.checker.papers.proofs.filter_logic import relations
+    from roamcheck.checker.papers.scenario_files import load_scenario
+    from roamcheck.spec.filters import describe
+
+    scenario = load_scenario(name)
+    results = list(relations(dict(scenario.filters)))
+    if not results and not lines.quiet:
+        warn_unused(["json_to"], "without filters to compare")
+    for relation in results:
+        lines.add({"scenario": scenario.name, **relation.as_record()})
+    if not lines.quiet:
+        for f, definition in scenario.filters:
+            report.say(f"{f}: {describe(definition)}")
+        report.table(
+            ("filter", "relation", "filter", "witness event"),
+            [relation.as_row() for relation in results],
+        )
+        lines.close()
+        headline = f"{scenario.name}: {plural(len(results), 'relation')} of its filters"
+        method = detail("method", "Z3 decides each relation, for all possible events")
+        facts = [Fact("unjudged", "every property"), method]
+        report.print_ending(
+            Ending(Word.MEASURED, headline, facts=facts, commands=details_command())
+        )
+    return ExitCode.HOLDS

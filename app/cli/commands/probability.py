@@ -1,0 +1,218 @@
+"""`roamcheck probability`: how likely each property is to be violated if messages get lost."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, cast
+
+import click
+
+from roamcheck.app.cli.options.common import CONFIG, common_options, load_target, set_option
+from roamcheck.app.cli.options.flags import ByteSize, flags_of, verbose_option
+from roamcheck.app.cli.reporter import Reporter
+from roamcheck.app.cli.terminal import report
+from roamcheck.app.cli.terminal.next_steps import given_words
+from roamcheck.app.pages.probability_plot import require_plottable
+from roamcheck.app.probabilities import Probabilities
+from roamcheck.checker.probability.analysis import probability_of
+from roamcheck.checker.probability.rates import parse_losses
+from roamcheck.checker.probability.result import ProbabilityTable
+from roamcheck.checker.questions.checks import Check
+from roamcheck.checker.questions.question import BOTH_WORLDS
+from roamcheck.checker.support.facts import Fact, as_fact
+from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.targets import takes_params
+from roamcheck.checker.verdicts.ending import Command, Ending
+from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.model.support.percentages import parse_rate
+from roamcheck.model.worlds import WORLDS
+from roamcheck.nodes.errors import UsageError
+
+if TYPE_CHECKING:
+    from roamcheck.checker.papers.system import ScenarioSystem
+
+LIMITS = ("max_states", "max_depth", "max_memory")
+RATES_REPLACE_LOSSES = "conflicts with --loss, whose rates replace the budget of losses"
+
+
+class ProbabilityCommand(click.Command):
+    """Explains why an option of `check` is missing, instead of calling it unknown."""
+
+    def parse_args(self, context: click.Context, args: list[str]) -> list[str]:
+        try:
+            return super().parse_args(context, args)
+        except click.NoSuchOption as error:
+            from .check import check
+
+            flag = error.option_name
+            if flag == "--losses":
+                why = RATES_REPLACE_LOSSES
+            elif any(flag in param.opts for param in check.params):
+                why = "is an option of `check` that `probability` does not have"
+            else:
+                raise
+            raise click.UsageError(f"{flag} {why}", context) from None
+
+
+@click.command(
+    cls=ProbabilityCommand,
+    epilog="Example: roamcheck probability protocol.py --loss 0.01 --at-most 1e-4",
+)
+@click.argument("targets", nargs=-1, required=True, metavar="MODEL…")
+@click.option(
+    "--loss",
+    multiple=True,
+    metavar="[KEY=]P,…",
+    help="The probability of losing each message, as 0.2 or 20% (default: 1%). Several rates give a"
+    " table. With a KEY, such as phone or 'ap->phone', only that node's or channel's messages"
+    " (repeatable).",
+)
+@click.option(
+    "--at-most",
+    callback=lambda _context, _param, text: (
+        None if text is None else parse_rate(text, f"--at-most {text!r}")
+    ),
+    metavar="P",
+    help="Exit 0 if no required property is violated with a probability above P (default: 0).",
+)
+@click.option("--plot", metavar="FILE.svg", help="Plot the probabilities against the loss rates.")
+@click.option(
+    "--max-states",
+    type=click.IntRange(min=1),
+    metavar="N",
+    help="Stop after N states, and give bounds.",
+)
+@click.option(
+    "--max-depth",
+    type=click.IntRange(min=0),
+    metavar="N",
+    help="Stop at depth N, and give bounds.",
+)
+@click.option(
+    "--max-memory",
+    type=ByteSize(),
+    metavar="SIZE",
+    help="Stop at about SIZE of memory, such as 4G or 800M, and give bounds.",
+)
+@click.option(
+    "--audit",
+    type=click.IntRange(0),
+    metavar="STEPS",
+    help="Test the search with this many steps on live objects; 0: none. Default: by model size.",
+)
+@set_option
+@flags_of(Check, "world", *CONFIG)
+@click.option(
+    "--mutant",
+    metavar="NAME",
+    help="Inject a bug into a published protocol (see `roamcheck list mutants`).",
+)
+@verbose_option
+@common_options
+def probability(
+    targets: tuple[str, ...],
+    loss: tuple[str, ...],
+    at_most: float | None,
+    plot: str | None,
+    max_states: int | None,
+    max_depth: int | None,
+    max_memory: int | None,
+    audit: int | None,
+    given: tuple[str, ...],
+    mutant: str | None,
+    json_to: str | None,
+    **options: Any,
+) -> None:
+    """Compute the probability that each property is violated, if messages are lost at random.
+
+    Each message is lost independently; this replaces the model's budget of losses. The order of
+    steps, the moves and the other faults have no probabilities, so the result is a range: min is
+    for the best fair scheduler, and max for the worst.
+
+    Exit code: 0 max is within --at-most, 1 it is above, 2 bad input, 3 the bounds do not tell, 130
+    interrupted.
+    """
+    losses = parse_losses(loss or ["0.01"])
+    worlds = WORLDS if options["world"] == BOTH_WORLDS else (options["world"],)
+    if options["radio"] == "reliable":
+        raise UsageError("--radio reliable conflicts with --loss; write --loss 0")
+    if ":" in (options["radio"] or ""):
+        raise UsageError(f"--radio {options['radio']} {RATES_REPLACE_LOSSES}")
+    if plot is not None:
+        if len(targets) * len(worlds) > 1:
+            raise UsageError("--plot needs a single MODEL in a single world")
+        require_plottable(Path(plot), losses)
+    limits = EngineOptions(
+        max_states=max_states, max_depth=max_depth, max_memory=max_memory, audit=audit
+    )
+    reporter = Reporter(json_to, None, "none", saves_traces=False)
+
+    def analyse(target: str, params: Sequence[str]) -> ExitCode:
+        tables = []
+        for world in worlds:
+            system = load_target(target, {**options, "world": world, "mutant": mutant}, params)
+            with reporter.model_output(), report.progress(system.name) as progress:
+                results = Probabilities(probability_of(system, losses, limits, progress))
+            print_results(reporter, results, at_most, name_world=len(worlds) > 1)
+            if plot is not None:
+                results.plot(plot)
+                report.warn(f"note: wrote {plot}")
+            tables.append(ProbabilityTable(results, at_most))
+            if results[0].stats.interrupted:
+                break
+        # As for `check`, the real world decides.
+        code = ExitCode.INTERRUPTED if results[0].stats.interrupted else tables[0].exit_code()
+        if not reporter.lines.quiet:
+            reporter.conclude(ending_of(target, *tables)._replace(exit_code=code))
+        return code
+
+    sys.exit(reporter.for_each(targets, given, analyse))
+
+
+def print_results(
+    reporter: Reporter, results: Probabilities, at_most: float | None, name_world: bool
+) -> None:
+    """Emit a line of JSON for each rate, the warnings, and one table."""
+    for result in results:
+        reporter.lines.add(result.to_json(at_most))
+    system = results[0].system
+    where = f"{system.name}: in the {system.world} world" if name_world else system.name
+    for warning in results[0].warnings:
+        report.warn(f"warning: {where}: {warning.shown}")
+    if not reporter.lines.quiet:
+        table = ProbabilityTable(results, at_most)
+        world = f", in the {system.world} world" if name_world else ""
+        reporter.print_heading([table.title() + world])
+        report.table(table.columns(), table.rows(report.is_verbose()))
+        report.paragraphs(table.legend(report.is_verbose()))
+
+
+def ending_of(
+    target: str, table: ProbabilityTable, ideal: ProbabilityTable | None = None
+) -> Ending:
+    """Return the block of the world that decides, with whatever differs in the `ideal` one."""
+    ending = table.ending(is_command=True).adding(commands=[*next_commands(target, table)])
+    if ideal is None:
+        return ending
+    other = ideal.ending(is_command=True)
+    own = [as_fact(fact) for fact in other.facts if fact not in ending.facts]
+    rows = (Fact("ideal", str(fact), is_detail=fact.is_detail) for fact in own)
+    return ending.adding(Fact("ideal", other.headline), *rows)
+
+
+def next_commands(target: str, table: ProbabilityTable) -> Iterator[Command]:
+    result, name = table.likeliest()
+    outcome = result[name].compare(table.at_most or 0)
+    flags = given_words("given", "world", "mutant", *CONFIG)
+    if outcome is ExitCode.VIOLATED and name in result.needed_losses:
+        losses = result.needed_losses[name]
+        # A scenario's radio is reliable unless it is told otherwise, whatever its budget.
+        if losses and not takes_params(target) and not given_words("radio"):
+            flags += ["--radio", cast("ScenarioSystem", result.system).config.assume.radio]
+        flags += ["--losses", str(losses), "--first"]
+        yield Command.of("check", target, *flags, purpose="to look for a violating run")
+    elif outcome is ExitCode.UNDECIDED and not result.stats.complete and given_words(*LIMITS):
+        flags += given_words("loss", "at_most")
+        yield Command.of("probability", target, *flags, purpose="to explore every state")

@@ -1,0 +1,331 @@
+"""`roamcheck replay`: read a trace, re-execute it, and print it in the requested format."""
+
+from __future__ import annotations
+
+import sys
+from contextlib import nullcontext
+from dataclasses import replace
+from pathlib import Path
+
+import click
+
+from roamcheck.app.cli.options.common import (
+    common_options,
+    model_option,
+    parse_assignments,
+    reject_options,
+    warn_of_params,
+    warn_unused,
+)
+from roamcheck.app.cli.restart import restart_for_trace
+from roamcheck.app.cli.terminal import report
+from roamcheck.checker import recordings
+from roamcheck.checker.core.networks.recordings import system_for_network_trace
+from roamcheck.checker.core.presenter import export
+from roamcheck.checker.core.results.schedule import CAVEAT, ScheduleResult, Status, replay_schedule
+from roamcheck.checker.core.system import System
+from roamcheck.checker.core.traces.stored import network_reader
+from roamcheck.checker.core.traces.stored.folder import read_header
+from roamcheck.checker.core.traces.stored.recording import Recording
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.wording.display import display_heading, display_violation
+from roamcheck.checker.support.breakpoints import SkippedBreakpoints, skipping_breakpoints
+from roamcheck.checker.support.output import HandlerOutput
+from roamcheck.checker.support.storage.files import FileError, read_text
+from roamcheck.checker.targets import takes_params
+from roamcheck.checker.verdicts.verdict import ExitCode
+from roamcheck.model.interface import PropertyKind
+from roamcheck.nodes.errors import ReplayMismatch, UsageError
+from roamcheck.nodes.support.quoting import printable
+
+from .interactive_replay import Session
+
+EXPORTERS = {"mermaid": export.mermaid, "itf": export.itf}
+PAGE_FORMATS = ("html", "svg", "shiviz")
+
+
+@click.command("replay", epilog="Example: roamcheck replay traces/figure-3.jsonl --open")
+@click.argument("path", metavar="TRACE")
+@click.option(
+    "--step",
+    type=click.IntRange(min=0),
+    metavar="N",
+    help="Show only step N, with the full state of each node and channel that it changes.",
+)
+@click.option(
+    "--interactive",
+    is_flag=True,
+    help="Step through the trace at a prompt: next, previous, go, state, enabled, why, take.",
+)
+@click.option(
+    "--to",
+    "form",
+    type=click.Choice(["text", "steps", *PAGE_FORMATS, *EXPORTERS]),
+    default="text",
+    help="Output format. steps is text that folds no step; html is a self-contained page; svg is"
+    " its sequence chart.",
+)
+@click.option("--open", "opens", is_flag=True, help="Write an HTML page beside TRACE and open it.")
+@click.option(
+    "--steps-only",
+    is_flag=True,
+    help="Run the same schedule against changed code, and say whether the violation remains.",
+)
+@click.option(
+    "--set",
+    "given",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="With --steps-only: change a parameter of the model (repeatable).",
+)
+@model_option
+@click.option(
+    "--protocol", metavar="FILE.py", help="The variant to replay a scenario's trace with."
+)
+@common_options
+def replay_command(
+    path: str,
+    step: int | None,
+    interactive: bool,
+    form: str,
+    opens: bool,
+    steps_only: bool,
+    given: tuple[str, ...],
+    model: str | None,
+    protocol: str | None,
+    json_to: str | None,
+) -> None:
+    """Re-execute TRACE step by step, show what changed, and re-evaluate its property.
+
+    A breakpoint() in a node then stops in the debugger, once for each time that the run passes it.
+
+    Exit code: 0 the steps and the violation reproduce, 2 bad input, 4 it does not replay.
+
+    With --steps-only: 0 the violation is gone, 1 it remains or a handler raises, 2 bad input,
+    3 undecided, 4 a step is no longer possible.
+    """
+    restart_for_trace(path)
+    lines = report.JsonLines(json_to)
+    if steps_only:
+        unfolds = form == "steps"
+        reject_options(
+            ["step", "interactive", "opens", *([] if unfolds else ["form"])],
+            "cannot be combined with --steps-only; remove one of them",
+        )
+        validate_options(step, interactive, form, is_json=lines.quiet)
+        params = parse_assignments(given, "--set")
+        sys.exit(run_schedule(path, model, protocol, params, lines, unfolds=unfolds))
+    reject_options(["given"], "changes the model, so it needs --steps-only")
+    validate_options(step, interactive, form, is_json=lines.quiet)
+    breakpoints = SkippedBreakpoints()
+    click.get_current_context().with_resource(breakpoints.expected())
+    try:
+        with report.redirect_model_output():
+            system, recording = recordings.load_recording(path, model, protocol)
+            if step is not None and step > len(recording.steps):
+                raise UsageError(
+                    f"{printable(path)}: --step must be at most {len(recording.steps)}, got {step}"
+                )
+            trace = recordings.replay_loaded(system, recording)
+    except ReplayMismatch as error:
+        # The file did load, so its steps can still be shown as they were recorded.
+        print_recording(system, recording, executed=error.executed, form=form, lines=lines)
+        report.warn(f"error: {printable(path)}: does not replay: {error}")
+        if change := recordings.protocol_change(system, recording):
+            report.warn(f"note: {change}")
+        files = system.trace_files
+        is_users_code = files.required_target is not None or files.required_protocol is not None
+        if is_users_code and "--steps-only" not in str(error):
+            report.warn("note: --steps-only runs the same schedule against changed code")
+        sys.exit(ExitCode.DISAGREES)
+    click.get_current_context().with_resource(skipping_breakpoints())
+    for warning in trace.warnings:
+        report.warn(f"note: {printable(path)}: {warning}")
+    for record in export.step_records(trace) if json_to else ():
+        if step in (None, record["step"]):
+            lines.add(record)
+    lines.close()
+    if not (interactive or lines.quiet):
+        print_trace(trace, step, form, Path(path))
+    if breakpoints.places:
+        is_text = form in ("text", "steps") and not lines.quiet
+        with nullcontext() if is_text else report.redirect_model_output():
+            stop_at_breakpoints(trace, step if form == "text" else None)
+    if interactive:
+        interact(Session(system, trace, step or 0))
+    if opens:
+        open_page(trace, Path(path))
+
+
+def stop_at_breakpoints(trace: Trace, step: int | None) -> None:
+    from roamcheck.checker.core.audit.debugging import debug  # slow to import
+
+    if note := debug(trace, only_step=step):
+        report.warn(f"note: {note}")
+
+
+def run_schedule(
+    path: str,
+    model: str | None,
+    protocol: str | None,
+    params: dict[str, str],
+    lines: report.JsonLines,
+    unfolds: bool,
+) -> ExitCode:
+    """Do what `--steps-only` asks for: print the answer, then the execution that shows it."""
+    # Handlers run for every outcome here, so their output would say little about the result.
+    with report.redirect_model_output(), HandlerOutput().diverted():
+        target = load_changed(path, model, params) if params else model
+        result = replay_schedule(*recordings.load_recording(path, target, protocol, any_name=True))
+        steps = export.step_records(result.trace) if lines.target else []
+        text = str(replace(result.trace, shows_every_step=True) if unfolds else result.trace)
+    lines.add({**result.to_json(), "steps": steps})
+    lines.close()
+    if not lines.quiet:
+        print_schedule(result, text)
+    return result.exit_code
+
+
+def print_schedule(result: ScheduleResult, text: str) -> None:
+    """Print the answer around `text`, since a trace may end while a property is still false."""
+    goals = [p.name for p in result.trace.model.properties if p.kind is PropertyKind.REACHABILITY]
+    if result.status is Status.IMPOSSIBLE and result.property not in (None, *goals):
+        # Alone, this status and its exit code would read as an error.
+        news = f"The counterexample to {result.property} can no longer happen."
+        remarks = ["A fix often rules out a recorded step; that is what exit code 4 means.", CAVEAT]
+    elif result.status is Status.GONE:
+        news = f"The violation of {result.property} is gone."
+        remarks = [CAVEAT]
+    else:
+        report.paragraphs(result.lines())
+        if text:
+            report.prose(f"\n{text}\n\n{result.summary}")
+        return
+    report.paragraphs(result.findings())
+    report.prose(f"\n{text}\n" if text else "")
+    report.paragraphs([news, *remarks])
+
+
+def load_changed(path: str, model: str | None, params: dict[str, str]) -> System:
+    """Load `model` as the trace at `path` has recorded it, except for `params`."""
+    text = read_text(path)
+    if model is None or not takes_params(model) or "network" not in read_header(text):
+        raise UsageError("--set needs the trace of a Python network, and --model FILE.py")
+    inputs = network_reader.loads(text, path).inputs
+    # What the trace records under these names would override the parameter.
+    unset = dict.fromkeys(params.keys() & {"world", "losses"})
+    changed = {**inputs, **unset, "set": inputs["set"] | params}
+    changed["typed"] = [*(inputs.get("typed") or ()), *params]
+    system = system_for_network_trace(path, changed, model, any_name=True)
+    warn_of_params(system)
+    return system
+
+
+def validate_options(step: int | None, interactive: bool, form: str, is_json: bool) -> None:
+    """Refuse options that do not go together, and warn about those without effect.
+
+    The parameters are the values of `--step`, `--interactive` and `--to`. `is_json` means `--json
+    -`.
+    """
+    if is_json and (interactive or form != "text"):
+        raise UsageError(
+            "--json - writes to standard output; leave out --interactive and --to, or"
+            " write the JSON to a file"
+        )
+    if is_json and step == 0:
+        raise UsageError(
+            "--step 0 is the initial state, so --json - has no step to print; use 1 or more"
+        )
+    if step == 0:
+        warn_unused(["json_to"], "with --step 0, which is the initial state")
+    if form != "text":
+        reject_options(["interactive"], f"cannot be combined with --to {form}; remove one of them")
+        warn_unused(["step"], f"with --to {form}, which exports the whole trace")
+
+
+def open_page(trace: Trace, path: Path) -> None:
+    """Write the trace's page beside its file, and open it."""
+    from roamcheck.app.pages import export as page_export
+
+    try:
+        with report.redirect_model_output():
+            report.warn(f"note: wrote {page_export.open_page(trace, path)}")
+    except FileError as error:
+        report.warn(f"error: {error}")
+
+
+def print_recording(
+    system: System, recording: Recording, executed: int, form: str, lines: report.JsonLines
+) -> None:
+    """Print every step of a trace as recorded, and mark the first one that does not replay.
+
+    `recording` is the content of the trace file. `executed` is how many of its steps were replayed
+    successfully. `form` is the value of `--to`, and `lines` receives each step as JSON.
+    """
+    header = recording.header
+    from roamcheck.spec.messages import describe  # slow to import
+
+    text = [f"{system.name}: {header.length} recorded steps"]
+    for step in recording.steps:
+        record = export.step_record(
+            system.presenter, step.number, step.kind, dict(step.arguments), step.message
+        )
+        lines.add({**record, "changes": [], "sends": [], "executed": step.number <= executed})
+        message = "" if step.message is None else f"  {describe(step.message)}"
+        mark = "  <- cannot be executed as recorded" if step.number == executed + 1 else ""
+        text.append(f"{step.number:4}  {step}{message}{mark}")
+    lines.close()
+    # A liveness counterexample ends in a cycle. `loop` is the number of steps before it.
+    if header.loop is not None:
+        text.append(f"recorded cycle: steps {header.loop + 1}–{header.length}")
+    if header.violation is not None:
+        violation = display_violation(header.violation)
+        text.append(f"recorded violation of {header.property}, not reproduced: {violation}")
+    if not lines.quiet:
+        # With --to, standard output is reserved for the requested format.
+        (report.say if form == "text" else report.warn)("\n".join(text))
+
+
+def print_trace(trace: Trace, step: int | None, form: str, path: Path) -> None:
+    """Print the trace in the format `form`; as text, only the step `step` if one is given.
+
+    `form` is the value of `--to`, and `path` is the file from which the trace was read.
+    """
+    if form in PAGE_FORMATS:
+        from roamcheck.app.pages import export as page_export
+
+        with report.redirect_model_output():
+            text = page_export.render(trace, form, path)
+    elif form in EXPORTERS:
+        text = EXPORTERS[form](trace)
+    else:
+        subject = f"property {trace.shown_name}" if trace.property else "an execution"
+        summary = f"{subject}, {trace.length} steps, recorded by {trace.engine}"
+        heading = map(display_heading, trace.system.heading())
+        report.paragraphs([*heading, f"{summary}; every step has been replayed"])
+        if form == "steps":
+            text = str(replace(trace, shows_every_step=True))
+        else:
+            text = trace.text(is_verbose=True) if step is None else export.format_step(trace, step)
+    (report.print_trace if form in ("text", "steps") else report.say)(text)
+    is_whole_text = form == "steps" or (form == "text" and step is None)
+    if is_whole_text and (output := trace.system.presenter.hidden_output(trace)):
+        report.say("", flush=True)
+        report.warn(output)
+
+
+def interact(session: Session) -> None:
+    """Read and execute commands until the input ends."""
+    report.say(f"{session.trace.system.name}: {session.trace.length} steps; h for help")
+    while not session.done:
+        try:
+            line = report.prompt(session.prompt)
+        except (EOFError, KeyboardInterrupt):
+            report.say("")
+            return
+        except UnicodeDecodeError:
+            report.say("the input is not valid text; h lists the commands")
+            continue
+        response = session.execute(line)
+        if response:
+            report.say(response)

@@ -1,0 +1,267 @@
+"""`roamcheck serve`: one node as a process, so that several machines can take part."""
+
+from __future__ import annotations
+
+import asyncio
+import signal
+import socket
+import sys
+from collections.abc import Callable, Coroutine, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import click
+
+from roamcheck.app.cli.options.common import (
+    common_options,
+    load_target,
+    refuse,
+    reject_options,
+    set_option,
+    warn_of_params,
+)
+from roamcheck.app.cli.terminal import report
+from roamcheck.checker.logs.marker import reject_newer_log
+from roamcheck.checker.logs.writer import LogWriter
+from roamcheck.checker.support.storage.filenames import log_file_name
+from roamcheck.checker.support.storage.files import FileError, require_writable_folder
+from roamcheck.checker.support.windows import refuse_on_windows
+from roamcheck.model.papers.world import World
+from roamcheck.model.runtime.live import stub_names
+from roamcheck.model.runtime.log import NodeConfig
+from roamcheck.nodes.errors import ModelError, RoamcheckError, UsageError
+from roamcheck.nodes.guards.barrier import uncontained
+from roamcheck.server.broker.peers import is_loopback, read_peers
+from roamcheck.server.broker.service import BrokerService
+from roamcheck.server.node import SocketNode
+from roamcheck.server.peers_file import Address, format_address, read_addresses
+from roamcheck.server.processes import make_node
+from roamcheck.server.processes import serve as listen
+from roamcheck.server.secret import VARIABLE, read_secret
+from roamcheck.server.standalone import manage_links
+from roamcheck.server.wire import json_line, socket_error_text
+from roamcheck.spec.readings import REPAIRED
+
+STUBS = click.option(
+    "--stubs", is_flag=True, help="Apply the nodes' stubs (default: call the real functions)."
+)
+SECRET_FILE = click.option(
+    "--secret-file", metavar="FILE",
+    help="The file with the nodes' shared secret (default: the value of $ROAMCHECK_SECRET).",
+)  # fmt: skip
+NO_SECRET = (
+    "warning: no secret is set, so anyone who can connect controls a node;"
+    " use --secret-file or ROAMCHECK_SECRET"
+)
+MODEL_OPTIONS = ("protocol", "readings", "reading", "mutant", "given", "stubs", "log")
+
+
+@click.command(epilog="Example: roamcheck serve broker-migration b1 --peers peers.toml")
+@click.argument("name", metavar="MODEL")
+@click.argument("node", metavar="NODE")
+@click.option(
+    "--peers", required=True, metavar="FILE",
+    help='Where each node listens, in TOML: b1 = "10.0.0.1:7001".',
+)  # fmt: skip
+@click.option("--protocol", metavar="NAME", help="The protocol (default: the scenario's).")
+@click.option("--readings", metavar="SET", help="A named set of readings.")
+@click.option("--reading", multiple=True, metavar="NAME=VALUE", help="One reading (repeatable).")
+@click.option("--mutant", metavar="NAME", help="Inject a bug (see `roamcheck list mutants`).")
+@set_option
+@STUBS
+@SECRET_FILE
+@click.option("--log", metavar="DIR", help="Write what the node does to DIR/NODE.ndjson.")
+@common_options
+def serve(
+    name: str,
+    node: str,
+    peers: str,
+    protocol: str | None,
+    readings: str | None,
+    reading: tuple[str, ...],
+    mutant: str | None,
+    given: tuple[str, ...],
+    stubs: bool,
+    secret_file: str | None,
+    log: str | None,
+    json_to: str | None,
+) -> None:
+    """Run one NODE of a MODEL until it is interrupted.
+
+    Once all nodes are up, `roamcheck run MODEL --peers FILE` plays the moves and faults. A client
+    in any language can connect, send {"hello": "s1"}, and then one JSON message per line.
+
+    With mft-pubsub-r as the MODEL, NODE is a broker for applications: its clients, filters and
+    events need no declaration (see roamcheck.server.broker.Client).
+
+    Exit code: 0 interrupted, 2 bad input.
+    """
+    refuse_on_windows("`serve`")
+    lines = report.JsonLines(json_to)
+    # This protocol name selects a standalone broker for applications, instead of a model's node.
+    if name == REPAIRED:
+        serve_broker(node, peers, secret_file, lines)
+        return
+    try:
+        options = {"protocol": protocol, "readings": readings, "reading": reading}
+        system = load_target(name, options, given).on_sockets()
+        warn_of_params(system)
+        # Keep the model's own modules importable until the command ends.
+        click.get_current_context().with_resource(system.imports())
+        click.get_current_context().with_resource(uncontained())
+        configs = with_stubs(system.deployment.node_configs(mutant), stubs)
+        addresses = read_addresses(peers, configs)
+        if node not in configs:
+            raise ModelError(f"{name} has no node {node!r}, only {', '.join(configs)}")
+        server = make_node(node, configs[node], read_secret(secret_file))
+        path = None if log is None else Path(log) / log_file_name(node)
+        if path is not None:
+            reject_newer_log(path)
+            require_writable_folder(path.parent)
+            path.parent.mkdir(parents=True, exist_ok=True)
+        listener = open_listener(addresses[node])
+        # Open the log only after the port: a second process for this node fails before it can write
+        # to the same file.
+        journal = None if path is None else RequiredLog(server, path)
+        server.log_to(journal)
+        lines.add({"node": node, "at": list(addresses[node])})
+        lines.close()
+    except RoamcheckError as error:
+        lines.add({"name": name, "error": str(error)})
+        sys.exit(refuse(error))
+    serve_until_signal(
+        serve_forever(server, listener, addresses), node, addresses[node], lines.quiet
+    )
+    if journal is not None:
+        journal.close()
+
+
+def serve_broker(
+    name: str, peers_file: str, secret_file: str | None, lines: report.JsonLines
+) -> None:
+    """Run the broker `name` until it is interrupted. Exits with code 2 on bad input."""
+    try:
+        reject_options(MODEL_OPTIONS, f"applies to a model, not to an {REPAIRED} broker")
+        peers = read_peers(peers_file)
+        secret = read_secret(secret_file)
+        host, port = peers.address(name)
+        for broker, (other_host, _) in peers.addresses.items():
+            if secret is None and not is_loopback(other_host):
+                raise UsageError(
+                    f"{broker} is not on loopback, so a secret is required;"
+                    f" use --secret-file or {VARIABLE}"
+                )
+        listener = open_listener((host, port))
+        lines.add({"node": name, "at": [host, port]})
+        lines.close()
+    except RoamcheckError as error:
+        lines.add({"name": REPAIRED, "error": str(error)})
+        sys.exit(refuse(error))
+    service = BrokerService(name, peers, secret, lambda text: report.warn(f"{name}: {text}"))
+    with listener:
+        serve_until_signal(service.serve(listener), name, (host, port), lines.quiet)
+
+
+def with_stubs(configs: Mapping[str, NodeConfig], uses_stubs: bool) -> dict[str, NodeConfig]:
+    """Apply `--stubs`. Raises UsageError if it would have no effect.
+
+    A stub is a function that the model substitutes for a real one. Return each node's
+    configuration, set to call its stubs or the real functions.
+    """
+    if not any(stub_names(config.layout) for config in configs.values()):
+        reject_options(["stubs"], "does not apply: no node of this model has `stubs`")
+    return {name: replace(config, uses_stubs=uses_stubs) for name, config in configs.items()}
+
+
+async def serve_forever(
+    node: SocketNode, listener: socket.socket, addresses: Mapping[str, Address]
+) -> None:
+    """Accept connections and dial the node's peers."""
+    if node.secret is None:
+        report.warn(NO_SECRET)
+    node.on_go()  # unpause the node, so that it handles messages and timers
+    await asyncio.gather(listen(node, listener), manage_links(node, addresses))
+
+
+class RequiredLog:
+    """A node's log. The command stops rather than take a step that it cannot write down."""
+
+    def __init__(self, node: SocketNode, path: Path) -> None:
+        """Open the log at `path` for the entries of `node`. Raises FileError."""
+        self.node = node
+        # `World` is the layout of a publish/subscribe scenario, as opposed to a user's network.
+        is_scenario = isinstance(node.layout, World)
+        # The line that separates this process's entries from those of an earlier one.
+        restart = {"do": "crash", "memory": "volatile"} if is_scenario else {"do": "restart"}
+        try:
+            self.writer = LogWriter(path, json_line(restart))
+        except OSError as error:
+            raise FileError(f"{path}: cannot write the log: {error.strerror}") from None
+
+    def write(self, line: bytes) -> None:
+        self.require(lambda: self.writer.write(line))
+
+    def begin_run(self) -> None:
+        self.require(self.writer.begin_run)
+
+    def close(self) -> None:
+        self.require(self.writer.close)
+
+    def require(self, action: Callable[[], None]) -> None:
+        """Perform an operation on the log, and exit with an error if it fails."""
+        try:
+            action()
+        except OSError as error:
+            self.node.has_raised = True  # no step while the loop closes
+            self.node.journal = None
+            text = f"{self.writer.path}: cannot write the log: {error.strerror}"
+            sys.exit(refuse(FileError(text)))
+
+
+def open_listener(address: Address) -> socket.socket:
+    """Return a listening socket. Raises FileError."""
+    try:
+        # An address is (host, port), and only an IPv6 host contains a colon.
+        family = socket.AF_INET6 if ":" in address[0] else socket.AF_INET
+        return socket.create_server(address, family=family)
+    except OSError as error:
+        reason = socket_error_text(error)
+        raise FileError(f"{format_address(address)}: cannot listen there: {reason}") from None
+
+
+def serve_until_signal(
+    server: Coroutine[Any, Any, None], node: str, address: Address, is_quiet: bool
+) -> None:
+    """Announce that the node listens, and run it until SIGINT, SIGTERM or SIGHUP."""
+    with suppress(KeyboardInterrupt, asyncio.CancelledError), asyncio.Runner() as runner:
+        task = runner.get_loop().create_task(server)
+        with cancelled_by_signals(task):
+            if not is_quiet:
+                text = f"{node} listens at {format_address(address)}; Ctrl-C stops it"
+                report.say(text, flush=True)
+            runner.get_loop().run_until_complete(task)
+
+
+@contextmanager
+def cancelled_by_signals(task: asyncio.Task[None]) -> Iterator[None]:
+    """Let a signal stop the task between two steps. A second one interrupts a stuck handler."""
+    numbers = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
+    # The handlers to restore. A signal that is ignored, as under nohup, stays ignored.
+    previous = {n: handler for n in numbers if (handler := signal.getsignal(n)) != signal.SIG_IGN}
+
+    def restore() -> None:
+        for number, handler in previous.items():
+            signal.signal(number, handler)
+
+    def cancel(*_: object) -> None:
+        restore()  # so that a second signal has its usual effect
+        task.get_loop().call_soon_threadsafe(task.cancel)
+
+    for number in previous:
+        signal.signal(number, cancel)
+    try:
+        yield
+    finally:
+        restore()

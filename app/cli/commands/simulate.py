@@ -1,0 +1,302 @@
+"""`roamcheck simulate`: estimate how often each property is violated."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+from typing import Any
+
+import click
+
+from roamcheck.app.cli.options.common import (
+    CONFIG,
+    common_options,
+    load_target,
+    parse_assignments,
+    refuse_target,
+    reject_options,
+    warn_unused,
+)
+from roamcheck.app.cli.options.flags import flags_of, verbose_option
+from roamcheck.app.cli.options.sampling import SEED, Seconds, format_span
+from roamcheck.app.cli.reporter import DEFAULT_FOLDER
+from roamcheck.app.cli.terminal import report
+from roamcheck.app.cli.terminal.next_steps import again, given_words, replay_command
+from roamcheck.app.simulation import (
+    COLUMNS,
+    NO_LOSSES,
+    SimulationResult,
+    simulate_system,
+)
+from roamcheck.checker.core.traces.stored.folder import TraceFolder
+from roamcheck.checker.papers.system import ScenarioSystem
+from roamcheck.checker.questions.question import OfModel
+from roamcheck.checker.support.storage.files import require_writable_folder
+from roamcheck.checker.verdicts.ending import Command
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.model.support.percentages import parse_rate
+from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.simulator.radio.parameters import CONFIGURATIONS
+from roamcheck.simulator.timing import DEFAULT_LATENCY, Span, Timing
+
+from .papers.radio_simulation import (
+    DEFAULT_RADIO_RUNS,
+    parse_config,
+    simulate_radio,
+    warn_about_parameters,
+    warn_unused_by_aodv,
+    warn_unused_readings,
+)
+
+DEFAULT_TIMING = Timing()
+DEFAULT_RUNS = 200
+AMPLE_LOSSES = 1000  # a rate stops once the budget is spent, so advise one that outlasts a run
+RADIO_OPTIONS = {
+    *("name", "given", "runs", "seed", "json_to", "log"),
+    *("speed", "loss", "mutant", "protocol", "readings", "reading"),
+}
+
+
+@click.command(epilog="Example: roamcheck simulate child-above-parent --runs 1000 --moves 10")
+@click.argument("name", metavar="MODEL|C2|C4|C8|C16|C32")
+@flags_of(OfModel, "world", "losses", *CONFIG)
+@click.option(
+    "--set",
+    "given",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="A parameter of the model's function, or of the radio simulation (repeatable).",
+)
+@click.option(
+    "--speed",
+    type=click.FloatRange(min=0),
+    metavar="M/S",
+    help="For C2 to C32: the nodes' speed (default: 2).",
+)
+@click.option(
+    "--mutant",
+    metavar="NAME",
+    help="Inject a bug into a published protocol (see `roamcheck list mutants`).",
+)
+@click.option(
+    "--runs",
+    "--seeds",
+    type=click.IntRange(1, 10_000_000),
+    metavar="N",
+    help=f"The number of runs (default: 200; {DEFAULT_RADIO_RUNS} for C2 to C32).",
+)
+@SEED
+@click.option(
+    "--latency",
+    type=Seconds(),
+    metavar="SPAN",
+    help="The latency of a message (default: the network's `latency`, or"
+    f" {format_span(DEFAULT_LATENCY)}).",
+)
+@click.option(
+    "--finds-out",
+    type=Seconds(),
+    metavar="SPAN",
+    default=format_span(DEFAULT_TIMING.notice),
+    show_default=True,
+    help="The time until a node detects that a link is down.",
+)
+@click.option(
+    "--moves",
+    type=click.FloatRange(min=0),
+    metavar="S",
+    default=DEFAULT_TIMING.moves,
+    show_default=True,
+    help="A move, budgeted fault or recovery happens within S seconds of becoming possible.",
+)
+@click.option(
+    "--loss",
+    callback=lambda _context, _param, text: parse_rate(text, f"--loss {text!r}"),
+    metavar="P",
+    default="0",
+    show_default=True,
+    help="The probability of losing a message, as 0.2 or 20%, if the model allows losses. For C2"
+    " to C32, that of losing a frame, which the link layer may retry.",
+)
+@click.option(
+    "--seconds",
+    type=click.FloatRange(min=0, min_open=True),
+    metavar="S",
+    default=DEFAULT_TIMING.most,
+    show_default=True,
+    help="Cut a run off S seconds after its start or its latest listed move or budgeted fault.",
+)
+@click.option(
+    "--traces", metavar="DIR", help="Write the first run that shows each property to DIR."
+)
+@click.option(
+    "--log",
+    metavar="DIR",
+    help="Write each run to DIR as a trace. For C2 to C32, write a counterexample for"
+    " each run's first lost or duplicated event.",
+)
+@verbose_option
+@common_options
+@click.pass_context
+def simulate(
+    context: click.Context,
+    /,
+    name: str,
+    given: tuple[str, ...],
+    speed: float | None,
+    mutant: str | None,
+    runs: int | None,
+    seed: int,
+    latency: Span | None,
+    finds_out: Span,
+    moves: float,
+    loss: float,
+    seconds: float,
+    traces: str | None,
+    log: str | None,
+    json_to: str | None,
+    **options: Any,
+) -> None:
+    """Simulate a MODEL with random delays, and count the runs that violate each property.
+
+    `check` decides whether a violation is possible; `simulate` estimates how often it happens with
+    the given timing. Every run can be replayed.
+
+    C2 to C32 are the configurations of the papers' evaluation, with mobile nodes on a simulated
+    radio.
+
+    Exit code: 0 no violation, 1 a violation, 2 bad input, 3 a run was cut off before it decided a
+    property, 130 interrupted.
+    """
+    lines = report.JsonLines(json_to)
+    try:
+        # C2 to C32 are not models: they run in the radio simulator, and this branch exits.
+        if name in CONFIGURATIONS:
+            reject_options(
+                context.params.keys() - RADIO_OPTIONS, "does not apply to the papers' radio world"
+            )
+            protocol = str(options["protocol"] or "mft-pubsub")
+            label = options["readings"] or ""
+            readings = parse_assignments(options["reading"], "--reading")
+            params = parse_assignments(given, "--set")
+            for option in ("speed", "loss"):
+                if option in params:
+                    warn_unused([option], f"with --set {option}")
+            speed_text = params.get("speed", f"{2.0 if speed is None else speed:g}")
+            config = parse_config(
+                name,
+                speed=speed_text,
+                protocol=protocol,
+                readings=label,
+                reading=readings,
+                overrides={"loss": str(loss), **params},
+                mutant=mutant,
+            )
+            warn_about_parameters(params)
+            if protocol == "aodv":
+                warn_unused_by_aodv(params)
+            warn_unused_readings([config.protocol], readings)
+            sys.exit(
+                simulate_radio(
+                    config,
+                    runs=runs or DEFAULT_RADIO_RUNS,
+                    seed=seed,
+                    lines=lines,
+                    speed=speed_text,
+                    log=log,
+                )
+            )
+        reject_options(["speed"], "is for C2 to C32, the papers' evaluation")
+        system = load_target(name, {**options, "mutant": mutant}, given)
+        runs = runs or DEFAULT_RUNS
+        # Without a stem for file names, traces cannot be saved. That is the case with a mutant.
+        if system.trace_files.stem is None:
+            reject_options(("traces", "log"), "does not go with --mutant")
+        for folder in filter(None, (traces, log)):
+            require_writable_folder(Path(folder))
+        timing = Timing(latency=latency, notice=finds_out, moves=moves, loss=loss, most=seconds)
+        with report.redirect_model_output(), report.counting("runs", runs) as progress:
+            result = simulate_system(
+                system,
+                runs=runs,
+                seed=seed,
+                timing=timing,
+                keep_runs=log is not None,
+                progress=progress,
+            )
+            paths = save_runs(result, traces, log)
+            failure = result.traces[NO_EXCEPTION] if result[NO_EXCEPTION].runs else None
+            ending = None if lines.quiet else result.ending(is_command=True)
+    except RoamcheckError as error:
+        sys.exit(refuse_target(name, error, lines))
+    lossy = lossy_command(result, options["losses"])
+    if lossy is not None:
+        report.warn_with_command(f"warning: {system.name}: {NO_LOSSES}; run:", lossy.line)
+    elif result.unused_option:
+        report.warn(f"warning: {system.name}: {NO_LOSSES}")
+    for warning in result.warnings:
+        report.warn(f"warning: {system.name}: {warning.shown}")
+    lines.add(result.to_json(paths))
+    lines.close()
+    if result.interrupted:
+        report.warn("interrupted; the results cover the finished runs")
+    if ending is not None:
+        if report.is_verbose():
+            report.property_table(COLUMNS, result.rows(), [*map(paths.get, result.properties)])
+        if failure is not None:
+            text = failure.text(report.is_verbose())
+            report.prose(f"\n{NO_EXCEPTION}: a counterexample, {failure.length} steps\n{text}")
+        commands = [lossy or next_command(name, result, paths)]
+        if result.capped_runs:
+            is_failed = result.worst_violation() is not None  # then its replay comes first
+            commands.insert(1 if is_failed else 0, uncapped_command(result, options["radio"]))
+        report.print_ending(ending.adding(commands=commands))
+    sys.exit(result.exit_code)
+
+
+def lossy_command(result: SimulationResult, given_budget: int | None) -> Command | None:
+    """Return the command in which the rate takes effect, if the model's settings rule loss out."""
+    options = []
+    has_budget = result.unused_option is None
+    if isinstance(result.system, ScenarioSystem):
+        config = result.system.config
+        has_budget = config.scenario.free.losses > 0
+        if config.assume.radio == "reliable":
+            options += ["--radio", "silent"]
+    if not has_budget and not given_budget:
+        options += ["--losses", str(AMPLE_LOSSES)]
+    return again(*options, purpose="to lose messages") if options and result.timing.loss else None
+
+
+def uncapped_command(result: SimulationResult, radio: str | None) -> Command:
+    """Return the command with a budget of losses that should outlast a run."""
+    options = ["--losses", str(max(AMPLE_LOSSES, 10 * result.most_lost))]
+    if radio and ":" in radio:  # as in silent:2, which is a budget too
+        options += ["--radio", radio.partition(":")[0]]
+    return again(*options, purpose="to lose messages at that rate until each run ends")
+
+
+def next_command(target: str, result: SimulationResult, paths: dict[str, Path]) -> Command:
+    system = result.system
+    violated = result.worst_violation()
+    if violated is not None and violated in paths:
+        return replay_command(paths[violated], system)
+    if violated is not None and system.trace_files.stem is not None:
+        return again("--traces", DEFAULT_FOLDER, purpose="to save a failing run for replay")
+    budget = given_words("losses")
+    if budget and int(budget[1]) >= AMPLE_LOSSES:  # a search with so many might never end
+        budget = ["--losses", "1"]
+    flags = [*given_words("given", "world", "mutant", *CONFIG), *budget]
+    return Command.of("check", target, *flags, purpose="to try every order of steps")
+
+
+def save_runs(result: SimulationResult, traces: str | None, log: str | None) -> dict[str, Path]:
+    """Save every run to `log`, and the counterexamples to `traces`; return the latter's paths."""
+    stem = result.model.name
+    # The result keeps its runs only with `--log`, so this loop is empty if `log` is None.
+    for number, trace in enumerate(result.all_traces(), 1):
+        TraceFolder(Path(str(log))).save(trace, f"{stem}.{number:04}")
+    if traces is None:
+        return {}
+    folder = TraceFolder(Path(traces))
+    return {name: folder.save(t, f"{stem}.{name}.simulated") for name, t in result.traces.items()}

@@ -1,0 +1,1 @@
+"""The commands `sweep` and `report`, and what they print for each kind of sweep."""

@@ -1,0 +1,57 @@
+"""What `sweep` and `report` print for a measurement of delivery."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from roamcheck.app.cli.options.common import reject_options
+from roamcheck.app.cli.options.sweeps import report_command
+from roamcheck.app.cli.terminal import report
+from roamcheck.app.pages.exhibits import listed_files
+from roamcheck.app.pages.figures import draw_sweep_figures
+from roamcheck.checker.core.wording.closing import outcome_lines
+from roamcheck.checker.questions.sweeps import NO_VERDICT
+from roamcheck.checker.support.facts import Fact
+from roamcheck.checker.support.storage.files import write_text
+from roamcheck.checker.sweeps.report import delivery_wording as wording
+from roamcheck.checker.sweeps.report.kinds import DeliverySummary
+from roamcheck.checker.sweeps.schema import shown_warnings
+from roamcheck.checker.verdicts.ending import Ending
+from roamcheck.checker.verdicts.gate import Gate
+
+
+def print_delivery(summary: DeliverySummary, lines: report.JsonLines) -> Ending:
+    lines.add(summary)
+    lines.close()
+    if summary["cells"] and not lines.quiet:
+        for title, rows in wording.tables(summary):
+            report.prose(title)
+            report.table(wording.columns(summary), rows)
+            report.say("")
+        for line in outcome_lines(wording.legend(summary)):
+            report.say(line)
+    for text in shown_warnings(summary):
+        report.warn(f"warning: {text}")
+    for text in wording.error_lines(summary):
+        report.warn(f"error: {text}")
+    return wording.delivery_ending(summary)
+
+
+def report_delivery(
+    folder: str,
+    summary: DeliverySummary,
+    figures: Path | None,
+    html: str | None,
+    lines: report.JsonLines,
+) -> Ending:
+    from roamcheck.app.pages.sweeps.delivery import render_delivery
+
+    reject_options(["strict", "accept"], NO_VERDICT)
+    reject_options(["traces", "model"], "does not apply to a measurement, which has no traces")
+    summary["figures"] = [*map(str, draw_sweep_figures(figures, summary))] if figures else []
+    summary["html"] = html
+    if html is not None:
+        write_text(Path(html), render_delivery(folder, summary))
+    files = Fact("figures", listed_files(summary["figures"])), Fact("page", html or "")
+    commands = [] if html else [report_command(folder, Gate(), "--html", "report.html")]
+    return print_delivery(summary, lines).adding(*files, commands=commands)

@@ -1,0 +1,137 @@
+"""`roamcheck sweep --deviations K`: what `check --deviations K` does, with a sweep's workers."""
+
+from __future__ import annotations
+
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from roamcheck.app.cli.commands.check import warn_if_stopped
+from roamcheck.app.cli.options.common import refuse_target
+from roamcheck.app.cli.options.sweeps import NO_SPARK, RESUME_HINT, starting_spark
+from roamcheck.app.cli.reporter import Reporter
+from roamcheck.app.cli.terminal import report
+from roamcheck.app.sweeping import DeviationJobs, keep_conclusion
+from roamcheck.checker.core.results.result import COLUMNS
+from roamcheck.checker.questions.sweeps import DeviationSweep
+from roamcheck.checker.support.forks import WorkerDied
+from roamcheck.checker.support.storage.files import FileError
+from roamcheck.checker.support.storage.jsonlines import parse_object
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.sweeps.report.endings import required_failures, sweep_ending
+from roamcheck.checker.sweeps.report.kinds import (
+    DeviationSummary,
+)
+from roamcheck.checker.sweeps.report.limits import merged, stored_facts
+from roamcheck.checker.sweeps.report.places import local_target, source_folders
+from roamcheck.checker.sweeps.report.verdict import SweepVerdict
+from roamcheck.checker.sweeps.runners.answers import ANSWERS, stored_conclusion
+from roamcheck.checker.sweeps.runners.pipeline import sweep_session
+from roamcheck.checker.sweeps.schema import shown_warnings
+from roamcheck.checker.sweeps.stores.local_store import LocalStore
+from roamcheck.checker.sweeps.stores.storage import Store, open_store, parse_location
+from roamcheck.checker.sweeps.stores.store import DEVIATIONS
+from roamcheck.checker.verdicts.ending import Command, Ending, Word
+from roamcheck.checker.verdicts.exit_code import ExitCode
+
+from .tables import print_warnings
+
+
+def sweep_deviations(question: DeviationSweep, next_step: Command) -> ExitCode:
+    out = str(question.out)
+    location = parse_location(out)
+    traces = None
+    if isinstance(location, Path):
+        traces = str(Path(location if out.startswith("file:") else out, "traces"))
+    reporter = Reporter(question.json, traces, tell="shortest")
+    return reporter.answer_each(question, partial(sweep_point, reporter, next_step))
+
+
+def sweep_point(reporter: Reporter, next_step: Command, question: DeviationSweep) -> ExitCode:
+    target = str(question.target)
+    with reporter.model_output():
+        jobs = DeviationJobs(question)
+    opened = sweep_session(question.master, question.conf or {})
+    with starting_spark(opened, on_spark=question.master != NO_SPARK) as session:
+        store = open_store(str(question.out), session, ANSWERS)
+        with store.locked():
+            try:
+                with reporter.model_output(), report.progress(jobs.system.name) as progress:
+                    found, workers = jobs.run(store, progress, reporter.announce)
+            except WorkerDied as error:
+                refuse_target(target, WorkerDied(f"{error}; {RESUME_HINT}"), reporter.lines)
+                ending = Ending(Word.UNDECIDED, f"{target}: {error}", RESUME_HINT)
+                reporter.conclude(ending.adding(commands=[next_step]))
+                return ExitCode.UNDECIDED
+            result = found.gated(question.gate)
+            warn_if_stopped(target, result, jobs.limits)
+            paths = reporter.record(result)
+            if not reporter.lines.quiet:
+                reporter.print_result(result, paths)
+                reporter.print_traces(result)
+            report.warn(
+                f"note: the sweep's jobs supplied {plural(workers.supplied, 'execution')},"
+                f" and left {workers.declined:,} to this process"
+            )
+            if result.stats.interrupted or workers.has_failed:
+                report.warn(f"note: {RESUME_HINT}")
+            else:
+                keep_conclusion(store, found, paths)
+    code = jobs.verdict(found, workers).exit_code
+    # Otherwise the reporter would advise repeating the command, which the full folder refuses.
+    ending = reporter.ending(result, paths) if code is ExitCode.VIOLATED else result.ending()
+    if ending.word is Word.PASSED and code is not ExitCode.HOLDS:
+        ending = ending._replace(word=Word.UNDECIDED, cause=f"a job has failed; {RESUME_HINT}")
+    reporter.conclude(ending._replace(commands=[next_step, *ending.commands], exit_code=code))
+    return code
+
+
+def summarize_deviations(store: Store, asked: dict[str, Any]) -> DeviationSummary:
+    text = stored_conclusion(store)
+    conclusion = None if text is None else parse_object(text)
+    jobs = len(store.stored().firsts) - (text is not None)
+    return DeviationSummary(kind=DEVIATIONS, asked=asked, jobs=jobs, conclusion=conclusion)
+
+
+def print_deviations(
+    folder: str, summary: DeviationSummary, verdict: SweepVerdict, lines: report.JsonLines
+) -> Ending:
+    """Print the stored verdicts, and return their ending. Raises FileError."""
+    conclusion = summary.pop("conclusion")
+    try:
+        lines.add({**summary, "result": conclusion and conclusion["result"]})
+        lines.close()
+        ending = sweep_ending(verdict)
+        if conclusion is None:
+            return ending._replace(
+                headline=f"no verdict yet after {plural(summary['jobs'], 'job')}"
+            )
+        if not lines.quiet:
+            paths = [path and Path(path) for path in conclusion["traces"]]
+            report.property_table(COLUMNS, conclusion["rows"], paths)
+            report.prose("\n".join(conclusion["footer"]))
+            for warning in () if "row" in conclusion else shown_warnings(conclusion):
+                report.warn(f"warning: {warning}")  # the verdict lacks those of an older release
+        print_warnings(verdict, lines.quiet, is_asked=not lines.quiet and "row" in conclusion)
+        facts = merged([("", stored_facts(conclusion["heading"][1:], default="assumes"))])
+        return ending.adding(*facts, commands=replay_commands(folder, conclusion, verdict))
+    except (LookupError, TypeError, ValueError) as error:
+        raise FileError(f"{folder}: the stored verdict is damaged ({error!r})") from None
+
+
+def replay_commands(
+    folder: str, conclusion: dict[str, Any], verdict: SweepVerdict
+) -> list[Command]:
+    """Return a command for each violation. The stored paths start from where the sweep ran."""
+    location = parse_location(folder)
+    folders = source_folders(LocalStore(location)) if isinstance(location, Path) else ["."]
+    result = conclusion["result"]
+    traces = dict(zip(result["properties"], conclusion["traces"], strict=False))
+    commands = []
+    for failure in required_failures(verdict):
+        if traces.get(failure.name) and result["file"]:
+            trace = local_target(traces[failure.name], folders)
+            model = local_target(result["file"], folders)
+            if Path(trace).is_file():
+                commands.append(Command.of("replay", trace, "--model", model, "--open"))
+    return commands

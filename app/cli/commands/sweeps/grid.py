@@ -1,0 +1,135 @@
+"""The output of a sweep of a Python model or of probabilities: a line for each configuration."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from roamcheck.app.cli.terminal import report
+from roamcheck.checker.core.results.result import display_status
+from roamcheck.checker.sweeps.names import with_shown_names
+from roamcheck.checker.sweeps.plans.assumptions import stated_phrases
+from roamcheck.checker.sweeps.plans.results import json_results
+from roamcheck.checker.sweeps.plans.sweep import Plan
+from roamcheck.checker.sweeps.report import matrix, probabilities
+from roamcheck.checker.sweeps.report.verdict import SweepVerdict
+from roamcheck.checker.sweeps.stores.store import Store
+from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.checker.verdicts.gate import NOT_STRICT
+
+from .tables import print_fault_models, print_matrix, print_probabilities, print_text
+
+
+def print_grid(
+    target: str, plan: Plan, store: Store, verdict: SweepVerdict, lines: report.JsonLines
+) -> None:
+    """Print the finished combinations of the plan.
+
+    A sweep of the Python model `target` checks each combination of parameter values. `store` holds
+    the results, and `lines` receives them as JSON. The table has a row per combination and a column
+    per property.
+    """
+    # A job's payload is its parameter values and its world (network assumptions), if one was
+    # chosen. All jobs have the same parameters, so the first one supplies the column names.
+    first_point, world, _ = next(iter(plan.jobs)).payload
+    axes = [*first_point, *(["world"] if world else [])]
+    rows = []
+    fault_models = []
+    searches = 0
+    doubtful = []
+    for record in json_results(store, plan.jobs, verdict.configuration_json):
+        lines.add(record)
+        searches += len(record["searches"]) + sum(record.get("searches_omitted", {}).values())
+        values = [record["set"][name] for name in first_point]
+        if world:
+            values.append(record["world"])
+        label = " ".join(map("{}={}".format, axes, values)) or target
+        warn_problems(label, record)
+        if record["exit_code"] == ExitCode.HOLDS and record.get("passes_strict") is False:
+            doubtful.append(label)
+        fault_models.append({"label": label, "fault_model": stated_phrases(record)})
+        states = "error" if "error" in record else f"{record['states']:,}"
+        rows.append(((*values, states), verdict_cells(with_shown_names(record, plan.asked))))
+    lines.close()
+    if not lines.quiet:
+        names = dict.fromkeys(name for _, cells in rows for name in cells)
+        table = [(*start, *(cells.get(name, "") for name in names)) for start, cells in rows]
+        report.table((*axes, "states", *names), table)
+        if doubtful:
+            report.prose(f"passed, but {NOT_STRICT}: {'; '.join(doubtful)}")
+        if searches:
+            report.say(f"random searches after incomplete explorations: {searches:,}")
+        if report.is_verbose():
+            print_fault_models(fault_models, ["label"])
+
+
+def print_models(plan: Plan, store: Store, verdict: SweepVerdict, lines: report.JsonLines) -> None:
+    """As `print_grid`, for several models."""
+    doubtful = []
+    for record in json_results(store, plan.jobs, verdict.configuration_json):
+        lines.add(record)
+        label = " ".join([record["model"], *(f"{k}={v}" for k, v in record["set"].items())])
+        warn_problems(label, record)
+        if record["exit_code"] == ExitCode.HOLDS and record.get("passes_strict") is False:
+            doubtful.append(label)
+    lines.close()
+    if not lines.quiet:
+        print_matrix(with_shown_names(matrix.summarize_matrix(store, plan.asked), plan.asked))
+        if doubtful:
+            report.prose(f"passed, but {NOT_STRICT}: {'; '.join(doubtful)}")
+
+
+def print_losses(plan: Plan, store: Store, verdict: SweepVerdict, lines: report.JsonLines) -> None:
+    """Print the finished jobs of a plan that computes probabilities."""
+    for record in json_results(store, plan.jobs, verdict.configuration_json):
+        lines.add(record)
+    lines.close()
+    rows = probabilities.configurations(store, {job.key for job in plan.jobs}, verdict.passing)
+    if not lines.quiet:
+        print_text(probabilities.result_sentence(rows))
+        print_probabilities(rows)
+    names = probabilities.varied_settings(rows)
+    for row in rows:
+        if row["error"] is not None:
+            report.warn(f"error: {probabilities.job_name(row, names)}: {row['error']}")
+
+
+def warn_problems(where: str, record: Mapping[str, Any]) -> None:
+    """Print the first error and the first exception of a combination's jobs.
+
+    `record` is the JSON result of one combination of parameters, with those of its random
+    "searches". `where` names the combination.
+    """
+    for key, severity in (("error", "error"), ("exception", "note")):
+        if problems := [job[key] for job in (record, *record["searches"]) if job.get(key)]:
+            report.warn(f"{severity}: {where}: {problems[0]}")
+
+
+def verdict_cells(record: Mapping[str, Any]) -> dict[str, str]:
+    """Return each property's verdict: the exploration's, unless only a search found a trace.
+
+    `record` is the JSON result of one combination of parameters: an exhaustive exploration, with
+    any random "searches" that followed it. A property's "length" is that of its trace, or None
+    without one.
+    """
+    results = dict(record.get("properties", {}))
+    for search in record["searches"]:
+        for name, result in search.get("properties", {}).items():
+            if evidence(result) > evidence(results.get(name, {})):
+                results[name] = {**result, "seed": search["seed"]}
+    cells = {}
+    for name, result in results.items():
+        cells[name] = f"{display_status(result['verdict'])} {result['length'] or ''}".rstrip()
+        if "suspicion" in result:
+            cells[name] = "suspected"
+        if result["bounded"]:
+            cells[name] += " (bounded)"
+        if "seed" in result:
+            cells[name] += f" (seed {result['seed']})"
+    return cells
+
+
+def evidence(result: Mapping[str, Any]) -> tuple[bool, bool]:
+    """Rank a property's JSON result: a conclusive trace, then a suspicion, then neither."""
+    has_trace = result.get("length") is not None
+    return has_trace and "suspicion" not in result, has_trace

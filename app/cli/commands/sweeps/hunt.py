@@ -1,0 +1,124 @@
+"""What `roamcheck sweep` prints for a hunt."""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from dataclasses import replace
+from typing import Any, Final
+
+from roamcheck.app.cli.terminal import report
+from roamcheck.checker.support.facts import detail
+from roamcheck.checker.sweeps.names import with_shown_names
+from roamcheck.checker.sweeps.plans.hunts.results import (
+    Tally,
+    finding_files,
+    stored_threshold,
+    trace_file,
+)
+from roamcheck.checker.sweeps.plans.hunts.verdict import judge_hunts
+from roamcheck.checker.sweeps.plans.sweep import Plan
+from roamcheck.checker.sweeps.report.endings import sweep_ending
+from roamcheck.checker.sweeps.report.summary import hunt_summary
+from roamcheck.checker.sweeps.schema import JobRow, Row
+from roamcheck.checker.sweeps.stores.local_store import FINDINGS, LocalStore
+from roamcheck.checker.sweeps.stores.store import Store
+from roamcheck.checker.verdicts.ending import Ending
+from roamcheck.checker.verdicts.gate import Gate
+
+from .tables import print_hunt_tables, print_warnings
+
+FINDING_KEYS: Final = (
+    *("outcome", "failed_property", "failed_conjunct", "cause_key", "cause_text", "cause_readings"),
+    *("cause_functions", "base_outcome", "blame", "brokers", "subscribers", "moves", "steps"),
+)
+
+
+def print_hunt(
+    plan: Plan,
+    store: Store,
+    total: dict[str, Any],
+    seconds: float,
+    lines: report.JsonLines,
+    gate: Gate,
+) -> Ending:
+    """Print all stored results, and return their ending. `total` is as in `print_totals`."""
+    verdict = replace(judge_hunts(store, gate), has_ended_early=not total["complete"])
+    counts = verdict.counts
+    out = total["out"]
+    has_files = isinstance(store, LocalStore)
+    hunts = [
+        {"number": number, **entry, **hunt_json(number, counts, has_files)}
+        for number, entry in enumerate(plan.asked["configurations"])
+    ]
+    for hunt in hunts:
+        hunt.update(counts.tested(hunt["number"], hunt))
+        hunt["notes"] = counts.notes_on(hunt["number"])
+        if "network" in hunt:
+            slowest = counts.slowest.get(hunt["number"])
+            hunt["slowest_convergence"] = None if slowest is None else slowest._asdict()
+    lines.add({**total, "hunts": hunts, **verdict.to_json(), "seconds": round(seconds, 3)})
+    lines.close()
+    summary = None
+    if not lines.quiet:
+        with report.status() as set_status:
+            summary = with_shown_names(hunt_summary(store, set_status, is_brief=True), plan.asked)
+        print_hunt_tables(summary)
+    for hunt in hunts:
+        for error in hunt["errors"]:
+            report.warn(f"error: {hunt['label']}, seed {error['seed']}: {error['error']}")
+    print_warnings(verdict, lines.quiet, is_asked=True)
+    details = [detail("steps", f"{counts.steps.total():,}")]
+    if has_files and any(map(finding_files, counts.findings)):
+        details.append(detail("files", f"the shrunk failures are in {out.rstrip('/')}/{FINDINGS}"))
+    return sweep_ending(verdict, summary).adding(*details)
+
+
+def hunt_json(number: int, counts: Tally, has_files: bool) -> Row:
+    """Return the results of one configuration."""
+    outcomes = Counter({name: n for (owner, name), n in counts.outcomes.items() if owner == number})
+    findings = [row for row in counts.findings if row["number"] == number]
+    errors = [(*error,) for (owner, _), error in counts.errors.items() if owner == number]
+    errors += [(row["shrunk_seed"], row["error"]) for row in findings if row["error"]]
+    failures = [
+        {
+            "property": kind.property,
+            "conjunct": kind.conjunct,
+            "suspected": kind.is_suspected,
+            "seeds": count,
+            "first_seed": counts.first_seeds[kind],
+        }
+        for kind, count in sorted(counts.failures.items())
+        if kind.number == number
+    ]
+    return {
+        "seeds": outcomes.total(),
+        "steps": counts.steps[number],
+        "outcomes": dict(sorted(outcomes.items())),
+        "failures": failures,
+        "cut_short": counts.cut_short[number],
+        "inherited": counts.inherited[number],
+        "findings": [finding_json(row, has_files) for row in findings],
+        "errors": [{"seed": seed, "error": text} for seed, text in sorted(errors)],
+    }
+
+
+def finding_json(row: JobRow, has_files: bool) -> Row:
+    """Return a finding, with the paths of its files within the sweep's folder."""
+    names = finding_files(row) if has_files else ()
+    paths = {name: f"{FINDINGS}/{name}" for name in names}
+    traces = {
+        entry["property"]: paths.get(trace_file(row, entry["property"])) for entry in row["traces"]
+    }
+    graph = (
+        {} if row["graph"] is None else {"nodes": row["nodes"], "graph": json.loads(row["graph"])}
+    )
+    return {
+        "seed": row["shrunk_seed"],
+        **{key: row[key] for key in FINDING_KEYS},
+        **graph,
+        "burst": stored_threshold(row),
+        "scenario": None if graph else next(iter(paths.values()), None),
+        "trace": traces.get(row["failed_property"]),
+        "traces": traces,
+    }

@@ -1,0 +1,456 @@
+"""`roamcheck report DIR`: summarize the results of a sweep."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import nullcontext
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NoReturn, cast
+
+import click
+
+from roamcheck.app.cli.options.common import common_options, refuse, reject_options, warn_unused
+from roamcheck.app.cli.options.flags import flags_of, verbose_option
+from roamcheck.app.cli.options.sweeps import (
+    NO_SPARK,
+    report_command,
+    spark_options,
+    spark_properties,
+    starting_spark,
+)
+from roamcheck.app.cli.terminal import report
+from roamcheck.app.pages.exhibits import listed_files
+from roamcheck.app.pages.figures import draw_sweep_figures
+from roamcheck.app.sweep_setup import local_folder, require_extra
+from roamcheck.checker.cluster.failures import SparkJobError
+from roamcheck.checker.core.networks.loading import split_target
+from roamcheck.checker.core.wording.display import display_text
+from roamcheck.checker.papers.coverage.line_coverage import printed_lines
+from roamcheck.checker.questions.sweeps import Sweep
+from roamcheck.checker.support.facts import Fact
+from roamcheck.checker.support.interrupts import defer_interrupts
+from roamcheck.checker.support.storage.files import exists, require_writable_file, write_text
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.sweeps.names import with_shown_names
+from roamcheck.checker.sweeps.report.kinds import (
+    CheckSummary,
+    DeliverySummary,
+    DeviationSummary,
+    GridSummary,
+    HuntSummary,
+    MatrixSummary,
+    ProbabilitySummary,
+    ScenarioSummary,
+    ScopeSummary,
+    Summary,
+)
+from roamcheck.checker.sweeps.stores.locations import parse_location
+from roamcheck.checker.verdicts.ending import Command, Ending, Word
+from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.checker.verdicts.gate import Gate
+from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.nodes.notices import Code
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS
+
+if TYPE_CHECKING:
+    from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
+    from roamcheck.checker.sweeps.report.overview import Row
+    from roamcheck.checker.sweeps.report.verdict import SweepVerdict
+
+REMOTE_TRACES = "roamcheck-traces"  # for a sweep that is not on this machine
+SESSION_DEFAULTS = {
+    # The tallies are small, so a task should not open a file for each of 200 partitions.
+    "spark.shuffle.sort.bypassMergeThreshold": "0",
+    # Given more than 32 files, Spark would run a task for each just to find its size.
+    "spark.sql.sources.parallelPartitionDiscovery.threshold": "1000000",
+    # A batch of the default 4,096 rows can hold more traces than fit into the heap.
+    "spark.sql.parquet.columnarReaderBatchSize": "512",
+}
+
+
+@click.command("report", epilog="Example: roamcheck report sweep.d --html report.html")
+@click.argument("folder", metavar="DIR")
+@spark_options
+@flags_of(Sweep, "strict", "accept")
+@click.option(
+    "--traces",
+    metavar="DIR",
+    help="Write the shortest trace of each cause, and of each fixed or broken configuration, to"
+    " DIR (default: traces in the sweep's folder,"
+    f" or {REMOTE_TRACES} if that is on a cluster).",
+)
+@click.option(
+    "--figures",
+    metavar="DIR",
+    help="Write figures into DIR as SVG, PNG and PDF, with captions and tables in CSV and LaTeX.",
+)
+@click.option("--html", metavar="FILE", help="Write the report as one self-contained page.")
+@click.option(
+    "--model",
+    metavar="FILE.py",
+    multiple=True,
+    help="The Python model or variant that was swept. --html runs it to draw its traces. Repeat it"
+    " for each file of a table.",
+)
+@verbose_option
+@common_options
+def sweep_report(
+    folder: str,
+    traces: str | None,
+    figures: str | None,
+    html: str | None,
+    model: tuple[str, ...],
+    json_to: str | None,
+    master: str | None,
+    conf: tuple[str, ...],
+    strict: bool,
+    accept: tuple[str, ...],
+) -> None:
+    """Summarize the sweep in DIR, a path or a URI.
+
+    Compares the protocols or parameters in a table, lists the distinct causes with their shortest
+    traces, and ends with the sweep's verdict. With two protocols, it says what the second broke.
+    -v adds what it fixed, more causes, violation rates, costs, failing seeds by size and the
+    slowest jobs.
+
+    A folder on this machine is read without Spark, unless --master or --conf is given.
+
+    Exit code: 0 success, 2 bad input, 3 Spark or a measured run failed, 130 interrupted. With
+    --strict, it is that of `sweep --strict`.
+    """
+    lines = report.JsonLines(json_to)
+    if html is None:
+        warn_unused(["model"], "without --html")
+    try:
+        gate = Gate.of(bool(strict), accept)
+        require_extra(folder, on_spark=needs_spark(folder, master, conf))
+        default_traces = inspect_location(folder)
+        if traces is None and not lines.quiet:
+            traces = default_traces
+        trace_folder = local_folder("--traces", traces)
+        figure_folder = local_folder("--figures", figures)
+        if html is not None:
+            require_writable_file(Path(html))
+        from .tables import print_report, print_warnings  # needs pyarrow
+
+        summary, verdict = run_queries(folder, master, spark_properties(master, conf), gate)
+        if isinstance(summary, DeliverySummary):
+            from .delivery import report_delivery
+
+            ending = report_delivery(folder, summary, figure_folder, html, lines)
+            conclude(ending, ExitCode(summary["exit_code"]), lines)
+        assert verdict is not None
+        code = verdict.exit_code if strict else ExitCode.HOLDS
+        if gate != Gate():
+            summary |= verdict.to_json() | {"exit_code": int(code), "reasons": verdict.reasons}
+        if isinstance(summary, DeviationSummary):
+            from .deviations import print_deviations
+
+            why = "does not apply to a sweep of deviations, which has saved its traces"
+            reject_options(["traces", "figures", "html"], why)
+            ending = print_deviations(folder, summary, cast("SweepVerdict", verdict), lines)
+            conclude(ending, code, lines)
+        if isinstance(summary, ProbabilitySummary):
+            why = "does not apply to a sweep of probabilities, which has only tables"
+            reject_options(["traces", "figures", "model"], why)
+        if isinstance(summary, ScopeSummary):
+            reject_options(["figures"], "does not apply to a sweep of scopes, which has no plots")
+        if isinstance(summary, HuntSummary | ScopeSummary):
+            save_scenarios(summary["causes"], trace_folder)
+        texts = save_traces(summary.examples, trace_folder)
+        shown = with_shown_names(summary, summary["asked"])
+        obstacle = None
+        if html is not None:
+            page = type(summary)(shown, result=[*shown["result"], *gate_sentences(verdict)])
+            obstacle = write_page(Path(html), folder, page, texts, model)
+        paths = [] if figure_folder is None else draw_sweep_figures(figure_folder, shown)
+        summary["figures"] = shown["figures"] = [*map(str, paths)]
+        summary["html"] = shown["html"] = html
+        lines.add(summary)
+        lines.close()
+    except SparkJobError as error:
+        report.warn(f"error: {error}")
+        sys.exit(ExitCode.UNDECIDED)
+    except RoamcheckError as error:
+        sys.exit(refuse(error))
+    if not lines.quiet:
+        print_report(shown)
+    if obstacle:
+        report.warn(f"note: the page lists a trace instead of drawing it: {obstacle}")
+    for row in summary["errors"]:
+        # Name a failed job by its parameters or else its origin, without repeating that prefix.
+        place = row.get("label") or row["place"]
+        if isinstance(summary, HuntSummary):
+            place += f", seed {row['seed']}"
+        report.warn(f"error: {place}: {row['error'].removeprefix(f'{place}: ')}")
+    print_warnings(verdict, lines.quiet)
+    conclude(report_ending(folder, shown, verdict), code, lines)
+
+
+def conclude(ending: Ending, code: ExitCode, lines: report.JsonLines) -> NoReturn:
+    if code != ending.exit_code:
+        ending = ending._replace(exit_code=code, exit_reason="a report fails only under --strict")
+    if not lines.quiet:
+        report.print_ending(ending)
+    sys.exit(code)
+
+
+def report_ending(folder: str, summary: Summary, verdict: SweepVerdict | HuntsVerdict) -> Ending:
+    """Return the sweep's ending, with the files that were written and the next step."""
+    from roamcheck.checker.sweeps.report.endings import sweep_ending
+    from roamcheck.checker.sweeps.report.overview import replay_command
+
+    ending = sweep_ending(verdict, summary)
+    if isinstance(summary, CheckSummary):
+        runs = sum(row["runs"] for row in summary["totals"] if row["searched"])
+        ending = ending.adding(Fact("sampled", plural(runs, "random run") if runs else ""))
+    commands = []
+    example = worst_example(summary) if ending.word is Word.FAILED else None
+    if example is not None:
+        if not isinstance(summary, HuntSummary):  # whose cause is that example already
+            ending = ending._replace(cause=example_text(summary, example))
+        if can_replay(example):
+            commands.append(Command(f"{replay_command(example)} --open"))
+    if not summary["html"]:
+        commands.append(report_command(folder, verdict.gate, "--html", "report.html"))
+    if not report.is_verbose():
+        commands.append(report_command(folder, verdict.gate, "-v"))
+    files = Fact("figures", listed_files(summary["figures"])), Fact("page", summary["html"] or "")
+    return ending.adding(*files, commands=commands)
+
+
+def worst_example(summary: Summary) -> Row | None:
+    """Return the violation to look at first: if possible, one that only a variant has."""
+    from roamcheck.checker.sweeps.report.hunt_overview import worst_causes
+    from roamcheck.checker.sweeps.report.overview import is_required
+
+    match summary:
+        case HuntSummary():
+            rows = [row for row in worst_causes(summary) if not row["suspected"]]
+        case ScopeSummary():
+            rows = [row for row in summary["causes"] if not row["suspected"]]
+            rows.sort(key=lambda row: row["blame"] != "own")
+        case ScenarioSummary():
+            rows = [row for row in summary["changes"] if row["change"] == "broken"]
+            rows += summary["causes"]
+            rows = [row for row in rows if is_required(summary["asked"], row["property"])]
+        case _:
+            rows = summary["causes"]
+    return next(iter(rows), None)
+
+
+def example_text(summary: Summary, row: Row) -> str:
+    from roamcheck.checker.sweeps.report.overview import combination_name
+
+    if isinstance(summary, ScopeSummary):
+        where = f"{row['label']}, {row['scope']}"
+    elif isinstance(summary, ScenarioSummary):
+        where = f"{row['scenario']}, {row['protocol']}, radio {row['radio']}"
+    else:
+        where = combination_name(row)
+    steps = plural(row["steps" if isinstance(summary, ScopeSummary) else "length"], "step")
+    text = f"{row['property']} is violated in {steps} ({where})"
+    # The stored text may state what should hold or what went wrong, so it is only quoted.
+    check = display_text(row["conjunct"])
+    is_its_name = check.replace("_", " ") == row["property"].replace("_", " ")
+    return text if is_its_name else f'{text}, at the check "{check}"'
+
+
+def can_replay(example: Row) -> bool:
+    """Return whether its trace is saved, and the Python file that it needs is on this machine."""
+    if "network" not in example and "+" not in example["protocol"]:
+        return bool(example["trace"])
+    target = example.get("local_file") or example["place" if "network" in example else "variant"]
+    return bool(example["trace"] and target and exists(split_target(target)[0]))
+
+
+def needs_spark(folder: str, master: str | None, conf: Collection[str]) -> bool:
+    # Arrow reads a local folder many times faster than a Spark session on the same machine.
+    is_local = isinstance(parse_location(folder), Path)
+    return master != NO_SPARK and bool(master or conf or not is_local)
+
+
+def inspect_location(folder: str) -> str:
+    """Reject a local folder without a sweep before Spark starts; return the default --traces."""
+    from roamcheck.checker.sweeps.report.migration import sweep_manifest
+    from roamcheck.checker.sweeps.stores.storage import LocalStore
+
+    # A URI on a cluster is not inspected here, and its traces go to a local folder.
+    if not isinstance(location := parse_location(folder), Path):
+        return REMOTE_TRACES
+    sweep_manifest(LocalStore(location))  # called only to raise FileError if there is no sweep
+    return f"{folder}/traces"
+
+
+def run_queries(
+    folder: str, master: str | None, properties: dict[str, str], gate: Gate
+) -> tuple[Summary, SweepVerdict | HuntsVerdict | None]:
+    """Open the sweep in `folder`, and return its summary and its verdict, if it has one.
+
+    `master` is the Spark master URL, or "none" to run without Spark. `properties` configure the
+    Spark session.
+    """
+    from roamcheck.checker.cluster.session import spark_session
+    from roamcheck.checker.sweeps.plans.provenance import require_own_rows
+    from roamcheck.checker.sweeps.plans.sweep import SCENARIOS
+    from roamcheck.checker.sweeps.report.hunt_overview import WarningOutcome
+    from roamcheck.checker.sweeps.report.migration import (
+        open_sweep,
+        reporting_damage,
+        sweep_manifest,
+    )
+    from roamcheck.checker.sweeps.report.summary import expect_hunt_summary, summarize
+    from roamcheck.checker.sweeps.report.verdict import SweepVerdict, judge_sweep
+    from roamcheck.checker.sweeps.stores.store import DELIVERY, DEVIATIONS, HUNT, SCOPES
+
+    with (
+        report.status() as set_status,
+        defer_interrupts(),
+        (
+            starting_spark(
+                spark_session(master, properties, "roamcheck report", defaults=SESSION_DEFAULTS),
+                on_spark=True,
+            )
+            if needs_spark(folder, master, properties)
+            else nullcontext()
+        ) as session,
+    ):
+        set_status("reading the files")
+        with open_sweep(folder, session) as store:
+            manifest = sweep_manifest(store)
+            if manifest["kind"] == HUNT:
+                expect_hunt_summary(store)
+            with reporting_damage(store.location):
+                require_own_rows(store, manifest)
+                if manifest["kind"] == DELIVERY:
+                    from roamcheck.checker.sweeps.report.delivery import summarize_delivery
+
+                    return summarize_delivery(store, manifest["asked"]), None
+            if manifest["kind"] == DEVIATIONS:
+                from .deviations import summarize_deviations
+
+                verdict = judge_sweep(store, gate)
+                return summarize_deviations(store, manifest["asked"]), verdict
+            # A row says whether it passes, unless a gate or another scope overrules its warnings.
+            if gate != Gate() or manifest["kind"] == SCOPES:
+                verdict = judge_sweep(store, gate)
+                passing = verdict.passing if isinstance(verdict, SweepVerdict) else ()
+                return summarize(store, known_lines, set_status, passing), verdict
+            # The summary comes first, since its reader explains a damaged file better.
+            summary = summarize(store, known_lines, set_status)
+            verdict = judge_sweep(store, gate)
+            # Unasked, the page and JSON only count warnings. But this one means that a pass is not
+            # about the protocol that failed.
+            if manifest["kind"] == SCENARIOS and any(
+                row["holds_not_strict"] for row in summary["outcomes"]
+            ):
+                for notice in verdict.notices:
+                    if notice.code is Code.OTHER_PROTOCOL:
+                        summary["result"].append(WarningOutcome(f"warning: {notice.shown}"))
+            return summary, verdict
+
+
+def known_lines(protocol: str) -> Collection[str]:
+    """Return the pseudocode lines of a bundled protocol. A report does not load a variant."""
+    return printed_lines(protocol) if protocol in KNOWN_PROTOCOLS else ()
+
+
+def write_page(
+    path: Path, folder: str, summary: Summary, texts: dict[str, str], models: Sequence[str]
+) -> str | None:
+    """Write the page, given each trace's text by its name. Return why one did not replay, if so."""
+    from roamcheck.app.pages.sweeps.causes import Traces
+    from roamcheck.app.pages.sweeps.hunt import render_hunt
+    from roamcheck.app.pages.sweeps.matrix import render_matrix
+    from roamcheck.app.pages.sweeps.page import render_sweep
+    from roamcheck.app.pages.sweeps.scopes import render_scopes
+
+    model = models[-1] if models else None
+    is_hunt = isinstance(summary, HuntSummary)
+    rows = summary["asked"].get("configurations", ())
+    if isinstance(summary, ScenarioSummary):
+        rows = summary["outcomes"]
+    has_variant = any("+" in (row.get("protocol") or "") for row in rows)
+    if not isinstance(summary, GridSummary) and "nodes" not in summary["asked"] and not has_variant:
+        subject = (
+            "a sweep of scopes" if isinstance(summary, ScopeSummary) else "a sweep of scenarios"
+        )
+        warn_unused(["model"], f"on {'a hunt' if is_hunt else subject} without a variant")
+        model = None
+    render = (
+        render_hunt
+        if is_hunt
+        else render_scopes
+        if isinstance(summary, ScopeSummary)
+        else render_sweep
+    )
+    targets = {}
+    if isinstance(summary, MatrixSummary):
+        render = render_matrix
+        model = None
+        targets = targets_by_place({cell["place"] for cell in summary["table"]["cells"]}, models)
+    elif len(models) > 1:
+        report.warn(f"warning: --model {models[0]} has no effect: only the last one applies here")
+    with report.status() as set_status, report.redirect_model_output():
+        traces = Traces(texts, model, set_status, targets)
+        write_text(path, render(folder, summary, traces))
+    return next(iter(traces.obstacles), None)
+
+
+def gate_sentences(verdict: SweepVerdict | HuntsVerdict) -> Iterator[str]:
+    """Yield what a page says about --strict and --accept, if either was given."""
+    if verdict.gate.is_strict or verdict.gate.accept:
+        answer = "It passes --strict" if verdict.passes_strict else "It does not pass --strict"
+        why = "; ".join(verdict.reasons)
+        yield f"{answer}: {why}." if why else f"{answer}."
+    if accepted := verdict.gate.accepted(verdict.notices):
+        yield f"Accepted warnings: {', '.join(accepted)}."
+
+
+def targets_by_place(places: Collection[str], models: Sequence[str]) -> dict[str, str]:
+    """Match the files that the user allows to run with those that were swept, which may have moved.
+
+    A trace records the name of its function.
+    """
+    swept = {place: Path(split_target(place)[0]) for place in places}
+    targets = {}
+    for file, _ in map(split_target, models):
+        same = [place for place, path in swept.items() if path.resolve() == Path(file).resolve()]
+        same = same or [place for place, path in swept.items() if path.name == Path(file).name]
+        if not same:
+            report.warn(f"warning: --model {file} has no effect: the sweep has no such file")
+        targets.update(dict.fromkeys(same, file))
+    return targets
+
+
+def save_scenarios(causes: list[dict[str, Any]], folder: Path | None) -> None:
+    """Write the scenario of each cause beside its trace, as its "scenario_file"."""
+    from roamcheck.checker.sweeps.report.summary import trace_name
+
+    for cause in causes:
+        cause["scenario_file"] = None
+        if folder is not None and cause["scenario_text"] is not None:
+            path = (folder / trace_name(cause)).with_suffix(".toml")
+            write_text(path, cause["scenario_text"])
+            cause["scenario_file"] = str(path)
+
+
+def save_traces(rows: list[dict[str, Any]], folder: Path | None) -> dict[str, str]:
+    """Replace the text under each row's "trace" by the path that it is written to, or by None.
+
+    Return the texts by the names of their files.
+    """
+    from roamcheck.checker.sweeps.report.summary import trace_name
+
+    texts = {}
+    for row in rows:
+        if row["trace"] is None:  # a hunt stores none for a mutant or a suspect
+            continue
+        name = trace_name(row)
+        texts[name] = row["trace"]
+        row["trace"] = None
+        if folder is not None:
+            write_text(folder / name, texts[name])
+            row["trace"] = str(folder / name)
+    return texts

@@ -1,0 +1,42 @@
+"""What `roamcheck sweep` prints for scopes."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+from roamcheck.app.cli.terminal import report
+from roamcheck.checker.sweeps.names import with_shown_names
+from roamcheck.checker.sweeps.plans.sweep import Plan
+from roamcheck.checker.sweeps.report import scopes
+from roamcheck.checker.sweeps.report.verdict import SweepVerdict
+from roamcheck.checker.sweeps.stores.local_store import FINDINGS, LocalStore
+from roamcheck.checker.sweeps.stores.store import Store
+
+from .tables import print_scope_report
+
+
+def print_scopes(
+    plan: Plan,
+    store: Store,
+    verdict: SweepVerdict,
+    total: dict[str, Any],
+    seconds: float,
+    lines: report.JsonLines,
+) -> None:
+    """Print all stored results. `total` is as in `print_totals`."""
+    summary = scopes.summarize_scopes(store, dict(plan.asked), verdict.passing)
+    out = total["out"]
+    has_files = isinstance(store, LocalStore)
+    folder = store.location if out.startswith("file:") else out
+    for cause in summary["causes"]:
+        stem = Path(folder, FINDINGS, cause["scenario"])
+        cause["scenario_file"] = f"{stem}.toml" if has_files and cause["scenario_text"] else None
+        cause["trace"] = f"{stem}.jsonl" if has_files and cause["trace"] else None
+    results = {name: summary[name] for name in ("result", "scopes", "causes", "errors")}
+    lines.add({**total, **results, **verdict.to_json(), "seconds": round(seconds, 3)})
+    lines.close()
+    if not lines.quiet:
+        print_scope_report(with_shown_names(summary, plan.asked))
+    for row in summary["errors"]:
+        report.warn(f"error: {row['label']}: {row['error']}")

@@ -1,0 +1,404 @@
+"""`roamcheck sweep`: check many configurations, on Spark or in one process."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator
+from contextlib import ExitStack, nullcontext, suppress
+from dataclasses import replace
+from functools import partial
+from time import monotonic
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from roamcheck.app.cli.commands.papers.enumerate import (
+    generate_scenarios,
+    require_small_sizes,
+    run_enumeration,
+    to_bounds,
+)
+from roamcheck.app.cli.options.common import debug_option, refuse, refuse_target
+from roamcheck.app.cli.options.flags import QuestionCommand, ask
+from roamcheck.app.cli.options.sweeps import (
+    NO_SPARK,
+    RESUME_HINT,
+    report_command,
+    starting_spark,
+)
+from roamcheck.app.cli.terminal import report
+from roamcheck.app.sweep_setup import require_extra
+from roamcheck.checker.cluster.failures import SparkJobError
+from roamcheck.checker.questions.sizes import SIZES
+from roamcheck.checker.questions.sweeps import (
+    GENERATION_BOUNDS,
+    DeliverySweep,
+    DeviationSweep,
+    GraphHuntSweep,
+    GraphScopeSweep,
+    HuntSweep,
+    ProtocolAxes,
+    ScenarioSweep,
+    ScopeSweep,
+    Sweep,
+)
+from roamcheck.checker.support.facts import detail
+from roamcheck.checker.support.options import require_choice
+from roamcheck.checker.support.storage.files import FileError
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.support.time_limit import TimeLimit, TimeLimitReached, is_out_of_time
+from roamcheck.checker.verdicts.ending import Ending, Word
+from roamcheck.checker.verdicts.gate import NOT_STRICT
+from roamcheck.checker.verdicts.verdict import ExitCode
+from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.spec.properties import PROPERTIES
+
+if TYPE_CHECKING:
+    from roamcheck.checker.sweeps.plans.results import Outcomes
+    from roamcheck.checker.sweeps.plans.scenarios.jobs import Axes, Source
+    from roamcheck.checker.sweeps.plans.sweep import Plan
+    from roamcheck.checker.sweeps.report.verdict import SweepVerdict
+    from roamcheck.checker.sweeps.stores.store import Store
+
+ENUMERATION_BOUNDS = (*SIZES, "kinds", "leaders", "unordered", "where", "at_most")
+# The axes, under their names in the manifest.
+STORED_AXES = {"protocols": "protocol", "radios": "radio", "worlds": "world"}
+STORED_AXES |= {name: name for name in ("readings", "in_flight", "bounce", "client_links")}
+
+
+@click.command(
+    cls=QuestionCommand,
+    everyday="--out --resume --master --conf --set --property --world --protocol --max-states"
+    " --seeds --seconds --strict --accept --json",
+    epilog="Example: roamcheck sweep protocol.py --set n=1..4 --out sweep.d",
+)
+@click.argument("models", nargs=-1, metavar="MODEL|FOLDER…")
+@debug_option
+def sweep(models: tuple[str, ...], **flags: Any) -> None:
+    """Check Python models, or scenarios, under every combination of options.
+
+    `bundled` names all bundled scenarios. Beyond --max-states, each seed makes a random search.
+    Several Python models give a table. --out is required.
+
+    \b
+    These options choose other kinds of job:
+      --nodes, --graph, or only --brokers   a hunt, with one run per seed
+      --concurrent-moves, with such sizes   the scopes of `check`
+      --moves, with --nodes                 likewise, with few moves in all
+      --deviations                          the executions of `check --deviations`
+      --loss                                what `probability` computes
+      --loss, with only --brokers           the delivery rate, also of models
+
+    Exit code: 0 all hold, 1 violation, 2 bad input, 3 undecided, 130 interrupted. A hunt that finds
+    nothing gives 3, or 0 if it passes --strict.
+    """
+    question = ask("sweep", models, flags)
+    assert isinstance(question, Sweep)
+    out = str(question.out)
+    on_spark = question.master != NO_SPARK
+    require_extra(out, on_spark=on_spark)
+    if isinstance(question, DeviationSweep):
+        from .deviations import sweep_deviations
+
+        sys.exit(sweep_deviations(question, report_command(out, question.gate)))
+    from roamcheck.checker.sweeps.report.verdict import look_for_violation
+    from roamcheck.checker.sweeps.runners.pipeline import sweep_session
+    from roamcheck.checker.sweeps.stores.storage import RemoteStore, open_store, parse_location
+    from roamcheck.checker.sweeps.stores.store import HUNT
+
+    lines = report.JsonLines(question.json)
+    start_time = monotonic()
+    parse_location(out)  # a malformed URI is refused before Spark starts
+    # A grid is the sweep of a Python model over its parameters, as opposed to one of scenarios.
+    is_grid = not isinstance(question, ProtocolAxes)
+    with ExitStack() as stack:
+        try:
+            plan = make_plan(question)
+            opened = sweep_session(question.master, question.conf or {})
+            session = stack.enter_context(starting_spark(opened, on_spark=on_spark))
+            store = open_store(out, session)
+            stack.enter_context(store.locked())
+            if plan.kind == HUNT:
+                from roamcheck.checker.sweeps.report.summary import expect_hunt_summary
+
+                expect_hunt_summary(store, is_brief=True)
+            plan.prepare(store, question.resume)
+            if question.resume and isinstance(store, RemoteStore):
+                look_for_violation(store)  # while Spark can still read the earlier rows
+            early_code = execute_sweep(plan, store, question.seconds)
+        except TimeLimitReached:
+            sys.exit(report_unplanned(question, lines))
+        except RoamcheckError as error:
+            is_one_model = is_grid and len(models) == 1
+            sys.exit(refuse_target(models[0], error, lines) if is_one_model else refuse(error))
+        total = {"out": out, "questions": len(plan.jobs), "complete": early_code is None}
+        seconds = monotonic() - start_time
+        # After an early end, Spark may be unable to read the results.
+        word = Word.FAILED if store.has_violation else Word.UNDECIDED
+        ending = Ending(word, "the sweep has ended early, and cannot read its results", RESUME_HINT)
+        with suppress(RoamcheckError) if early_code else nullcontext():
+            ending = print_results(question, plan, store, total, seconds, lines)
+    code = early_code or ending.exit_code
+    if not lines.quiet:  # only now, since Spark may print while it stops
+        if early_code:
+            ending = ending._replace(exit_code=early_code, exit_reason="the sweep has ended early")
+        took = detail("time", f"{seconds:.1f} s")
+        options = page_options(question) if ending.word in (Word.FAILED, Word.MEASURED) else []
+        command = report_command(out, question.gate, *options)
+        report.print_ending(ending.adding(*plan.notes, took, commands=[command]))
+    sys.exit(code)
+
+
+def report_unplanned(question: Sweep, lines: report.JsonLines) -> ExitCode:
+    """Say that the time was up before the scenarios were all known.
+
+    To check only the first would not do, since `--resume` needs the same scenarios each time.
+    """
+    code = ExitCode.UNDECIDED
+    lines.add({"out": str(question.out), "questions": 0, "complete": False, "exit_code": int(code)})
+    lines.close()
+    if not lines.quiet:
+        cause = (
+            f"the time limit of {question.seconds:g} s was reached while listing the scenarios;"
+            " raise --seconds, or ask for fewer with --at-most or --generate"
+        )
+        report.print_ending(Ending(Word.UNDECIDED, "nothing was checked", cause, exit_code=code))
+    return code
+
+
+def page_options(question: Sweep) -> list[str]:
+    """Return the options with which `report` draws the traces or curves of this sweep."""
+    from roamcheck.app.sweeping import axis
+    from roamcheck.checker.papers.variants.variant import is_variant_file
+
+    if isinstance(question, DeliverySweep):
+        return ["--html", "report.html"]
+    if "loss" in question.asked.given:  # it has none
+        return []
+    files = [*question.asked.targets]
+    if isinstance(question, ProtocolAxes):  # a page can draw only one variant
+        files = [name for name in axis(question, "protocol") if is_variant_file(name)][:1]
+    return [*(word for file in files for word in ("--model", file)), "--html", "report.html"]
+
+
+# ---- planning ------------------------------------------------------------------------------------
+
+
+def make_plan(question: Sweep) -> Plan:
+    from roamcheck.app.sweeping import losses_of, plan_of
+    from roamcheck.checker.sweeps.plans.networks import NetworkChecker
+
+    if isinstance(question, ScenarioSweep):
+        losses = losses_of(question)  # a bad one is refused before a long enumeration
+        is_slow = question.enumerate or question.generate is not None
+        limit = TimeLimit(question.seconds if is_slow else None)
+        return limit.run(partial(scenario_plan, question)).at_losses(losses)
+    with report.redirect_model_output():
+        plan = plan_of(question)
+    # A lower default would leave a model undecided that the present one proves.
+    note = plan.execute.late_start_note if isinstance(plan.execute, NetworkChecker) else ""
+    if note and plan.limits.seeds and "max_states" not in question.asked.given:
+        report.warn(note.format(max_states=plan.limits.max_states))
+    return plan
+
+
+def scenario_plan(question: ScenarioSweep) -> Plan:
+    """Return the plan for scenarios. Exits if their enumeration is declined or interrupted."""
+    from roamcheck.app.sweeping import axes_of, limits_of
+    from roamcheck.checker.papers.variants.variant import is_variant_file
+    from roamcheck.checker.sweeps.plans.scenarios.jobs import Source, plan_scenarios
+    from roamcheck.checker.sweeps.plans.scenarios.sources import load_sources
+
+    axes = axes_of(question)
+    # A variant may have more properties, which planning checks once it has loaded the file.
+    if not any(is_variant_file(str(name)) for name in axes.protocols):
+        for name in question.selected:
+            require_choice("--property", name, tuple(PROPERTIES))
+    enumerated = list[Source]()
+
+    def enumerate_all() -> int:
+        enumerated.extend(Source("enumerated", item) for item in generate_scenarios(question))
+        return len(enumerated)
+
+    def sources() -> Iterator[Source]:
+        yield from load_sources(question.asked.targets)
+        yield from generated_sources(question, axes)
+        # `run_enumeration` calls `enumerate_all`, which fills `enumerated`. It returns an exit code
+        # only after a failure or an interrupt.
+        if question.enumerate and (code := run_enumeration(enumerate_all, question)) is not None:
+            if is_out_of_time():
+                raise KeyboardInterrupt  # for the time limit to catch
+            sys.exit(code)
+        yield from enumerated
+
+    asked = manifest_options(question)
+    # In these cases `print_warnings` shows the warnings, so planning need not.
+    has_gate = bool(question.strict or question.accept) or question.json != "-"
+    return plan_scenarios(sources(), axes, limits_of(question), asked, has_gate=has_gate)
+
+
+def generated_sources(question: ScenarioSweep, axes: Axes) -> Iterator[Source]:
+    """Yield the scenarios of `--generate`."""
+    from roamcheck.app.cli.commands.papers import generation
+    from roamcheck.checker.papers.config import split_protocol
+    from roamcheck.checker.papers.random_scenarios import GenerationLimits
+    from roamcheck.checker.sweeps.plans.scenarios.jobs import Source
+    from roamcheck.checker.sweeps.plans.scenarios.sources import generate_sources
+
+    count = question.generate
+    if count is None:
+        return
+    # A protocol of None means that `--protocol` was not given, so the default applies.
+    protocols = [split_protocol(name or "mft-pubsub")[0] for name in axes.protocols]
+    if generation.repeats_old_seed(["seed"], {*GENERATION_BOUNDS} - {"brokers", "subscribers"}):
+        require_small_sizes(question)
+        # That generator takes the upper ends of the ranges, but at least two brokers and one
+        # subscriber.
+        brokers = max(2, question.brokers[-1])
+        limits = GenerationLimits(count, brokers, max(1, question.subscribers[-1]))
+        with report.counting("scenarios", count) as tick:
+            yield from generate_sources(limits, question.seed, protocols, tick)
+        return
+    bounds = generation.with_default_moves(to_bounds(question), protocols)
+    for scenario in generation.draw_scenarios(bounds, count, question.seed):
+        yield Source("generated", scenario)
+
+
+def manifest_options(question: ScenarioSweep) -> dict[str, Any]:
+    """Return the options that identify this sweep in its manifest.
+
+    The manifest is a file that is stored with the results, and records what was asked.
+    """
+    values = vars(question)
+    chosen = {key: [*values[name]] for key, name in STORED_AXES.items()}
+    chosen["reading"] = [f"{name}={value}" for name, value in (question.reading or {}).items()]
+    chosen["properties"] = question.selected
+    limits = ("max_states", "seeds", "seed", "strategy", "examples", "steps", "generate")
+    # The size bounds matter only if scenarios are enumerated or generated.
+    bounds = (
+        {name: str(values[name]) for name in ENUMERATION_BOUNDS}
+        if question.enumerate or question.generate is not None
+        else None
+    )
+    if bounds and question.overlapping_filters:  # only if set, so that older sweeps still resume
+        bounds["overlapping_filters"] = "True"
+    chosen |= {name: values[name] for name in limits} | question.values("losses")
+    return {"scenarios": [*question.asked.targets], **chosen, "bounds": bounds}
+
+
+# ---- execution -----------------------------------------------------------------------------------
+
+
+def execute_sweep(plan: Plan, store: Store, seconds: float | None) -> ExitCode | None:
+    """Run the unfinished jobs. Return an exit code only if the sweep ends early.
+
+    It is 0 if the time was up, which leaves the answer to the rows and to those that are missing.
+    """
+    from roamcheck.checker.sweeps.plans.sweep import run_phases
+    from roamcheck.checker.sweeps.report.verdict import look_for_violation
+
+    try:
+        with report.status() as set_status, report.redirect_model_output():
+            is_complete = run_phases(plan, store, set_status, seconds)
+    except KeyboardInterrupt:
+        report.warn(f"interrupted; {RESUME_HINT}")
+        return ExitCode.INTERRUPTED
+    except (FileError, OSError, MemoryError, SparkJobError) as error:
+        reason = str(error) or type(error).__name__
+        report.warn(f"error: the sweep ended early: {reason}; {RESUME_HINT}")
+        return ExitCode.VIOLATED if look_for_violation(store) else ExitCode.UNDECIDED
+    return None if is_complete else ExitCode.HOLDS
+
+
+def print_results(
+    question: Sweep,
+    plan: Plan,
+    store: Store,
+    total: dict[str, Any],
+    seconds: float,
+    lines: report.JsonLines,
+) -> Ending:
+    """Print the stored results, and return their ending. `total` is as in `print_totals`."""
+    from roamcheck.checker.sweeps.report.endings import sweep_ending
+    from roamcheck.checker.sweeps.report.verdict import SweepVerdict, judge_sweep
+
+    from .grid import print_grid, print_losses, print_models
+    from .scopes import print_scopes
+    from .tables import print_warnings
+
+    if isinstance(question, HuntSweep | GraphHuntSweep):
+        from .hunt import print_hunt
+
+        return print_hunt(plan, store, total, seconds, lines, question.gate)
+    if isinstance(question, DeliverySweep):
+        from roamcheck.checker.sweeps.report.delivery import summarize_delivery
+
+        from .delivery import print_delivery
+
+        summary = summarize_delivery(store, plan.asked)
+        summary.update(total, seconds=round(seconds, 3))
+        if not total["complete"]:
+            summary["exit_code"] = summary["exit_code"] or int(ExitCode.UNDECIDED)
+        return print_delivery(summary, lines)
+    verdict = judge_sweep(store, question.gate, plan)
+    assert isinstance(verdict, SweepVerdict)
+    verdict = replace(verdict, has_ended_early=not total["complete"])
+    if "loss" in question.asked.given:
+        print_losses(plan, store, verdict, lines)
+    elif isinstance(question, ScopeSweep | GraphScopeSweep):
+        print_scopes(plan, store, verdict, total, seconds, lines)
+    elif isinstance(question, ScenarioSweep):
+        print_totals(store, verdict, total, seconds, lines)
+    elif len(question.asked.targets) > 1:
+        print_models(plan, store, verdict, lines)
+    else:
+        print_grid(str(question.target), plan, store, verdict, lines)
+    print_warnings(verdict, lines.quiet)
+    return sweep_ending(verdict)
+
+
+def print_totals(
+    store: Store,
+    verdict: SweepVerdict,
+    total: dict[str, Any],
+    seconds: float,
+    lines: report.JsonLines,
+) -> None:
+    """Print the outcomes of a sweep of scenarios.
+
+    `total` has the first keys of the JSON record: "out" (the output folder), "questions" (the
+    number of configurations) and "complete".
+    """
+    from roamcheck.checker.sweeps.plans.results import count_outcomes
+
+    counts = count_outcomes(store, verdict.passing)
+    lines.add({**total, **counts.to_json(), **verdict.to_json(), "seconds": round(seconds, 3)})
+    lines.close()
+    if not lines.quiet:
+        print_outcomes(counts, total["questions"], seconds)
+
+
+def print_outcomes(counts: Outcomes, configurations: int, seconds: float) -> None:
+    """Print the number of jobs per outcome, and any errors.
+
+    Each configuration is explored exhaustively up to a limit, and then searched at random if it has
+    more states. `counts` has the outcomes of both kinds of job.
+    """
+    names = [*dict.fromkeys([*counts.explored, *counts.searched])]
+    names.sort(key=["violated", "undecided", "holds", "not-applicable", "error"].index)
+    report.say(
+        f"{plural(configurations, 'configuration')},"
+        f" {counts.explored.total():,} explored,"
+        f" {counts.searched.total():,} random searches; {seconds:.1f} s"
+    )
+    report.table(
+        ["outcome", "explored", "searched"],
+        [[name, f"{counts.explored[name]:,}", f"{counts.searched[name]:,}"] for name in names],
+    )
+    if counts.holds_not_strict:
+        report.say(f"{counts.holds_not_strict:,} of those that hold {NOT_STRICT}")
+    # Put the origin before each error, unless the message already starts with it.
+    for origin, error in [*counts.rejected, *counts.failed]:
+        report.warn(f"error: {error if error.startswith(origin) else f'{origin}: {error}'}")
+    if counts.failed_omitted:
+        report.warn(f"error: {counts.failed_omitted:,} more random searches failed")

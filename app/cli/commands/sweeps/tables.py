@@ -1,0 +1,634 @@
+"""What `sweep` and `report` print above their closing block."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING
+
+from roamcheck.app.cli.commands.papers.paired_costs import print_costs
+from roamcheck.app.cli.terminal import report
+from roamcheck.checker.core.wording.display import display_text
+from roamcheck.checker.papers.coverage.line_tags import describe, parse_citations
+from roamcheck.checker.papers.hunts import cost_wording
+from roamcheck.checker.papers.hunts.costs import UNITS
+from roamcheck.checker.support.facts import as_fact
+from roamcheck.checker.support.text import (
+    GAP,
+    INDENT,
+    escape_controls,
+    format_table,
+    plural,
+    text_width,
+    wrap_words,
+)
+from roamcheck.checker.sweeps.plans.assumptions import in_words
+from roamcheck.checker.sweeps.plans.sweep import PROBABILITY
+from roamcheck.checker.sweeps.report import (
+    changes,
+    hunt_overview,
+    matrix,
+    overview,
+    probabilities,
+    scopes,
+)
+from roamcheck.checker.sweeps.report.kinds import (
+    GridSummary,
+    HuntSummary,
+    MatrixSummary,
+    ProbabilitySummary,
+    ScenarioSummary,
+    ScopeSummary,
+    Summary,
+)
+from roamcheck.checker.sweeps.report.overview import Counts, Row
+from roamcheck.checker.sweeps.report.verdict import SweepVerdict
+from roamcheck.checker.sweeps.stores.store import SCOPES
+from roamcheck.checker.verdicts.gate import NOT_STRICT
+from roamcheck.nodes.notices import Code
+
+if TYPE_CHECKING:
+    from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
+    from roamcheck.checker.sweeps.schema import JobRow
+
+MAX_PRINTED_ROWS = 20  # the JSON output and the trace files are complete
+MAX_PRINTED_CAUSES = 10
+MAX_BRIEF = 3  # entries of a list without -v
+SETBACKS = ("broken", "first_undecided", "first_not_applicable")  # only the second protocol fails
+OUTCOME_ROWS = {
+    "holds": "hold",
+    "holds_not_strict": f"hold, but {NOT_STRICT}",
+    "undecided": "are undecided",
+    "errors": "end in an error",
+    "not_applicable": "do not apply",
+    "violated": "violate a required property",
+}
+BRIEF_SHRUNK_NOTE = "A few seeds were shrunk; the others were only counted, and can hide a cause."
+MAX_WIDTH = 80
+DETAIL = " " * 6  # deeper than the continuation of the line above
+
+
+def print_report(summary: Summary) -> None:
+    """Print the sections of the report."""
+    match summary:
+        case MatrixSummary():
+            print_matrix(summary["table"])
+            print_matrix_traces(summary["table"]["traces"])
+        case HuntSummary():
+            print_hunt_report(summary)
+        case ScopeSummary():
+            print_scope_report(summary)
+        case ProbabilitySummary():
+            print_result(summary)
+            print_probabilities(summary["probabilities"])
+            print_work(summary, ["label", "scenario", "protocol", "world", "loss"])
+        case GridSummary() if summary["explored"]:
+            print_network_report(summary)
+        case ScenarioSummary() if summary["explored"]:
+            print_scenario_report(summary)
+    if isinstance(summary, GridSummary):
+        print_suspicions(summary["suspicions"])
+
+
+def print_result(summary: Summary) -> None:
+    """Print the sentences with which the page begins. `print_warnings` has the warnings."""
+    for sentence in summary["result"]:
+        if not isinstance(sentence, hunt_overview.WarningOutcome):
+            print_text(sentence)
+
+
+def print_verbose_result(summary: Summary) -> None:
+    """Without -v, a table and the closing block take the place of the sentences."""
+    if report.is_verbose():
+        print_result(summary)
+        report.say("")
+
+
+def print_warnings(
+    verdict: SweepVerdict | HuntsVerdict, is_quiet: bool, is_asked: bool = False
+) -> None:
+    """Print the warnings: on standard error if a gate asks for them, and else as a section."""
+    if isinstance(verdict, SweepVerdict) and not is_quiet:
+        print_unreached(verdict)
+    notices = verdict.notices
+    if is_asked or verdict.gate.is_strict or verdict.gate.accept:
+        for notice in notices:
+            report.warn(f"warning: {notice.shown}")
+        return
+    is_check = isinstance(verdict, SweepVerdict)
+    are_in_tables = isinstance(verdict, SweepVerdict) and verdict.kind in (SCOPES, PROBABILITY)
+    if is_quiet or are_in_tables or not notices:
+        return
+    report.say("")
+    # Thousands of configurations may each word a warning in their own way.
+    alike: dict[str, list[str]] = {}
+    for notice in notices:
+        has_own_command = notice.code is Code.OTHER_PROTOCOL
+        key = notice if has_own_command or not is_check or report.is_verbose() else notice.label
+        alike.setdefault(key, []).append(notice.shown)
+    for first, *others in alike.values():
+        print_text(f"warning: {first}" + (f" (and {len(others):,} like it)" if others else ""))
+
+
+def print_unreached(verdict: SweepVerdict) -> None:
+    for variant, entries in verdict.unreached.items():
+        print_title(f"unreached in every configuration of {variant}")
+        for entry in entries:
+            print_text(str(entry), INDENT)
+
+
+def room(most: int = MAX_PRINTED_ROWS) -> int:
+    """Return how many examples of a list to print."""
+    return most if report.is_verbose() else MAX_BRIEF
+
+
+def page_width() -> int:
+    return min(text_width(), MAX_WIDTH)
+
+
+def print_text(text: str, indent: str = "") -> None:
+    """Print a paragraph that may contain a user's text."""
+    for line in wrap_words(indent + escape_controls(text), page_width(), indent + "  "):
+        report.say(line)
+
+
+def print_title(title: str) -> None:
+    report.say("")
+    print_text(f"{title}:")
+
+
+def print_table(columns: Sequence[str], rows: Sequence[Sequence[str]], keys: int = 1) -> None:
+    """Print a table, in several parts if it is too wide. Each repeats the first `keys` columns."""
+    widths = [max(map(len, cells)) + GAP for cells in zip(columns, *rows, strict=True)]
+    parts = [[*range(keys)]]
+    for index in range(keys, len(columns)):
+        needed = sum(widths[i] for i in (*parts[-1], index)) - GAP
+        # A column of prose wraps instead.
+        is_prose = index == len(columns) - 1 and widths[index] > page_width() // 2
+        if needed > page_width() and len(parts[-1]) > keys and not is_prose:
+            parts.append([*range(keys)])
+        parts[-1].append(index)
+    for part in parts:
+        if part is not parts[0]:
+            report.say("")
+        header, *body = ([row[i] for i in part] for row in (columns, *rows))
+        for line in format_table(header, body, page_width()):
+            report.say(line)
+
+
+def print_section(
+    title: str, columns: Sequence[str], rows: Sequence[Sequence[str]], keys: int = 1
+) -> None:
+    """Print a title and the first rows of a table, or nothing if it is empty."""
+    if rows:
+        print_title(title)
+        headings = ["parameters" if name == "label" else name for name in columns]
+        print_table(headings, rows[:MAX_PRINTED_ROWS], keys)
+        print_omitted(len(rows))
+
+
+def print_omitted(total: int, shown: int = MAX_PRINTED_ROWS) -> None:
+    """Say how many of a table's `total` rows were cut off, if any."""
+    if total > shown:
+        where = "see -v" if shown == MAX_BRIEF else "--json has all"
+        report.say(f"and {total - shown:,} more; {where}")
+
+
+def text_cells(row: Row, columns: Iterable[str]) -> list[str]:
+    """Return the row's values in `columns` as text; None becomes an empty cell."""
+    return ["" if row[name] is None else str(row[name]) for name in columns]
+
+
+def print_work(summary: Summary, names: Sequence[str]) -> None:
+    """Print what took the time, with -v. `names` are the columns that identify a job."""
+    if report.is_verbose():
+        print_slowest(summary["slowest"], names)
+        print_totals(summary["totals"])
+
+
+def print_totals(totals: list[Row]) -> None:
+    """Print the totals by outcome, for exhaustive explorations and for random searches."""
+    rows = [
+        [
+            "searched" if row["searched"] else "explored",
+            row["outcome"],
+            *(f"{row[name]:,}" for name in ("jobs", "states", "runs")),
+            f"{row['seconds']:,.1f}",
+        ]
+        for row in totals
+    ]
+    print_section("work done", ["jobs", "outcome", "number", "states", "runs", "seconds"], rows)
+
+
+def print_counts(title: str, cells: dict[str, Counts]) -> None:
+    """Print how many configurations of one group have each verdict, by property."""
+    print_title(title)
+    holding = [name for name, counts in cells.items() if counts.status == "holds"]
+    listed = {n: c for n, c in cells.items() if c.status not in ("holds", "not applicable")}
+    columns = ["property", "violated", "undecided", "error", "holds", "shortest trace"]
+    rows = [
+        [
+            name,
+            *(f"{n:,}" for n in (counts.violated, counts.undecided, counts.errors)),
+            "" if counts.unlisted else f"{counts.holds:,}",
+            "" if counts.shortest is None else plural(counts.shortest, "step"),
+        ]
+        for name, counts in listed.items()
+    ]
+    print_table(columns, rows)
+    if holding:
+        print_text(f"holds wherever it applies: {', '.join(holding)}")
+    if not rows and not holding:
+        report.say("no property applies")
+
+
+def print_rates(summary: Summary) -> None:
+    """Print the fraction of random searches that violated each property."""
+    rates = overview.violation_rates(summary)
+    if summary["rates"] and not rates:
+        report.say("\nno random search found a violation")
+    if not report.is_verbose():
+        return
+    groups: dict[str, list[list[str]]] = {}
+    for row in rates[:MAX_PRINTED_ROWS]:
+        groups.setdefault(row["group"], []).append(
+            [
+                row["property"],
+                f"{row['violated']:,} of {row['searches']:,}",
+                f"{row['rate']:.0%}",
+                f"{row['low']:.0%}–{row['high']:.0%}",
+            ]
+        )
+    for group, rows in groups.items():
+        columns = ["property", "found a violation", "rate", "95% interval"]
+        print_section(f"random searches of {group}", columns, rows)
+    print_omitted(len(rates))
+
+
+def print_slowest(jobs: list[Row], names: Sequence[str]) -> None:
+    """Print the states and time of each job. `names` are the columns that identify a job."""
+    rows = []
+    for row in jobs:
+        search = "" if row["seed"] is None else f"{row['engine']} seed {row['seed']}"
+        job = ", ".join(filter(None, [*text_cells(row, names), search]))
+        rows.append([f"{row['seconds']:.2f}", f"{row['states'] or 0:,}", job])
+    print_section("slowest jobs", ["seconds", "states", "job"], rows)
+
+
+def print_probabilities(rows: Sequence[JobRow]) -> None:
+    """Print the probabilities of each property. `rows` are those of the sweep's jobs."""
+    for title, columns, cells in probabilities.tables(rows):
+        print_section(title, columns, cells, keys=len(columns))
+    report.say("")
+    for note in probabilities.notes(rows):
+        if as_fact(note).label != "assumes":  # the closing block has that
+            print_text(note)
+
+
+# ---- sweeps of networks --------------------------------------------------------------------------
+
+
+def print_network_report(summary: Summary) -> None:
+    """Print the sections for a sweep of a Python model over combinations of its parameters."""
+    combinations = summary["combinations"]
+    # The columns that identify a combination: its parameters ("label"), and its network assumptions
+    # ("world") if the sweep set them.
+    names = ["label", "world"] if any(row["world"] for row in combinations) else ["label"]
+    if report.is_verbose():
+        print_result(summary)
+    print_combinations(summary, names)
+    if report.is_verbose() or len(combinations) > MAX_PRINTED_ROWS:
+        print_parameters(summary)
+    print_rates(summary)
+    print_network_causes(summary)
+    print_work(summary, names)
+
+
+def print_combinations(summary: Summary, names: list[str]) -> None:
+    """Print the verdicts of each combination. If not all fit, failing ones come first.
+
+    A combination is one choice of the model's parameters. `names` are the columns that identify it.
+    """
+    properties, table = overview.combination_table(summary, MAX_PRINTED_ROWS)
+    rows = [[*text_cells(combination, names), *cells] for combination, cells in table]
+    # "asked" holds the inputs of the sweep, and its "network" names the model.
+    title = f"verdicts of {summary['asked'].get('network') or 'the network'}"
+    print_section(title, [*names, "states", *properties], rows, keys=len(names))
+    if report.is_verbose():
+        print_fault_models([combination for combination, _ in table], names)
+
+
+def print_fault_models(combinations: Sequence[Row], names: list[str]) -> None:
+    """Print the faults that all combinations assumed, then those in which they differ.
+
+    A combination is one choice of the model's parameters, identified by the columns `names`. Its
+    "fault_model" is a list of phrases, or None if it is unknown.
+    """
+    known = [row for row in combinations if row["fault_model"] is not None]
+    worded = [[*in_words(row["fault_model"])] for row in known]
+    counts = Counter(phrase for phrases in worded for phrase in phrases)
+    common = [phrase for phrase, count in counts.items() if count == len(known)]
+    if common:
+        print_text(f"assumes: {'; '.join(common)}")
+    if len(common) < len(counts):
+        others = ("; ".join(p for p in phrases if p not in common) for phrases in worded)
+        rows = [[*text_cells(row, names), text] for row, text in zip(known, others, strict=True)]
+        print_section(
+            "assumptions by combination", [*names, "also assumes" if common else "assumes"], rows
+        )
+
+
+def print_parameters(summary: Summary) -> None:
+    """Print a table for each varied parameter, unless it would repeat the combinations."""
+    combinations = len(summary["combinations"])
+    for name, values in overview.counts_by_parameter(summary).items():
+        # The parameter must have several values, and some value must occur more than once.
+        if summary["verdicts"] and 1 < len(values) < combinations:
+            properties = [*next(iter(values.values()))]
+            rows = [[value, *map(str, cells.values())] for value, cells in values.items()]
+            print_section(f"combinations by {name}", [f"{name}=", *properties], rows)
+
+
+def print_suspicions(suspicions: Sequence[Row]) -> None:
+    if suspicions:
+        print_title("suspicions, each with the search that saves its trace")
+    for row in suspicions[:MAX_PRINTED_ROWS]:
+        print_text(f"{row['property']} with {overview.combination_name(row)}: {row['why']}")
+        report.say(INDENT + escape_controls(row["command"]))
+    print_omitted(len(suspicions))
+
+
+def print_network_causes(summary: Summary) -> None:
+    """Print each distinct cause of a violation, and the command that replays its shortest trace.
+
+    Each cause names a property and the part of it that failed ("conjunct"), and counts the
+    combinations of parameters that show it ("questions").
+    """
+    causes = summary["causes"]
+    if not causes:
+        if any(row["verdict"] == "violated" for row in summary["verdicts"]):
+            report.say("\nthis folder stores no traces; repeat the sweep to get them")
+        return
+    print_title("the shortest trace of each distinct cause")
+    for row in causes[:MAX_PRINTED_ROWS]:
+        # Print the name only once if the failed part is the whole property.
+        print_text(": ".join(dict.fromkeys([row["property"], row["conjunct"]])))
+        print_text(
+            f"in {row['questions']:,} of {plural(summary['explored'], 'combination')};"
+            f" {plural(row['length'], 'step')} with {overview.combination_name(row)}",
+            INDENT,
+        )
+        report.say(INDENT + escape_controls(overview.replay_command(row)))
+    print_omitted(len(causes))
+
+
+# ---- several models ------------------------------------------------------------------------------
+
+
+def print_matrix(table: Row) -> None:
+    """Print one column after another, since 80 characters have no room for them side by side."""
+    models = [*matrix.rows_of(table)]
+    print_text(matrix.headline(table))
+    for index, column in enumerate(table["columns"]):
+        print_title(column)
+        print_table(
+            ["model", "result"], [[name, cell_text(cells[index])] for name, cells in models]
+        )
+    for plot in matrix.cost_plots(table):
+        sizes = next(iter(plot.curves.values()))
+        rows = [[name, *(f"{c[n]:.1f}" for n in sizes)] for name, c in plot.curves.items()]
+        title = f"{plot.title}, with {'; '.join(plot.columns)}"
+        print_section(title, [plot.unit, *map(str, sizes)], rows)
+    report.say("")
+    for note in matrix.notes(table):
+        print_text(note)
+
+
+def cell_text(cell: Row | None) -> str:
+    if cell is None:
+        return "not run"
+    failures = ", ".join(matrix.failures(cell).values())
+    return "; ".join(filter(None, [failures, *matrix.remarks(cell)]))
+
+
+def print_matrix_traces(traces: Sequence[Row]) -> None:
+    if traces:
+        print_title("the shortest trace of each failure")
+    for row in traces[: room()]:
+        print_text(matrix.trace_title(row))
+        report.say(INDENT + escape_controls(overview.replay_command(row)))
+    print_omitted(len(traces), room())
+
+
+# ---- sweeps of scenarios -------------------------------------------------------------------------
+
+
+def print_scenario_report(summary: Summary) -> None:
+    """Print the sections for a sweep of TOML scenarios."""
+    print_verbose_result(summary)
+    print_protocols(summary)
+    if summary["comparison"]:
+        if not report.is_verbose():
+            print_text(overview.comparison_sentence(summary["comparison"]))
+        print_comparison(summary)
+    if report.is_verbose():
+        for group, cells in overview.heat_map(summary).items():
+            print_counts(f"configurations of {', '.join(group)}", cells)
+    print_rates(summary)
+    print_causes(summary["causes"])
+    print_work(summary, ["scenario", "protocol", "readings", "radio"])
+    # Per protocol: how many pseudocode lines were executed, of how many, and which never were.
+    rows = [
+        [
+            *text_cells(row, ["protocol", "passed", "lines"]),
+            describe(parse_citations(row["never"])) or "none",
+        ]
+        for row in summary["coverage"]
+    ]
+    columns = ["protocol", "covered", "total", "not covered"]
+    print_section("coverage of the papers' pseudocode lines", columns, rows)
+
+
+def print_protocols(summary: Summary) -> None:
+    """Print how many configurations have each outcome and violation, in a column per protocol."""
+    models = overview.outcomes_by_model(summary)
+    rows = [
+        [title, *(f"{counts[key]:,}" for counts in models.values())]
+        for key, title in OUTCOME_ROWS.items()
+        if any(counts[key] for counts in models.values())
+    ]
+    violated = Counter[tuple[str, str]]()
+    judged = Counter[tuple[str, str]]()
+    for row in summary["verdicts"]:
+        violated[row["property"], row["protocol"]] += row["violated"]
+        judged[row["property"], row["protocol"]] += row["violated"] + row["holds"]
+    for name in overview.ordered_properties(row for row in summary["verdicts"] if row["violated"]):
+        remark = "" if overview.is_required(summary["asked"], name) else " (not promised)"
+        # A bare 0 would clear a protocol for which the property was never decided.
+        cells = (
+            f"{violated[name, each]:,}" if judged[name, each] else "no verdict" for each in models
+        )
+        rows.append([f"violate {name}{remark}", *cells])
+    print_table(["configurations that", *models], rows)
+
+
+def print_comparison(summary: Summary) -> None:
+    """Print the configurations in which the second protocol differs from the first."""
+    for change, is_required, title, entries in changes.change_lists(summary):
+        if not entries or change == "both_violate":
+            continue
+        if not report.is_verbose() and not (is_required and change in SETBACKS):
+            continue
+        print_title(f"{title}, in {plural(len(entries), 'configuration')}")
+        explained = changes.explanations(summary, change)
+        for entry in entries[: room()]:
+            print_text(f"{entry.name}: {entry.properties}", "  ")
+            if row := explained.get(entry.key):
+                if row["description"]:
+                    print_text(row["description"], DETAIL)
+                steps = plural(row["length"], "step")
+                print_text(f"Fails in {steps}: {row['conjunct']}", DETAIL)
+                report.say(DETAIL + escape_controls(overview.replay_command(row)))
+        print_omitted(len(entries), room())
+
+
+def print_causes(causes: list[Row]) -> None:
+    """Print the distinct causes of violations, each with its shortest trace.
+
+    A cause groups the violations that agree in protocol, property, failed condition and executed
+    pseudocode lines. "questions" counts the configurations that show it. "trace" is the path of its
+    trace file.
+    """
+    if not causes:
+        return
+    print_title(f"{plural(len(causes), 'distinct cause')}; `roamcheck replay FILE` shows a trace")
+    for row in overview.varied_first(causes)[: room(MAX_PRINTED_CAUSES)]:
+        print_text(f"{row['protocol']} violates {row['property']}")
+        print_text(f"fails: {display_text(row['conjunct'])}", INDENT)
+        print_text(
+            f"in {plural(row['questions'], 'configuration')};"
+            f" {plural(row['length'], 'step')} in {row['scenario']}",
+            INDENT,
+        )
+        if row["cause_lines"] and report.is_verbose():
+            print_text(f"runs {describe(parse_citations(row['cause_lines']))}", INDENT)
+        is_variant = "variant" in row  # whose trace needs an option to replay
+        report.say(
+            INDENT + escape_controls(overview.replay_command(row) if is_variant else row["trace"])
+        )
+    print_omitted(len(causes), room(MAX_PRINTED_CAUSES))
+
+
+# ---- scopes --------------------------------------------------------------------------------------
+
+
+def print_scope_report(summary: Summary) -> None:
+    print_result(summary)
+    for entry, own in scopes.by_configuration(summary):
+        print_title(f"scopes of {entry['label']}")
+        print_table(scopes.COLUMNS, [*map(scopes.cells, own)])
+        for remark in scopes.remarks(own):
+            print_text(remark)
+        for verdict, where, properties in scopes.verdict_groups(own):
+            print_text(f"{verdict} in {where}: {properties}")
+        for cause in summary["causes"]:
+            if cause["label"] == entry["label"]:
+                print_text(f"cause: {hunt_overview.cause_title(cause)}")
+                print_text(scopes.cause_extent(cause), INDENT)
+                if cause["scenario_file"] or cause["trace"]:
+                    report.say(INDENT + escape_controls(hunt_overview.cause_command(cause)))
+    report.say("")
+    print_text(scopes.legend(summary))  # it says which bounds the names stand for
+
+
+# ---- hunts ---------------------------------------------------------------------------------------
+
+
+def print_hunt_tables(summary: Summary) -> None:
+    """Print the failing seeds and the names of the causes, as `sweep` does at the end of a hunt."""
+    if isinstance(summary, MatrixSummary):
+        print_matrix(summary["table"])
+        return
+    # With --regressions, most rows would count failures that the user has not asked about.
+    print_failing_seeds(summary, room() if summary["asked"].get("regressions") else None)
+    for hunt, causes in hunt_overview.causes_by_hunt(summary):
+        for blame, title, group in hunt_overview.cause_groups(hunt, causes):
+            if blame is None or report.is_verbose():  # the closing block sums up the others
+                (print_cause_extents if blame == "own" else print_cause_names)(title, group)
+
+
+def print_failing_seeds(summary: Summary, max_properties: int | None = None) -> None:
+    print_verbose_result(summary)
+    hunts = summary["hunts"]
+    if len(hunts) > 1 or any(hunt["failures"] for hunt in hunts):
+        table = hunt_overview.comparison_table(summary, max_properties)
+        print_table(table.columns, table.rows)
+    for hunt in hunts:
+        if hunt["cost"] and not report.is_verbose():
+            print_text(cost_line(hunt))
+
+
+def cost_line(hunt: Row) -> str:
+    cost = hunt["cost"]
+    if not cost["pairs"]:
+        return cost_wording.cost_sentence(cost, hunt["label"], hunt["base_label"])
+    differing = [unit for unit in UNITS if cost[unit]["differing_pairs"]]
+    change = " and ".join(f"{cost_wording.change_text(cost[unit])} {unit}" for unit in differing)
+    pairs = f"{cost['pairs']:,} of {plural(cost['seeds'], 'pair')} of runs"
+    others = "; the others failed or stopped" if cost["dropped"] else ""
+    return (
+        f"{hunt['label']} sends {change or 'the same number of messages and bytes'} in {pairs}"
+        f" without races or losses{others}"
+    )
+
+
+def print_cost_changes(cost: Row) -> None:
+    """Print the tables of costs, without the rows that would only repeat that nothing changed."""
+
+    def is_equal(part: Row) -> bool:
+        return all(part[unit] and not part[unit]["differing_pairs"] for unit in UNITS)
+
+    kinds = [part for part in cost["kinds"] if not is_equal(part)]
+    if equal := [part["kind"] for part in cost["kinds"] if is_equal(part)]:
+        print_text(f"equal in every pair: {', '.join(equal)}")
+    print_costs({**cost, "kinds": kinds, "sizes": [] if is_equal(cost) else cost["sizes"]})
+
+
+def print_cause_names(title: str, causes: Sequence[Row]) -> None:
+    rows = [[f"{row['shrunk']:,}", hunt_overview.cause_title(row)] for row in causes]
+    print_section(title, ["shrunk", "cause"], rows[: room()])
+    print_omitted(len(rows), room())
+
+
+def print_cause_extents(title: str, causes: Sequence[Row], has_files: bool = False) -> None:
+    print_title(title)
+    for cause in causes[: room()]:
+        print_text(hunt_overview.cause_title(cause))
+        print_text(hunt_overview.cause_extent(cause), INDENT)
+        if has_files and (command := hunt_overview.cause_command(cause)):
+            report.say(INDENT + escape_controls(command))
+    print_omitted(len(causes), room())
+
+
+def print_hunt_report(summary: Summary) -> None:
+    is_verbose = report.is_verbose()
+    print_failing_seeds(summary)
+    for hunt, causes in hunt_overview.causes_by_hunt(summary):
+        for blame, title, group in hunt_overview.cause_groups(hunt, causes):
+            if blame == "inherited":
+                print_cause_names(title, group)
+            else:
+                print_cause_extents(title, group, has_files=True)
+    for hunt in summary["hunts"]:
+        if hunt["cost"] and is_verbose:
+            print_title(f"costs of {hunt['label']} against {hunt['base_label']}")
+            print_cost_changes(hunt["cost"])
+    if evidence := [*hunt_overview.stopping_sentences(summary)]:
+        print_title("when to stop")
+        for text in (*evidence, hunt_overview.SHRUNK_NOTE if is_verbose else BRIEF_SHRUNK_NOTE):
+            print_text(text)
+    tables = [hunt_overview.size_table(summary)] if is_verbose else []
+    for title, columns, rows, note in (*tables, hunt_overview.coverage_table(summary)):
+        print_section(title, columns, rows)
+        if note:
+            print_text(note)

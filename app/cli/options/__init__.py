@@ -1,0 +1,1 @@
+"""The options that several commands share, and their conversion to arguments of the API."""

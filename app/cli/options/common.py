@@ -1,0 +1,129 @@
+"""Command-line options that several commands share, and their conversion to API arguments."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+import click
+from click.core import ParameterSource
+
+from roamcheck.app.cli.terminal import report
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.system import System
+from roamcheck.checker.loader import Target, load
+from roamcheck.checker.questions.question import COMMAND, OfModel
+from roamcheck.checker.verdicts.verdict import ExitCode
+from roamcheck.nodes.errors import ModelError, UsageError
+
+from .flags import field_values
+from .flags import parse_assignments as parse_assignments
+
+if TYPE_CHECKING:
+    from roamcheck.checker.papers.config import ScenarioConfig
+    from roamcheck.model.papers.scenario import Scenario
+
+CONFIG = [
+    "protocol",
+    "readings",
+    "reading",
+    "in_flight",
+    "bounce",
+    "client_links",
+    "radio",
+    "notice",
+]
+CONFIG += ["repeats", "periods", "properties"]
+debug_option = click.option(
+    "--debug", is_flag=True, expose_value=False, help="Show the traceback of an internal error."
+)
+
+
+def set_option(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add `--set`, which passes parameters to a Python model."""
+    text = "Pass a parameter to the function that builds the network (repeatable)."
+    return click.option("--set", "given", multiple=True, metavar="NAME=VALUE", help=text)(command)
+
+
+def model_option(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add `--model`, which names the Python model of a trace."""
+    text = "The Python model in which TRACE was recorded; not needed for scenarios."
+    return click.option("--model", metavar="FILE.py", help=text)(command)
+
+
+def json_option(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add `--json FILE|-`."""
+    text = "Write JSON to FILE; with -, print JSON instead of text."
+    return click.option("--json", "json_to", metavar="FILE|-", help=text)(command)
+
+
+def common_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add `--json` and `--debug`."""
+    return debug_option(json_option(command))
+
+
+def refuse(error: Exception) -> ExitCode:
+    """Print `error` on standard error and return the exit code for bad input."""
+    report.warn(f"error: {error}")
+    return ExitCode.USAGE
+
+
+def refuse_target(target: str, error: Exception, lines: report.JsonLines) -> ExitCode:
+    """Report bad input for one target, on standard error and as JSON."""
+    lines.add(
+        {"scenario": None, "network": None, "name": target, "file": target, "error": str(error)}
+    )
+    # Put the target before an error in the model, unless the message already starts with it.
+    names_target = not isinstance(error, ModelError) or str(error).startswith(target)
+    return refuse(error if names_target else UsageError(f"{target}: {error}"))
+
+
+def given_options(names: Iterable[str]) -> list[str]:
+    """Return the flags of those parameters among `names` that the user passed."""
+    context = click.get_current_context()
+    selected = set(names)
+    return [
+        param.opts[0]
+        for param in context.command.params
+        if param.name in selected
+        and context.get_parameter_source(param.name) is ParameterSource.COMMANDLINE
+    ]
+
+
+def warn_unused(names: Iterable[str], when: str) -> None:
+    """Warn about options that cannot affect a verdict and have no effect in this call."""
+    for flag in given_options(names):
+        report.warn(f"warning: {flag} has no effect {when}")
+
+
+def reject_options(names: Iterable[str], why: str) -> None:
+    """Refuse options that do not apply, and that could misreport a verdict if ignored."""
+    if flags := given_options(names):
+        raise UsageError(f"{flags[0]} {why}")
+
+
+def load_options(options: Mapping[str, Any], params: Sequence[str] = ()) -> dict[str, Any]:
+    """Return the keywords of `load` for a command's options and its `--set` values."""
+    values = field_values(OfModel.options(COMMAND), {**options, "params": tuple(params)})
+    return OfModel(**values).load_keywords()
+
+
+def load_target(target: Target, options: Mapping[str, Any], params: Sequence[str] = ()) -> System:
+    """Load a target with a command's options. What the model prints goes to standard error."""
+    with report.redirect_model_output():
+        return load(target, **load_options(options, params)).select(options.get("properties", ()))
+
+
+def warn_of_params(system: System) -> None:
+    """Print the warnings about `--set`, for a command whose result has no warnings."""
+    for warning in system.param_warnings if isinstance(system, NetworkSystem) else ():
+        report.warn(f"warning: {warning.shown}")
+
+
+def to_config(scenario: Scenario, question: OfModel) -> ScenarioConfig:
+    """Return the configuration for the features that apply only to scenarios."""
+    from roamcheck.checker.papers.config import make_config
+
+    # A scenario's configuration has no parameters, and an injected bug is applied separately.
+    keywords = {k: v for k, v in question.load_keywords().items() if k not in ("params", "mutant")}
+    return make_config(scenario, properties=tuple(question.selected), **keywords)

@@ -1,0 +1,162 @@
+"""The flags that the fields of questions give, and a command that has all those of its verb."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+import click
+
+from roamcheck.app.cli.terminal import report
+from roamcheck.checker.core.loading.factories import as_params
+from roamcheck.checker.questions.asking import question_from
+from roamcheck.checker.questions.entries import Entry, describe
+from roamcheck.checker.questions.question import COMMAND, SWITCH, Option, Question
+from roamcheck.checker.support.options import as_sizes
+from roamcheck.nodes.errors import UsageError
+
+
+class ByteSize(click.ParamType[int]):
+    """A number of bytes, written with the suffix K, M, G or T."""
+
+    name = "size"
+
+    def convert(
+        self, value: object, param: click.Parameter | None, ctx: click.Context | None
+    ) -> int:
+        """Return the number of bytes. Units are powers of 1024, with or without "B" or "iB"."""
+        match = re.fullmatch(r"(\d+(?:\.\d+)?)\s*([KMGT])(?:i?B)?", str(value), re.IGNORECASE)
+        if match is None:
+            self.fail(f"expected a size such as 4G or 800M, got {value!r}", param, ctx)
+        exponent = "KMGT".index(match[2].upper()) + 1
+        return int(float(match[1]) * 1024**exponent)
+
+
+class Flag(click.Option):
+    def get_help_extra(self, ctx: click.Context) -> Any:
+        return {}  # a range such as [0<=x<=9223372036854775807] is left to the error
+
+
+verbose_option = click.option(
+    "--verbose",
+    "-v",
+    is_flag=True,
+    expose_value=False,
+    callback=lambda context, _, is_given: context.meta.update({report.VERBOSE: is_given}),
+    help="Print the details too.",
+)
+
+
+def flag_settings(about: Option) -> dict[str, Any]:
+    """Return the keywords of `click.Option`. It has no default, since that depends on the kind."""
+    if about.form == SWITCH:
+        return {"is_flag": True}
+    if isinstance(about.form, tuple):
+        return {"type": click.Choice(about.form), "multiple": about.is_repeatable}
+    number = click.IntRange(about.least, about.most)
+    types = {"N": number, "K": number, "S": click.FloatRange(0, min_open=True), "SIZE": ByteSize()}
+    return {"type": types.get(about.form), "metavar": about.form, "multiple": about.is_repeatable}
+
+
+def flags_of(kind: type[Question], *names: str) -> Callable[..., Any]:
+    """Return a decorator that lends these options to a command which asks no such question."""
+
+    def add(command: Callable[..., Any]) -> Callable[..., Any]:
+        for name in reversed(names):  # click lists the last decorator first
+            about = kind.options(COMMAND)[name]
+            settings = flag_settings(about) | {"help": describe({"": about}, COMMAND)}
+            command = click.option(about.spelled(name), name, cls=Flag, **settings)(command)
+        return command
+
+    return add
+
+
+def field_values(options: Mapping[str, Option], parsed: Mapping[str, Any]) -> dict[str, Any]:
+    """Return those of click's values that are set, as Python would pass them."""
+    values = {}
+    for name, about in options.items():
+        value = parsed.get(name)
+        if value is None or value is False or value == ():
+            continue
+        if about.form == SWITCH:
+            value = not about.default
+        elif about.form == "N|A-B":
+            value = as_sizes(about.spelled(name), value)
+        elif about.is_mapping:
+            value = parse_assignments(value, about.spelled(name))
+            if name == "params" and about.form == "NAME=VALUE":  # the model's function types them
+                value = as_params(value)
+        values[name] = value
+    return values
+
+
+def parse_assignments(assignments: Sequence[str], option: str) -> dict[str, str]:
+    """Parse the NAME=VALUE arguments of a repeatable option. Raises UsageError."""
+    values: dict[str, str] = {}
+    for text in assignments:
+        name, equals, value = text.partition("=")
+        if not equals:
+            raise UsageError(f"{option} {text!r}: expected NAME=VALUE")
+        if values.get(name, value) != value:
+            report.warn(f"warning: {option} {name} is given twice; the last value is used")
+        values[name] = value
+    return values
+
+
+def ask(verb: str, targets: Sequence[str], flags: Mapping[str, Any]) -> Question:
+    """Return the question of a command line, and print its warnings. Raises UsageError."""
+    entry = Entry(verb, COMMAND)
+    question = question_from(entry, targets, field_values(entry.options(), flags))
+    for text in question.asked.warnings:
+        report.warn(f"warning: {text}")
+    return question
+
+
+class QuestionCommand(click.Command):
+    """`--help` lists the flags in `everyday`, in that order, and `--help-all` also the rest."""
+
+    def __init__(self, name: str, *, everyday: str, **settings: Any) -> None:
+        super().__init__(name, **settings)
+        self.everyday = [*everyday.split(), "--verbose", "--help-all", "--help"]
+        verbose_option(self)
+        self.entry = Entry(name, COMMAND)
+        for field, about in self.entry.options().items():
+            self.params.append(Flag([about.spelled(field), field], **flag_settings(about)))
+        self.params.append(
+            Flag(
+                ["--help-all"],
+                is_flag=True,
+                is_eager=True,
+                expose_value=False,
+                callback=self.show_all,
+                help="Show all options and exit.",
+            )
+        )
+
+    def show_all(self, context: click.Context, _: click.Parameter, is_given: bool) -> None:
+        if is_given:
+            context.meta["help_all"] = True
+            report.say(context.get_help())
+            context.exit()
+
+    def format_options(self, context: click.Context, formatter: click.HelpFormatter) -> None:
+        texts = self.entry.help()
+        owners = self.entry.owners()
+        sections: dict[str, dict[str, Any]] = {"Options": dict.fromkeys(self.everyday)}
+        for param in self.get_params(context):
+            record = param.get_help_record(context)
+            name = str(param.name)
+            if record is None or not (text := texts.get(name, record[1])):
+                continue
+            if (flag := max(param.opts, key=len)) in self.everyday:
+                sections["Options"][flag] = record[0], text
+            elif "help_all" in context.meta:
+                kind = next(iter(owners.get(name, [Question])))
+                declarer = next((base for base in kind.mro() if name in vars(base)), kind)
+                assert issubclass(declarer, Question)
+                sections.setdefault(declarer.section, {})[flag] = record[0], text
+        # What every model needs comes first.
+        for title in sorted(sections, key=lambda title: title.startswith("Bundled")):
+            with formatter.section(title):
+                formatter.write_dl([*sections[title].values()], col_max=20)

@@ -1,0 +1,52 @@
+"""The options of the commands that run or read a sweep: its folder and session."""
+
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, ExitStack, contextmanager
+from pathlib import Path
+from typing import TypeVar
+
+from roamcheck.app.cli.terminal import report
+from roamcheck.checker.questions.sweeps import NO_SPARK as NO_SPARK
+from roamcheck.checker.questions.sweeps import Sweep
+from roamcheck.checker.sweeps.stores.locations import parse_location
+from roamcheck.checker.verdicts.ending import Command
+from roamcheck.checker.verdicts.gate import Gate
+
+from .common import parse_assignments, warn_unused
+from .flags import flags_of
+
+T = TypeVar("T")
+RESUME_HINT = "finished jobs are kept; pass --resume to continue"
+
+spark_options = flags_of(Sweep, "master", "conf")
+
+
+def spark_properties(master: str | None, conf: tuple[str, ...]) -> dict[str, str]:
+    """Parse --conf, and warn if it has no effect. Raises UsageError."""
+    if master == NO_SPARK:
+        warn_unused(["conf"], "with --master none")
+    return parse_assignments(conf, "--conf")
+
+
+@contextmanager
+def starting_spark(session: AbstractContextManager[T], *, on_spark: bool) -> Iterator[T]:
+    """Enter `session` behind a spinner. `report.status` would not do: nothing updates it here."""
+    with ExitStack() as stack:
+        with ExitStack() as spinner:
+            if on_spark and report.has_status_line():
+                spinner.enter_context(report.spinner_line())("starting Spark")
+            started = stack.enter_context(session)
+        yield started
+
+
+def report_command(folder: str, gate: Gate, *options: str) -> Command:
+    """Return the command that reports on the sweep in `folder`, and judges it by `gate`."""
+    words = [f"./{folder}" if folder.startswith("-") else folder]
+    if gate.is_strict:
+        words.append("--strict")
+    for label in gate.accept:
+        words += ["--accept", label]
+    # A session's options are not repeated, since they may hold a password.
+    is_local = isinstance(parse_location(folder), Path)
+    purpose = "" if is_local else "with the same --master and --conf, if any"
+    return Command.of("report", *words, *options, purpose=purpose)

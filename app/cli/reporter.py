@@ -1,0 +1,451 @@
+"""What the searching commands share: go through the targets, save traces, and print results."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+
+from roamcheck.checker.core.results.early import EarlyViolation
+from roamcheck.checker.core.results.result import COLUMNS, PropertyResult, Result
+from roamcheck.checker.core.traces.stored.folder import TraceFolder
+from roamcheck.checker.core.wording.closing import outcome_lines
+from roamcheck.checker.core.wording.display import display_name
+from roamcheck.checker.questions.question import Question
+from roamcheck.checker.support.facts import detail
+from roamcheck.checker.support.output import HandlerOutput, output_shown
+from roamcheck.checker.support.storage.filenames import safe_stem
+from roamcheck.checker.support.storage.files import FileError, exists, require_writable_folder
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.support.time_limit import TimeLimitReached
+from roamcheck.checker.targets import takes_params
+from roamcheck.checker.verdicts.ending import Command, Ending, Word
+from roamcheck.checker.verdicts.exit_code import ExitCode, worst
+from roamcheck.checker.verdicts.verdict import Unconfirmed
+from roamcheck.nodes.errors import RoamcheckError
+
+from .terminal import report
+from .terminal.next_steps import (
+    accepting,
+    again,
+    details_command,
+    overall,
+    replay_command,
+)
+from .terminal.streams import print_message
+
+if TYPE_CHECKING:
+    from roamcheck.checker.core.traces.trace import Trace
+
+Q = TypeVar("Q", bound=Question)
+DEFAULT_FOLDER = "roamcheck-traces"
+
+
+class SavedTrace(NamedTuple):
+    priority: tuple[int, ...]  # `--open` shows the lowest
+    path: Path
+    trace: Trace
+
+
+class Reporter:
+    """The output of one command: JSON lines, trace files and text."""
+
+    def __init__(
+        self, json_to: str | None, traces: str | None, tell: str, saves_traces: bool = True
+    ) -> None:
+        """Prepare the output for the options `--json`, `--traces` and `--tell`.
+
+        `json_to` is a file, or "-" for standard output. `traces` is the folder for trace files.
+        `tell` says which counterexamples to print: "shortest", "all" or "none". An unwritable
+        folder raises FileError only if the user named it.
+        """
+        self.lines = report.JsonLines(json_to)
+        self.tell = tell
+        self.hides_output = True  # what handlers print and log during a search
+        self.output = HandlerOutput()
+        self.has_shown_trace = False
+        self.folder: TraceFolder | None = None  # None: traces are not saved
+        self.codes: list[ExitCode] = []  # of the targets so far, and of failures to save
+        self.has_printed = False  # whether the next heading needs a blank line before it
+        self.endings: list[Ending] = []  # of the targets so far
+        self.pending: Ending | None = None  # the last of them, until it is printed
+        self.saved: list[SavedTrace] = []
+        # The violations that have been announced and are in no result yet, with their files.
+        self.announced: dict[str, Path | None] = {}
+        self.unconfirmed: dict[str, Path | None] = {}  # likewise, the failures without a trace
+        if self.lines.quiet and tell != "none":
+            from .options.common import warn_unused
+
+            warn_unused(["tell"], "with --json -")
+        # With `--json -`, traces are saved only if `--traces` asks for them.
+        if not saves_traces or (traces is None and self.lines.quiet):
+            return
+        try:
+            require_writable_folder(Path(traces or DEFAULT_FOLDER))
+            self.folder = TraceFolder(Path(traces or DEFAULT_FOLDER))
+        except FileError as error:
+            if traces is not None:
+                raise
+            report.warn(f"warning: {error}; no traces are written")
+
+    @contextmanager
+    def model_output(self) -> Iterator[None]:
+        """Hide what the model prints and logs, or else keep it off standard output."""
+        with (
+            report.redirect_model_output(),
+            self.output.diverted() if self.hides_output else output_shown(),
+        ):
+            yield
+
+    def for_each(
+        self,
+        targets: Sequence[str],
+        params: Sequence[str],
+        run: Callable[[str, Sequence[str]], ExitCode],
+        afterwards: Callable[[], None] = lambda: None,
+    ) -> ExitCode:
+        """Call `run` with each target and its `--set` values, and return the worst exit code.
+
+        A bad target is reported, and the others still run. `afterwards` is called before the last
+        closing block is printed.
+        """
+        for target in targets:
+            if self.pending is not None:
+                self.print_pending()
+                report.say("")
+            # Only Python models take `--set`. If the targets include one, scenarios ignore it.
+            is_skipped = params and not takes_params(target) and any(map(takes_params, targets))
+            if is_skipped:
+                report.warn(f"warning: --set has no effect on the scenario {target}")
+            try:
+                self.codes.append(run(target, () if is_skipped else params))
+            except TimeLimitReached as reached:
+                self.codes.append(self.report_no_result(target, reached))
+            except RoamcheckError as error:
+                from .options.common import refuse_target
+
+                self.codes.append(refuse_target(target, error, self.lines))
+            self.withdraw_announced()
+            if ExitCode.INTERRUPTED in self.codes:
+                report.warn("interrupted; the results are partial")
+                break
+        if self.output.has_output and not self.has_shown_trace:
+            report.warn("note: the handlers' output is hidden; check --debug shows it")
+        try:
+            self.lines.close()
+            afterwards()
+        finally:
+            code = worst(self.codes)
+            if self.endings and len(targets) > 1:
+                self.print_pending()
+                self.pending = overall(self.endings, len(targets))
+            if self.pending is not None:
+                report.print_ending(self.pending._replace(exit_code=code))
+        return code
+
+    def conclude(self, ending: Ending) -> None:
+        """End a target's output with this block. It waits for any notes that are still to come."""
+        if self.lines.quiet:
+            return
+        if not ending.commands:
+            ending = ending.adding(commands=details_command())
+        self.print_pending()
+        self.endings.append(ending)
+        self.pending = ending
+
+    def print_pending(self) -> None:
+        if self.pending is not None:
+            report.print_ending(self.pending)
+        self.pending = None
+
+    def answer_each(
+        self,
+        question: Q,
+        run: Callable[[Q], ExitCode],
+        name: str = "hunt",
+        afterwards: Callable[[], None] = lambda: None,
+    ) -> ExitCode:
+        """Put the question about each of its targets. Without any, errors go by `name`."""
+        if not question.asked.targets:
+            return self.for_each([name], (), lambda *_: run(question), afterwards)
+
+        def run_one(target: str, params: Sequence[str]) -> ExitCode:
+            skipped: dict[str, Any] = {} if params else {"params": None}
+            return run(replace(question, target=target, **skipped))
+
+        names = [*question.values("params").get("params", ())]
+        return self.for_each(question.asked.targets, names, run_one, afterwards)
+
+    def report_no_result(self, target: str, reached: TimeLimitReached) -> ExitCode:
+        """Report a target that was still being loaded when the time was up."""
+        names = {"scenario": None, "network": None, "name": target, "file": target}
+        self.lines.add(names | {"complete": False, "time_limit": reached.seconds, "properties": {}})
+        assert reached.seconds is not None
+        longer = again("--seconds", f"{10 * reached.seconds:g}", purpose="to give it more time")
+        self.conclude(Ending(Word.UNDECIDED, f"{target}: {reached}", commands=[longer]))
+        return ExitCode.UNDECIDED
+
+    def announce(
+        self,
+        violations: Sequence[EarlyViolation | Unconfirmed],
+        name_world: bool = False,
+        stops_at_first: bool = False,
+    ) -> None:
+        """Save and report violations while the search goes on. `record` replaces their files.
+
+        See `record` for `name_world`.
+        """
+        is_first = not self.announced
+        for violation in violations:
+            if isinstance(violation, Unconfirmed):
+                self.announce_unconfirmed(violation)
+                continue
+            name = violation.name
+            trace = violation.trace
+            path = None
+            if self.folder is not None and (stem := trace_stem(trace, name, name_world)):
+                with suppress(FileError):  # `record` reports it, if it persists
+                    path = self.folder.save(trace, stem, is_final=False)
+            self.announced[name] = path
+            when = f" after {plural(violation.states, 'state')}" if violation.states else ""
+            where = path or f"in {trace.system.name}"
+            shown = display_name(name, trace.system)
+            report.remark(f"{shown}: violated{when}; {plural(trace.length, 'step')}; {where}")
+        if is_first and self.announced and not stops_at_first:
+            report.remark("still searching (Ctrl-C stops; --first would have stopped here)")
+
+    def announce_unconfirmed(self, failure: Unconfirmed) -> None:
+        """Save a failing run before it is shrunk, so that even a killed search leaves it behind."""
+        path = None
+        with suppress(FileError):  # `record` reports it, if it persists
+            path = save_unconfirmed(failure, self.folder)
+        if failure.name not in self.unconfirmed:
+            where = "" if path is None else f"; {path}"
+            report.remark(f"{failure.name}: {failure.why}{where}")
+        self.unconfirmed[failure.name] = path
+
+    def withdraw_announced(self) -> None:
+        """Take back what no result has confirmed, as when the model turned out to break a rule."""
+        if ExitCode.INTERRUPTED in self.codes:  # nothing has refuted these
+            self.unconfirmed.clear()
+        for name in self.announced | self.unconfirmed:
+            report.warn(f"note: the violation of {name} is withdrawn; it was not confirmed")
+            remove_file(self.announced.pop(name, None))
+            remove_file(self.unconfirmed.pop(name, None))
+
+    def record(
+        self, result: Result, extra: Mapping[str, Any] | None = None, name_world: bool = False
+    ) -> dict[str, Path]:
+        """Save the traces, emit the JSON and the warnings, and return the traces' paths.
+
+        `extra` is added to the JSON record. `name_world` is set when a model is checked under both
+        the real and the ideal network assumptions ("worlds"). File names and warnings then say
+        which one they belong to.
+        """
+        system = result.system
+        paths = {}
+        runs = {}
+        for name in result.traces:
+            self.announced.pop(name, None)
+        try:
+            paths = save_traces(result, self.folder, name_world)
+            runs = self.record_unconfirmed(result)
+        except FileError as error:
+            self.unconfirmed.clear()  # their files may be all that the user gets
+            from .options.common import refuse
+
+            self.codes.append(refuse(error))
+        if result.stats.time_limit is not None:  # nothing has refuted these
+            self.unconfirmed.clear()
+        is_secondary = name_world and system.world != "real"  # its traces are not printed
+        for name, path in paths.items():
+            if name in result.traces:
+                priority = is_secondary, *result.relevance(name)
+                self.saved.append(SavedTrace(priority, path, result.traces[name]))
+        paths |= runs
+        self.emit(result, paths, extra, name_world)
+        return paths
+
+    def record_unconfirmed(self, result: Result) -> dict[str, Path]:
+        """Save the runs that stay unconfirmed, and remove those that a trace has replaced."""
+        paths = {}
+        for name, prop in result.properties.items():
+            if prop.trace is not None:
+                remove_file(self.unconfirmed.pop(name, None))
+            elif isinstance(prop.verdict, Unconfirmed):
+                self.unconfirmed.pop(name, None)
+                if path := save_unconfirmed(prop.verdict, self.folder):
+                    paths[name] = path
+        return paths
+
+    def emit(
+        self,
+        result: Result,
+        paths: Mapping[str, Path],
+        extra: Mapping[str, Any] | None = None,
+        name_world: bool = False,
+    ) -> None:
+        """As `record`, for a result whose traces are saved in `paths`."""
+        system = result.system
+        self.lines.add({**result.to_json(paths), **(extra or {})})
+        for disagreement in result.disagreements:
+            print_message(f"error: {system.name}: {disagreement}", is_bad_input=False)
+        where = f"{system.name}: in the {system.world} world" if name_world else system.name
+        for warning in result.warnings:
+            report.warn(f"warning: {where}: {warning.shown}")
+
+    def print_heading(self, lines: Iterable[str]) -> None:
+        if self.has_printed:
+            report.say("")
+        self.has_printed = True
+        report.paragraphs(lines)
+
+    def print_result(self, result: Result, paths: Mapping[str, Path]) -> None:
+        """Print the verdict on each property."""
+        if report.is_verbose():
+            report.property_table(COLUMNS, result.rows(), [*map(paths.get, result.row_names())])
+        else:
+            for line in outcome_lines(result.outcomes()):
+                report.say(line)
+
+    def ending(
+        self,
+        result: Result,
+        paths: Mapping[str, Path],
+        commands: Sequence[Command] = (),
+        others: Sequence[Result] = (),
+    ) -> Ending:
+        """Return the result's ending, with the commands that deal with it, then `commands`."""
+        ending = result.ending(others=others).adding(*self.stale_trace_notes(result))
+        culprit = result.culprit()
+        urgent = []
+        optional: list[Command] = []
+        for name, path in paths.items():
+            if name in result.warning_traces:
+                system = result.warning_traces[name].system
+                urgent.append(replay_command(path, system, "to replay the trace of the warning"))
+            elif (trace := result[name].trace) is None:
+                if not result.disagreements:
+                    words = "replay", path, *result.system.trace_files.replay_options()
+                    urgent.append(Command.of(*words, purpose=f"to confirm the failure of {name}"))
+            elif name == culprit:
+                urgent.insert(0, replay_command(path, trace.system))
+            else:
+                purpose = f"to see the trace of {display_name(name, trace.system)}"
+                command = replay_command(path, trace.system, purpose)
+                (urgent if result[name].suspected else optional).append(command)
+        if result.is_refused and not urgent:
+            ending = accepting(ending, result)
+        return ending.adding(commands=[*urgent, *commands, *optional])
+
+    def stale_trace_notes(self, result: Result) -> Iterator[str]:
+        """Point out old counterexamples of properties that now hold. They are never deleted."""
+        stem = result.system.trace_files.stem
+        # Traces are not saved in this case, so there is no file to look for.
+        if self.folder is None or stem is None:
+            return
+        for name, prop in result.properties.items():
+            path = self.folder.path / (safe_stem(f"{stem}.{name}") + ".jsonl")
+            if prop.status == "holds" and exists(str(path)):
+                shown = display_name(name, result.system)
+                origin = "an earlier check, whose settings may differ"
+                yield detail("old trace", f"{shown} holds here; {path} is from {origin}")
+
+    def print_worlds(self, real: Result, ideal: Result, paths: Mapping[str, Path]) -> None:
+        """Print the verdicts in the two worlds side by side.
+
+        The two ends of a link detect a disconnect separately in the real world, and at once in the
+        ideal one. `paths` has the real world's trace files, by property.
+        """
+        names = [*dict.fromkeys([*real, *ideal])] if real.model else []
+        rows = []
+        for name in names:
+            # `cells` returns the verdict, the trace's length and the details.
+            verdicts = [" ".join(result[name].cells()[:2]).rstrip() for result in (real, ideal)]
+            only_ideal = real[name].failed and ideal[name].ok
+            remark = "holds only in the ideal world; " if only_ideal else ""
+            rows.append((real.system.label(name), *verdicts, remark + real[name].cells()[2]))
+        columns = ("property", "real", "ideal", "details (real)")
+        report.property_table(columns, rows, [paths.get(name) for name in names])
+
+    def print_traces(self, result: Result) -> None:
+        """Print the trace of the failure and of every exception, or as many as `--tell` says."""
+        if not self.shows_traces(result):
+            return
+        traces = result.traces
+        names = sorted(traces, key=result.relevance)
+        if self.tell == "shortest":
+            names = [n for n in names if not (result[n].ok and traces[n].has_hidden_property)]
+            if not report.is_verbose():
+                names = [name for name in names if result[name].required and not result[name].ok]
+            names = [name for name in names if name == names[0] or result[name].failure]
+        if self.tell == "all" or not names:
+            for name, trace in result.warning_traces.items():
+                report.prose(f"\n{name}: the trace of the warning\n{trace}")
+        # The ending cites the culprit's steps, so that trace comes last.
+        culprit = result.culprit()
+        for name in sorted(names, key=lambda name: name == culprit):
+            self.print_trace(name, result[name])
+
+    def shows_traces(self, result: Result) -> bool:
+        if self.tell == "shortest":
+            return report.is_verbose() or not result.ok
+        return self.tell == "all"
+
+    def print_trace(self, name: str, prop: PropertyResult) -> None:
+        assert prop.trace is not None
+        title = f"{display_name(name, prop.trace.system)}: {prop.caption()}"
+        report.print_trace(f"\n{title}\n{prop.trace.text(report.is_verbose())}")
+        self.has_shown_trace = True
+        if self.output.has_output:
+            print_output(prop.trace)
+
+
+def print_output(trace: Trace) -> None:
+    """Print what the handlers print and log in a trace, on standard error."""
+    from roamcheck.checker.core.audit.rerun import output_of
+
+    if output := output_of(trace):
+        report.say("", flush=True)
+        report.warn(output)
+
+
+def trace_folder(traces: str | None, lines: report.JsonLines) -> str | None:
+    """Return where traces go: to `--traces`, else to the default, but nowhere with `--json -`."""
+    if traces is not None:
+        return traces
+    return None if lines.quiet else DEFAULT_FOLDER
+
+
+def save_traces(
+    result: Result, folder: TraceFolder | None, name_world: bool = False
+) -> dict[str, Path]:
+    """Save the result's traces if there is a folder, and return their paths by property."""
+    return {
+        name: folder.save(trace, stem)
+        for name, trace in {**result.warning_traces, **result.traces}.items()
+        if folder is not None and (stem := trace_stem(trace, name, name_world))
+    }
+
+
+def save_unconfirmed(failure: Unconfirmed, folder: TraceFolder | None) -> Path | None:
+    stem = f"{failure.stem}.{failure.name}.unconfirmed".replace("<lambda>", "lambda")
+    return None if folder is None else folder.write(failure.text, stem)
+
+
+def remove_file(path: Path | None) -> None:
+    if path is not None:
+        with suppress(OSError):
+            path.unlink()
+
+
+def trace_stem(trace: Trace, name: str, name_world: bool) -> str | None:
+    """Return the file name for property `name`, without a suffix; None if it cannot be saved."""
+    system = trace.system
+    if system.trace_files.stem is None:
+        return None
+    world = f"{system.world}." if name_world else ""
+    # An anonymous property is called "<lambda>"; its file name omits the brackets.
+    return f"{system.trace_files.stem}.{world}{name}".replace("<lambda>", "lambda")

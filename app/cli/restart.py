@@ -1,0 +1,66 @@
+"""Python reads PYTHONHASHSEED only as it starts, so a command changes it by replacing its process.
+
+That must never happen to a script, profiler or debugger that merely runs the command.
+"""
+
+import os
+import re
+import sys
+from contextlib import suppress
+
+from roamcheck.checker.support.hash_seed import VARIABLE, hash_seed, is_seed
+
+LAUNCHER = "roamcheck.app.cli.launcher"
+
+
+def restart_for_trace(path: str) -> None:
+    """Restart under the hash seed that a trace records."""
+    from roamcheck.checker.core.traces.stored.folder import read_header
+    from roamcheck.checker.support.storage.files import FileError, read_text
+
+    with suppress(FileError):  # the command reports it, after any wrong option
+        restart_under(str(read_header(read_text(path)).get("hash_seed")))
+
+
+def restart_under(seed: str) -> None:
+    """Run the command again under this seed. Return if that is needless or impossible."""
+    if not is_seed(seed) or seed == hash_seed() or not owns_process():
+        return
+    environment = dict(os.environ)
+    options = sys.orig_argv[1 : -len(sys.argv)]  # the interpreter's
+    if sys.flags.ignore_environment:  # as under pipx; it must heed this variable, and no other
+        environment = {k: v for k, v in environment.items() if not k.startswith("PYTHON")}
+        options = [heeding for each in options if (heeding := heeding_environment(each)) != "-"]
+    environment[VARIABLE] = seed
+    arguments = [*options, *sys.orig_argv[-len(sys.argv) :]]
+    # If nothing would change, an option such as -R overrides the variable.
+    if arguments != sys.orig_argv[1:] or os.environ.get(VARIABLE) != seed:
+        with suppress(OSError):
+            if os.name == "nt":
+                from roamcheck.checker.support.windows import run_instead
+
+                run_instead([sys.executable, *arguments], environment)
+            os.execve(sys.executable, [sys.executable, *arguments], environment)
+
+
+def heeding_environment(option: str) -> str:
+    """Return an option of Python without the effect of -E: "-uE" gives "-u", and "-I" "-sP"."""
+    # W and X take a value, which may follow without a space.
+    return re.sub(r"^-[^WX-]*", lambda flags: flags[0].replace("E", "").replace("I", "sP"), option)
+
+
+def owns_process() -> bool:
+    """Return whether the process was started as `roamcheck` or `python -m roamcheck`."""
+    modules = []  # of the stack, from the innermost frame
+    frame = sys._getframe()
+    while frame.f_back:
+        frame = frame.f_back
+        modules.append(frame.f_globals.get("__name__"))
+    while modules[-1] == "runpy":
+        modules.pop()
+    if modules[-2:] != [LAUNCHER, "__main__"]:
+        return False
+    script, *arguments = sys.orig_argv[-len(sys.argv) :]
+    names = script.lower().removesuffix(".exe"), os.path.realpath(script)
+    is_ours = any(name.endswith("roamcheck") for name in names)
+    return is_ours and arguments == sys.argv[1:]

@@ -1,0 +1,91 @@
+"""The commands with which a closing block ends, and the block for several runs."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+from click.core import ParameterSource
+
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.support.facts import Fact, as_fact
+from roamcheck.checker.verdicts.ending import Command, Ending, Word
+from roamcheck.checker.verdicts.gate import OR_ACCEPT
+
+from . import report
+
+if TYPE_CHECKING:
+    from roamcheck.checker.core.traces.trace import TraceSource
+
+
+def replay_command(path: Path, system: TraceSource, purpose: str = "") -> Command:
+    return Command.of(
+        "replay", path, *system.trace_files.replay_options(), "--open", purpose=purpose
+    )
+
+
+def again(*options: str, purpose: str) -> Command:
+    """Return the running command with further options. One with a value replaces its former use."""
+    words = sys.argv[1:]
+    for flag in options[:-1:2]:
+        if flag == "--accept":  # its values add up
+            continue
+        words = [word for word in words if not word.startswith(f"{flag}=")]
+        if flag in words:
+            start = words.index(flag)
+            del words[start : start + 2]
+    # The running command has filled the checkpoint's folder, which a new search would refuse.
+    if any(word.partition("=")[0] == "--checkpoint" for word in words) and "--resume" not in words:
+        options += ("--resume",)
+    end = words.index("--") if "--" in words else len(words)
+    return Command.of(*words[:end], *options, *words[end:], purpose=purpose)
+
+
+def accepting(ending: Ending, result: Result) -> Ending:
+    """Turn the advice to accept the refused warnings into a command."""
+    labels = dict.fromkeys(each.label for each in result.gate.objections(result.doubts))
+    if not labels:
+        return ending
+    options = [word for label in labels for word in ("--accept", label)]
+    command = again(*options, purpose="or accept what you know to be harmless")
+    facts = [fact for fact in ending.facts if as_fact(fact).label != OR_ACCEPT]
+    return ending._replace(facts=facts).adding(commands=[command])
+
+
+def overall(endings: Sequence[Ending], targets: int) -> Ending:
+    """Return the last block of a command with several targets, so that no pass hides a failure."""
+    ranked = sorted(endings, key=lambda each: [*Word].index(each.word))
+    worst = ranked[0]
+    facts = [Fact(each.word.lower(), each.headline) for each in ranked]
+    facts.append(Fact("limits", "each model's own block, above, has its bounds and assumptions"))
+    count = sum(each.word is worst.word for each in endings)
+    ending = worst._replace(headline=f"{count} of {targets} models", facts=facts)
+    if worst.cause:
+        ending = ending._replace(headline=f"{ending.headline}; {worst.headline}")
+    if len(endings) >= targets:
+        return ending
+    missing = f"{targets - len(endings)} of {targets} models got no verdict"
+    if worst.word is Word.FAILED:
+        return ending.adding(Fact("untested", missing))
+    return Ending(Word.UNDECIDED, missing, facts=facts)
+
+
+def given_words(*names: str) -> list[str]:
+    """Return the flags and values of those options among `names` that the user has passed."""
+    context = click.get_current_context()
+    words = []
+    for param in context.command.params:
+        name = str(param.name)
+        if name in names and context.get_parameter_source(name) is ParameterSource.COMMANDLINE:
+            value = context.params[name]
+            for each in value if param.multiple else [value]:
+                words += [param.opts[0], str(each)]
+    return words
+
+
+def details_command() -> list[Command]:
+    """Return the next step for a run that has no better one."""
+    return [] if report.is_verbose() else [again("-v", purpose="for the details")]

@@ -1,0 +1,246 @@
+"""Write a table of results as files for a paper: CSV, LaTeX, a caption and a figure.
+
+Equal data produces identical files. Cells and captions may hold users' names, so each kind of file
+escapes what its reader would otherwise execute.
+"""
+
+from __future__ import annotations
+
+import csv
+import re
+import unicodedata
+import warnings
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager, suppress
+from dataclasses import dataclass
+from io import BytesIO, StringIO
+from pathlib import Path
+from string import ascii_letters
+from typing import TYPE_CHECKING, Any
+
+from roamcheck.app.cli.terminal import report
+from roamcheck.checker.support.extras import install_hint
+from roamcheck.checker.support.storage.files import write_bytes, write_text
+from roamcheck.checker.support.text import escape_controls
+from roamcheck.nodes.errors import EngineSetupError
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+Cell = str | float | None
+Table = Sequence[Sequence[Cell]]  # the first row names the columns
+# By extension, the metadata to leave out. Dates and versions would make equal figures differ.
+FORMATS: dict[str, dict[str, None]] = {
+    "svg": {"Date": None},
+    "png": {"Software": None},
+    "pdf": {"CreationDate": None, "Creator": None, "Producer": None},
+}
+STYLE: Any = {
+    "font.size": 8,
+    "svg.hashsalt": "roamcheck",
+    "svg.fonttype": "none",
+    "pdf.fonttype": 42,  # publishers reject the default, Type 3
+}
+# LaTeX's default font encoding has other glyphs in the places of <, >, | and ".
+LATEX_SYMBOLS = {
+    **{char: f"\\{char}" for char in "#$%&_{}"},
+    **{char: f"{{{char}}}" for char in "[]*"},  # after \\, these would start an argument
+    **{"\\": r"\textbackslash{}", "~": r"\textasciitilde{}", "^": r"\textasciicircum{}"},
+    **{"<": r"\textless{}", ">": r"\textgreater{}", "|": r"\textbar{}", "`": r"\`{}"},
+    **{'"': r"\texttt{\char34}", "–": "--", "—": "---", "±": r"$\pm$", "\u2212": "$-$"},
+    **{"ß": r"\ss{}", "ø": r"\o{}", "Ø": r"\O{}", "æ": r"\ae{}", "ł": r"\l{}", "Ł": r"\L{}"},
+}
+# By combining character: the letter of LaTeX's command for that accent.
+LATEX_ACCENTS = dict(
+    zip("\u0300\u0301\u0302\u0303\u0308\u030a\u030c\u0327", "`'^~\"rvc", strict=True)
+)
+
+
+@dataclass(frozen=True)
+class Exhibit:
+    """A table of numbers, with its caption and the function that plots it."""
+
+    table: Table
+    caption: str
+    plot: Callable[[], Figure]
+    typeset: Table | None = None  # replaces `table` in LaTeX, where a page limits the width
+
+
+def write_exhibits(
+    folder: Path, exhibits: Mapping[str, Exhibit], formats: Sequence[str] = (*FORMATS,)
+) -> list[Path]:
+    """Write the files of each exhibit and return their paths. Raises FileError.
+
+    Without Matplotlib, the figures are left out, and a note says so.
+    """
+    try:
+        paths = write_figures(folder, {name: each.plot for name, each in exhibits.items()}, formats)
+    except EngineSetupError as error:
+        paths = []
+        report.warn(f"note: no {'/'.join(formats).upper()} was written, since {error}")
+        for stale in (folder / f"{name}.{kind}" for name in exhibits for kind in formats):
+            with suppress(OSError):  # an earlier run's figure would contradict the new table
+                stale.unlink()
+    for name, exhibit in exhibits.items():
+        texts = {
+            "csv": csv_table(exhibit.table),
+            "tex": latex_table(exhibit.typeset or exhibit.table, exhibit.caption),
+            "caption.txt": escape_controls(exhibit.caption) + "\n",
+        }
+        for extension, text in texts.items():
+            paths.append(folder / f"{name}.{extension}")
+            write_text(paths[-1], text)
+    return paths
+
+
+def listed_files(paths: Sequence[str]) -> str:
+    """Return the paths with each stem named once, as in "out/rates.svg, .png"."""
+    extensions: dict[Path, list[str]] = {}
+    for path in map(Path, paths):
+        stem, dot, extension = path.name.partition(".")
+        extensions.setdefault(path.with_name(stem), []).append(dot + extension)
+    return "\n".join(f"{stem}{', '.join(each)}" for stem, each in extensions.items())
+
+
+# ---- tables --------------------------------------------------------------------------------------
+
+
+def csv_table(table: Table) -> str:
+    file = StringIO()
+    csv.writer(file, lineterminator="\n").writerows(map(csv_cell, row) for row in table)
+    return file.getvalue()
+
+
+def csv_cell(cell: Cell) -> Cell:
+    if not isinstance(cell, str):
+        return f"{cell:.10g}" if isinstance(cell, float) else cell
+    text = escape_controls(cell)
+    # A spreadsheet would run such a text as a formula, even in quotation marks.
+    return f"'{text}" if text.lstrip().startswith(("=", "+", "-", "@")) else text
+
+
+def latex_table(table: Table, caption: str) -> str:
+    """Return a `tabular` to input into a paper. It needs no package, but uses booktabs' rules."""
+    head, *rows = (" & ".join(map(latex_cell, row)) + r" \\" for row in table)
+    columns = zip(*table, strict=True)
+    sides = ("l" if any(map(is_words, cells)) else "r" for _, *cells in columns)
+    lines = [
+        rf"% \caption{{{latex_text(caption)}}}",
+        *(rf"\providecommand{{\{place}rule}}{{\hline}}%" for place in ("top", "mid", "bottom")),
+        rf"\begin{{tabular}}{{{''.join(sides)}}}",
+        *(r"\toprule", head, r"\midrule", *rows, r"\bottomrule", r"\end{tabular}"),
+    ]
+    return "\n".join(lines) + "\n"
+
+
+def is_words(cell: Cell) -> bool:
+    return isinstance(cell, str) and any(map(str.isalpha, cell))
+
+
+def latex_cell(cell: Cell) -> str:
+    if cell is None or isinstance(cell, str):
+        return latex_text(cell or "")
+    # A small number must not read as zero.
+    form = "," if isinstance(cell, int) else ".1g" if 0 < abs(cell) < 0.05 else ",.1f"
+    return format(cell, form).replace("-", "$-$", cell < 0)
+
+
+def latex_text(text: str) -> str:
+    """Return ASCII that every TeX engine prints as `text`, or else as its code points."""
+
+    def escape(char: str) -> str:
+        if char in LATEX_SYMBOLS or char.isascii():
+            return LATEX_SYMBOLS.get(char, char)
+        parts = unicodedata.normalize("NFD", char)
+        if parts[0] in ascii_letters and parts[1:] in LATEX_ACCENTS:
+            return f"\\{LATEX_ACCENTS[parts[1:]]}{{{parts[0]}}}"
+        return f"{{{code_point(char)}}}"
+
+    # The pieces are escaped apart, since TeX would join -- or '' into one glyph.
+    pieces = re.split(r"(?<=([-',]))(?=\1)", unicodedata.normalize("NFC", escape_controls(text)))
+    return "{}".join("".join(map(escape, piece)) for piece in pieces[::2])
+
+
+def code_point(char: str) -> str:
+    return f"[U+{ord(char):04X}]"
+
+
+# ---- figures -------------------------------------------------------------------------------------
+
+
+def plot_text(text: str) -> str:
+    """Escape a user's text, which Matplotlib would otherwise parse as a formula."""
+    text = escape_controls(text).replace("$", r"\$")
+    return f"\u200b{text}" if text.startswith("_") else text  # a legend omits such a label
+
+
+def own_style() -> AbstractContextManager[None]:
+    """Return a context with Matplotlib's defaults and STYLE. Raises EngineSetupError.
+
+    The user's settings could change a figure, or break it, as `text.usetex` does without LaTeX.
+    They apply again afterwards, for a notebook's own plots.
+    """
+    try:
+        from matplotlib import rc_context, rcParamsDefault
+    except ModuleNotFoundError:
+        raise EngineSetupError(f"figures need matplotlib: {install_hint('sweeps')}") from None
+    except ValueError as error:  # the import reads both of these
+        raise EngineSetupError(
+            f"matplotlib rejects MPLBACKEND or a matplotlibrc: {error}"
+        ) from None
+    # `rc_context` would not restore the backend, and saving a figure does not use it.
+    defaults = {key: value for key, value in rcParamsDefault.items() if key != "backend"}
+    return rc_context(defaults | STYLE)
+
+
+def write_figures(
+    folder: Path, figures: Mapping[str, Callable[[], Figure]], formats: Sequence[str] = (*FORMATS,)
+) -> list[Path]:
+    """Save each figure in each format and return the paths. Raises FileError, EngineSetupError."""
+    contents = {}
+    with own_style():
+        for name, plot in figures.items():
+            figure = plot()
+            for extension in formats:
+                contents[folder / f"{name}.{extension}"] = saved(figure, extension)
+    for path, content in contents.items():
+        write_bytes(path, content)
+    return [*contents]
+
+
+def inline_svg(plot: Callable[[], Figure]) -> str:
+    """Return a figure for a page or a notebook. Raises EngineSetupError."""
+    with own_style():
+        text = saved(plot(), "svg", dict.fromkeys(("Creator", "Format", "Type"))).decode()
+    return text[text.index("<svg") :]  # HTML takes no XML prolog
+
+
+def saved(figure: Figure, extension: str, omitted: Mapping[str, None] | None = None) -> bytes:
+    file = BytesIO()
+    metadata = {**FORMATS[extension], **(omitted or {})}
+    with warnings.catch_warnings():
+        # An SVG file keeps the text, and its viewer has other fonts.
+        warnings.filterwarnings("ignore", "Glyph .* missing|Matplotlib currently does not support")
+        if extension != "svg":
+            spell_missing_glyphs(figure)
+        figure.savefig(file, format=extension, dpi=150, bbox_inches="tight", metadata=metadata)
+    return file.getvalue()
+
+
+def spell_missing_glyphs(figure: Figure) -> None:
+    """Replace characters that the font lacks by code points. As boxes, all would look alike."""
+    from matplotlib.font_manager import findfont, get_font
+    from matplotlib.text import Text
+
+    known = {ord("\n"), *get_font(findfont("DejaVu Sans")).get_charmap()}
+
+    def spelled(label: Text) -> str:
+        return "".join(c if ord(c) in known else code_point(c) for c in label.get_text())
+
+    # Each drawing sets the ticks' labels anew, so their axis must have the new texts.
+    for axis in (axis for axes in figure.axes for axis in (axes.xaxis, axes.yaxis)):
+        labels = axis.get_ticklabels()
+        if any(spelled(label) != label.get_text() for label in labels):
+            axis.set_ticklabels([*map(spelled, labels)])
+    for label in figure.findobj(Text):
+        label.set_text(spelled(label))

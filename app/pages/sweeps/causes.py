@@ -1,0 +1,255 @@
+"""The causes on a sweep's page: each in words, with its pseudocode and its shortest trace."""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cache
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from roamcheck.app.pages import page
+from roamcheck.app.pages.export import view_of
+from roamcheck.app.pages.view import TraceView
+from roamcheck.checker import recordings
+from roamcheck.checker.core.traces.stored import network_reader
+from roamcheck.checker.papers import trace_format
+from roamcheck.checker.papers.coverage.instrumentation import source, tags
+from roamcheck.checker.papers.coverage.line_tags import (
+    Lines,
+    describe,
+    format_ranges,
+    parse_citations,
+)
+from roamcheck.checker.support.html import escape
+from roamcheck.checker.support.storage.files import write_text
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.sweeps.report import overview
+from roamcheck.checker.sweeps.report.overview import Row
+from roamcheck.checker.sweeps.report.summary import trace_name
+from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.spec.messages import describe as describe_message
+from roamcheck.spec.properties import PROPERTIES
+from roamcheck.spec.protocols import ALGORITHMS, KNOWN_PROTOCOLS
+
+from .topology import start_strip, topology_strip
+
+# These keep the page small. The first cause of each protocol and property is always drawn.
+MAX_DRAWN_CAUSES = 300
+MAX_DRAWN_CHARACTERS = 2_000_000
+MAX_LISTED_CAUSES = 1_000
+
+
+@dataclass
+class Traces:
+    """The stored traces of a report. Drawing one replays it, so hundreds take a while."""
+
+    texts: Mapping[str, str]  # by `trace_name`
+    model: str | None = None  # the user's file, without which its traces are only listed
+    on_progress: Callable[[str], None] = lambda _: None
+    targets: Mapping[str, str] = field(default_factory=dict)  # of several models, by their place
+    drawn: int = 0
+    obstacles: list[str] = field(default_factory=list)  # why traces were not replayed
+
+    def draw(self, cause: Row) -> tuple[str, str]:
+        self.drawn += 1
+        self.on_progress(f"drawing trace {self.drawn:,}")
+        model = self.targets.get(cause.get("place", ""), self.model)
+        return drawing(cause, self.texts[trace_name(dict(cause))], model, self.obstacles)
+
+
+def render_causes(causes: Sequence[Row], traces: Traces) -> str:
+    """Return the causes, grouped by protocol and property."""
+    groups: dict[tuple[str, str], list[str]] = {}
+    size = 0
+    ranked = overview.varied_first(causes)
+    for number, cause in enumerate(ranked[:MAX_LISTED_CAUSES]):
+        items = groups.setdefault((cause.get("protocol", ""), cause["property"]), [])
+        if not items or (number < MAX_DRAWN_CAUSES and size < MAX_DRAWN_CHARACTERS):
+            items.append(drawn_cause(cause, traces, is_open=number == 0))
+        else:
+            items.append(listed_cause(cause))
+        size += len(items[-1])
+    parts = []
+    for (protocol, name), (first, *others) in groups.items():
+        title = f"{protocol} violates {name}" if protocol else name
+        meaning = PROPERTIES[name].description if protocol and name in PROPERTIES else ""
+        parts.append(f"<h3>{escape(title)}</h3>")
+        if meaning:
+            parts.append(f'<p class="over">The property: {escape(meaning)}.</p>')
+        parts.append(first)
+        if others:
+            label = plural(len(others), "more cause")
+            parts.append(
+                f'<details class="more"><summary>{label}</summary>{"".join(others)}</details>'
+            )
+    if len(causes) > MAX_LISTED_CAUSES:
+        parts.append(f"<p>And {len(causes) - MAX_LISTED_CAUSES:,} more; --json has all.</p>")
+    return "".join(parts)
+
+
+def extent(cause: Row) -> str:
+    """Return how often a cause occurs, and where its shortest trace is from."""
+    if "scenario" in cause:
+        settings = (overview.setting_text(name, cause[name]) for name in ("radio", "readings"))
+        where = f"in {cause['scenario']} ({', '.join(settings)})"
+    else:
+        where = f"with {overview.combination_name(cause)}"
+    count = plural(cause["questions"], "configuration")
+    return f"In {count}. Shortest trace: {plural(cause['length'], 'step')} {where}."
+
+
+def replay_hint(cause: Row) -> str:
+    if cause["trace"] is None:
+        return ""
+    return f"<code>{escape(overview.replay_command(cause))}</code>"
+
+
+def failure_text(cause: Row) -> str:
+    """The stored text may state what should hold or what went wrong, so it is only quoted."""
+    return f'Violates the property "{cause["property"]}" (label: "{cause["conjunct"]}")'
+
+
+def listed_cause(cause: Row) -> str:
+    """Return a cause for whose trace the page has no room."""
+    lines = describe(parse_citations(cause["cause_lines"] or ()))
+    facts = extent(cause) + (f" It runs {lines}." if lines else "")
+    heading = f"<b>{escape(failure_text(cause))}</b><small>{escape(facts)}</small>"
+    return f'<div class="cause listed">{heading}{replay_hint(cause)}</div>'
+
+
+def drawn_cause(cause: Row, traces: Traces, is_open: bool) -> str:
+    sentence, body = traces.draw(cause)
+    heading = f"<b>{escape(sentence)}</b><small>{escape(extent(cause))}</small>"
+    return (
+        f'<details class="cause"{" open" if is_open else ""}><summary>{heading}</summary>'
+        f"{body}</details>"
+    )
+
+
+def drawing(cause: Row, text: str, model: str | None, obstacles: list[str]) -> tuple[str, str]:
+    """Return a violation in one sentence, and as HTML its trace, pseudocode and command."""
+    view = replayed(cause, text, model, obstacles)
+    if isinstance(view, str):
+        sentence = failure_text(cause)
+        trace = f'<p class="over">{escape(view)}</p>{recorded_steps(cause, text)}'
+    else:
+        sentence = view.sentence or cause["conjunct"]
+        detail = f'<p class="detail">{escape(view.detail)} {escape(critical_step(view))}</p>'
+        trace = f"{detail}{topology_strip(view)}{page.static_chart(view)}"
+    return sentence, f"{trace}{pseudocode(cause)}{replay_hint(cause)}"
+
+
+# ---- the trace -----------------------------------------------------------------------------------
+
+
+def replayed(cause: Row, text: str, model: str | None, obstacles: list[str]) -> TraceView | str:
+    """Return the view of a cause's trace, or why there is none. A failure adds to `obstacles`.
+
+    Reading a sweep never runs a user's code, unless the user names it. A `model` that cannot be
+    loaded raises RoamcheckError.
+    """
+    is_variant = "+" in cause.get("protocol", "")
+    if ("network" in cause or is_variant) and model is None:
+        return "These are the recorded steps. To draw them, pass --model FILE.py to the report."
+    with TemporaryDirectory(prefix="roamcheck-report-") as folder:
+        path = Path(folder, "trace.jsonl")
+        write_text(path, text)
+        try:
+            target = model if "network" in cause else None
+            system, recording = recordings.load_recording(
+                str(path), target, protocol=model if is_variant else None
+            )
+            if not (reason := recordings.protocol_change(system, recording)):
+                return view_of(recordings.replay_loaded(system, recording))
+        except RoamcheckError as error:
+            reason = str(error).replace(f"{path}: ", "")
+    obstacles.append(reason)
+    return f"These are the recorded steps. They could not be replayed: {reason}"
+
+
+def critical_step(view: TraceView) -> str:
+    if view.marked_row is None or not view.rows[view.marked_row].code_summary:
+        return ""
+    number = view.step_numbers[view.marked_row]
+    lines = view.rows[view.marked_row].code_summary
+    return f"Step {number} runs {lines}."
+
+
+def recorded_steps(cause: Row, text: str) -> str:
+    """Return the steps as the trace file states them, which needs no model."""
+    loads = network_reader.loads if "network" in cause else trace_format.loads
+    try:
+        recording = loads(text, "the trace")
+    except RoamcheckError:
+        return f"<pre>{escape(text)}</pre>"
+    lines = []
+    for step in recording.steps:
+        message = "" if step.message is None else f"  {describe_message(step.message)}"
+        lines.append(f"{step.number:3}  {step}{message}")
+    if (loop := recording.header.loop) is not None:
+        lines.append(f"Steps {loop + 1}–{len(recording.steps)} repeat forever.")
+    if (violation := recording.header.violation) is not None:
+        lines.append(f"Violation: {violation}")
+    listing = "\n".join(lines)
+    scenario = getattr(recording.header, "scenario", None)  # a network's trace has none
+    return f"{'' if scenario is None else start_strip(scenario)}<pre>{escape(listing)}</pre>"
+
+
+# ---- the pseudocode ------------------------------------------------------------------------------
+
+
+def pseudocode(cause: Row) -> str:
+    """Return the lines that a cause executes, as the bundled algorithms transcribe them."""
+    cited = parse_citations(cause.get("cause_lines") or ())
+    if not cited:
+        return ""
+    title = f"Pseudocode that the trace runs: {describe(cited)}"
+    if cause["protocol"] not in KNOWN_PROTOCOLS:
+        title += " (the variant's own functions are not listed)"
+    parts = [f"<summary>{escape(title)}</summary>"]
+    for lines in cited:
+        listing = "\n".join(transcription(lines))
+        parts.append(
+            f"<h4>{escape(f'{lines.source} {lines.algorithm}')}</h4><pre>{escape(listing)}</pre>"
+        )
+    return f'<details class="code">{"".join(parts)}</details>'
+
+
+def transcription(lines: Lines) -> Iterator[str]:
+    """Yield the Python source of these lines, with the paper's numbers in the margin."""
+    algorithm = f"{lines.source} {lines.algorithm}"
+    for module in ALGORITHMS:
+        quoted: dict[int, set[int]] = {}  # by source line: the numbers that it cites
+        for line, spans in tags(module).items():
+            cited = (span for span in spans if span.algorithm == algorithm)
+            if numbers := {number for span in cited for number in lines.numbers if number in span}:
+                first, *others = statement_at(module, line)
+                quoted.setdefault(first, set()).update(numbers)
+                quoted.update((other, set()) for other in others)
+        texts = source(module).split("\n")
+        for line in sorted(quoted):
+            # Without this mark, a line would seem to belong to the `if` that is quoted above it.
+            if line - 1 not in quoted and line != min(quoted):
+                yield f"{'⋮':>6}"
+            code = re.sub(r"\s*# .*", "", texts[line - 1])
+            yield f"{format_ranges(tuple(sorted(quoted[line]))):>6}  {code}"
+
+
+def statement_at(module: str, line: int) -> range:
+    """Return the lines of the statement on a line. Of a block, only the header counts."""
+    spans = [span for span in statement_spans(module) if span[0] <= line <= span[1]]
+    first, last = spans[-1] if spans else (line, line)
+    return range(first, last + 1)
+
+
+@cache
+def statement_spans(module: str) -> list[tuple[int, int]]:
+    spans = []
+    for node in ast.walk(ast.parse(source(module))):
+        if isinstance(node, ast.stmt) and not isinstance(node, ast.Match):
+            body = getattr(node, "body", None)
+            spans.append((node.lineno, body[0].lineno - 1 if body else node.end_lineno or 0))
+    return spans

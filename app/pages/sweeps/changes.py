@@ -1,0 +1,55 @@
+"""The fixed and broken configurations on a sweep's page, each of which opens its trace."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+
+from roamcheck.checker.support.html import escape
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.sweeps.report.changes import Entry
+from roamcheck.checker.sweeps.report.overview import Row
+
+from .causes import Traces, replay_hint
+
+MAX_DRAWN_CHARACTERS = 1_000_000  # for the broken configurations, and again for the fixed ones
+
+
+class ChangeRows:
+    """Draws as many traces as fit. Any other row links to a drawn trace with the same cause."""
+
+    def __init__(self, changes: Sequence[Row], traces: Traces) -> None:
+        self.first = next(iter(changes), None)
+        self.drawings: dict[int, tuple[str, str]] = {}  # by the number of the configuration
+        self.examples: dict[str, Row] = {}  # by cause
+        firsts = {row["cause"]: row["number"] for row in reversed(changes)}
+        sizes = Counter[str]()
+        # One of each cause comes first, so that every row has something to link to.
+        for row in sorted(changes, key=lambda row: firsts[row["cause"]] != row["number"]):
+            if sizes[row["change"]] < MAX_DRAWN_CHARACTERS:
+                sentence, body = traces.draw(row)
+                self.drawings[row["number"]] = sentence, body
+                self.examples.setdefault(row["cause"], row)
+                sizes[row["change"]] += len(body)
+
+    def render(self, entry: Entry, row: Row | None) -> str:
+        """Return one configuration. `row` is its item of the summary's "changes", if it has one."""
+        heading = f"<b>{escape(entry.name)}</b>: {escape(entry.properties)}"
+        if row is None:
+            return f'<div class="cause">{heading}</div>'
+        heading += f"<small>{escape(row['description'] or '')}</small>"
+        state = " open" if row is self.first and row["change"] == "broken" else ""
+        content = f"<summary>{heading}</summary>{self.trace(row)}"
+        return f'<details class="cause"{state}>{content}</details>'
+
+    def trace(self, row: Row) -> str:
+        steps = plural(row["length"], "step")
+        fact = escape(f"{row['protocol']} violates {row['property']} in {steps}.")
+        if row["number"] in self.drawings:
+            sentence, body = self.drawings[row["number"]]
+            return f'<p id="c{row["number"]}">{fact} <b>{escape(sentence)}</b></p>{body}'
+        link = ""
+        if example := self.examples.get(row["cause"]):
+            name = escape(example["scenario"])
+            link = f' <a href="#c{example["number"]}">The trace of {name}</a> has the same cause.'
+        return f"<p>{fact} The page has no room to draw it.{link}</p>{replay_hint(row)}"

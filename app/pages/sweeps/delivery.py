@@ -1,0 +1,30 @@
+"""The report of a measurement of delivery as a page."""
+
+from __future__ import annotations
+
+from roamcheck.app.pages.figures import delivery_svg
+from roamcheck.checker.support.html import escape
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.sweeps.report import delivery_wording as wording
+from roamcheck.checker.sweeps.report.kinds import DeliverySummary
+from roamcheck.checker.sweeps.schema import shown_warnings
+
+from .page import document, errors, note, text_table
+
+
+def render_delivery(location: str, summary: DeliverySummary) -> str:
+    tables = "".join(
+        f"<h3>{escape(title)}</h3>{text_table(wording.columns(summary), rows)}"
+        for title, rows in wording.tables(summary)
+    )
+    legend = "".join(map(note, wording.legend(summary)))
+    sections = {
+        "Limits": "".join(f"<p>{escape(fact)}</p>" for fact in wording.limits(summary)),
+        "Tables": f'<div class="delivery">{legend}{tables}</div>',
+        "Errors": errors(summary),
+        "Warnings": "".join(map(note, shown_warnings(summary))),
+    }
+    result = ["Measured: delivery against loss", wording.delivery_ending(summary).cause]
+    runs = plural(sum(cell["runs"] for cell in summary["cells"]), "run")
+    plot = f'<div class="scroll delivery">{delivery_svg(summary)}</div>'
+    return document(location, runs, result, plot, sections)

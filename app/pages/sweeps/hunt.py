@@ -1,0 +1,237 @@
+"""The report of a hunt as a page: a picture of each cause, and a plot of when each was found."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from math import ceil, floor, log10
+
+from roamcheck.app.pages.chart import Box, draw_text
+from roamcheck.app.pages.probability_plot import LogAxis, coordinates
+from roamcheck.checker.support.html import escape
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.sweeps.report import hunt_overview
+from roamcheck.checker.sweeps.report.hunt_overview import CauseGroup, Discoveries, Outcome
+from roamcheck.checker.sweeps.report.kinds import (
+    Summary,
+)
+from roamcheck.checker.sweeps.report.overview import Row, with_rate
+from roamcheck.spec.readings import READINGS
+
+from .causes import MAX_DRAWN_CAUSES, Traces, failure_text
+from .costs import cost_section
+from .headline import sweep_headline, with_headline
+from .page import document, errors, note, text_table
+
+WIDTH, HEIGHT = 500, 230  # of a plot, in pixels
+LEFT, RIGHT, TOP, BOTTOM = 34, 466, 10, 186  # of the area within its axes
+MAX_COUNT_TICKS = 6
+FINDINGS = {
+    "violated": "a violation",
+    "errors": "an error",
+    "suspected": "a suspected failure",
+    "never_judged": "an unjudged property",
+}
+CONVERGENCE_NOTE = (
+    "A run's time is the least converges_within that it meets."
+    " Runs that failed, were suspected or were not judged are left out."
+)
+
+
+def render_hunt(location: str, summary: Summary, traces: Traces) -> str:
+    """Return the page of the hunt at `location`."""
+    groups = [
+        group
+        for hunt, causes in hunt_overview.causes_by_hunt(summary)
+        for group in hunt_overview.cause_groups(hunt, causes)
+    ]
+    broken = [group for group in groups if group.blame in ("own", "undecided")]
+    others = [group for group in groups if group not in broken]
+    sections = {
+        "Errors": errors(summary),
+        "What broke": "".join(cause_lists(broken, traces, opens_first=True)),
+        "Costs": "".join(cost_section(summary)),
+        "Other causes" if broken else "Causes": "".join(cause_lists(others, traces, not broken)),
+        "Convergence": convergence_section(summary),
+        "When to stop": when_to_stop(summary),
+    }
+    for title, columns, rows, remark in hunt_overview.tables(summary):
+        sections[title.capitalize()] = text_table(columns, rows) + note(remark)
+    sections["Bounds"] = "".join(f"<p>{escape(line)}</p>" for line in hunt_overview.bounds(summary))
+    runs = plural(sum(hunt["seeds"] for hunt in summary["hunts"]), "run")
+    steps = plural(sum(hunt["steps"] for hunt in summary["hunts"]), "step")
+    result = summary["result"]
+    overview = failure_rates(summary)
+    if any(hunt_overview.comparison_sentences(summary)):  # then the rest is small print
+        outcomes = [sentence for sentence in result if isinstance(sentence, Outcome)]
+        result = [sentence for sentence in result if not isinstance(sentence, Outcome)]
+        overview += "".join(map(note, outcomes))
+    if not is_one_subject(summary):
+        result = with_headline(headline(summary["hunts"]), result, summary)
+    return document(location, f"{runs} · {steps}", result, overview, sections)
+
+
+def is_one_subject(summary: Summary) -> bool:
+    """Return whether the first sentence covers the sweep: one model, or a variant and its base."""
+    hunts = summary["hunts"]
+    if len(hunts) == 2:
+        return any(hunt["comparison"] for hunt in hunts) and not summary["errors"]
+    # "Is not shown to break anything" would hide the failures that a lone variant inherits.
+    is_compared = any(hunt_overview.comparison_sentences(summary))
+    return len(hunts) == 1 and (
+        not is_compared or any(hunt_overview.blamed(summary["causes"], "own"))
+    )
+
+
+def headline(hunts: list[Row]) -> str:
+    findings = {text: [h["label"] for h in hunts if h.get(key)] for key, text in FINDINGS.items()}
+    sentence = sweep_headline(findings, len(hunts), "configuration")
+    return sentence if any(findings.values()) else f"{sentence} That is not a proof."
+
+
+def failure_rates(summary: Summary) -> str:
+    """Return a bar for each configuration: the share of its seeds that fail, with an interval."""
+    rows = []
+    for hunt in hunt_overview.failures_first(summary):
+        if seeds := hunt["seeds"] - hunt["errors"]:
+            rate = with_rate({"violated": hunt["cut_short"], "searches": seeds})
+            style = ";".join(f"--{name}:{rate[name]:.1%}" for name in ("low", "rate", "high"))
+            digits = max(0, -floor(log10(100 * rate["high"])))  # "0%–0%" would claim a proof
+            rows.append(
+                f'<b>{escape(hunt["label"])}</b><div class="share" style="{style}"></div>'
+                f"<span>{hunt['cut_short']:,} of {plural(seeds, 'seed')} fail"
+                f" (95% interval: {rate['low']:.{digits}%}–{rate['high']:.{digits}%})</span>"
+            )
+    return f'<div class="shares">{"".join(rows)}</div>'
+
+
+def cause_lists(groups: list[CauseGroup], traces: Traces, opens_first: bool) -> Iterator[str]:
+    """Yield each group under its title. The inherited causes are folded away."""
+    for blame, title, causes in groups:
+        first = groups[0].causes[0] if opens_first and blame != "inherited" else None
+        items = "".join(
+            cause_item(cause, hunt_overview.cause_extent(cause), traces, is_open=cause is first)
+            for cause in causes
+        )
+        if blame == "inherited":
+            yield f'<details class="other"><summary>{escape(title)}</summary>{items}</details>'
+        else:
+            yield f"<h3>{escape(title)}</h3>{items}"
+
+
+def cause_item(cause: Row, extent: str, traces: Traces, is_open: bool) -> str:
+    title = escape(hunt_overview.cause_title(cause))
+    css_class = ' class="broken"' if cause["blame"] == "own" else ""
+    heading = f"<summary><b{css_class}>{title}</b><small>{escape(extent)}</small></summary>"
+    body = "".join(example(cause, traces))
+    return f'<details class="cause"{" open" if is_open else ""}>{heading}{body}</details>'
+
+
+def example(cause: Row, traces: Traces) -> Iterator[str]:
+    """Yield what a cause's readings mean, and then the scenario and the trace of its example."""
+    names = [setting.partition("=")[0] for setting in cause["readings"]]
+    for reading in READINGS:
+        if reading.name in names:
+            yield note(f"{reading.name} ({reading.source}): {reading.question}")
+    yield note(cause["description"])
+    if cause["suspected"] and "network" in cause:
+        yield "<p>The run did not settle, but no fair cycle shows that it never would.</p>"
+    elif cause["suspected"]:
+        yield "<p>The network did not come to rest, but no fair cycle was found.</p>"
+    elif cause["mutant"]:
+        yield f"<p>{escape(failure_text(cause))}. A mutant's trace is not stored.</p>"
+    elif traces.drawn >= MAX_DRAWN_CAUSES:
+        yield "<p>The page has no room to draw it.</p>"
+    else:
+        sentence, body = traces.draw(cause)
+        yield f"<p><b>{escape(sentence)}</b></p>{body}"
+        return
+    if cause["scenario_file"]:
+        yield f"<code>{escape(hunt_overview.cause_command(cause))}</code>"
+
+
+def when_to_stop(summary: Summary) -> str:
+    plots = "".join(map(plot, hunt_overview.discoveries(summary)))
+    if not plots:
+        return ""
+    evidence = "".join(f"<p>{escape(t)}</p>" for t in hunt_overview.stopping_sentences(summary))
+    return f'{evidence}<div class="plots">{plots}</div>{note(hunt_overview.SHRUNK_NOTE)}'
+
+
+def plot(hunt: Discoveries) -> str:
+    """Return the causes and the kinds of failure against the seeds, which are on a log scale."""
+    x = LogAxis([1, max(hunt.kinds.seeds, 10)], LEFT, RIGHT)
+    most = max(len(hunt.causes.found), len(hunt.kinds.found))
+    stride = ceil(most / MAX_COUNT_TICKS)
+    counts = range(0, most + stride + 1, stride)
+
+    def y(count: int) -> float:
+        return BOTTOM - (BOTTOM - TOP) * count / counts[-1]
+
+    columns = {position: f"{float(label):,.0f}" for position, label in x.ticks()}
+    parts = [*grid("seeds", columns, {y(count): str(count) for count in counts})]
+    for name, curve in (("causes", hunt.causes), ("kinds", hunt.kinds)):
+        points = coordinates((x(seeds), y(count)) for seeds, count in curve.corners())
+        parts.append(f'<polyline class="{name}" points="{points}"/>')
+    return (
+        f"<figure><figcaption><b>{escape(hunt.label)}</b><br>"
+        '<span class="causes">causes, in the shrunk seeds</span> '
+        '<span class="kinds">kinds of failure, in all seeds</span></figcaption>'
+        f'<svg viewBox="0 0 {WIDTH} {HEIGHT}" role="img" aria-label="causes found against seeds">'
+        f"{''.join(parts)}</svg></figure>"
+    )
+
+
+def grid(unit: str, columns: dict[float, str], rows: dict[float, str]) -> Iterator[str]:
+    """Yield a plot's lines with their labels, which are given by position."""
+    yield draw_text(unit, Box((LEFT + RIGHT) / 2, BOTTOM + 34, 0, 0))
+    for x, label in columns.items():
+        yield f'<path d="M{x:.1f} {TOP}V{BOTTOM}"/>'
+        yield draw_text(label, Box(x, BOTTOM + 14, 0, 0))
+    for y, label in rows.items():
+        yield f'<path d="M{LEFT} {y:.1f}H{RIGHT}"/>'
+        yield draw_text(label, Box(LEFT - 16, y, 0, 0))
+
+
+def convergence_section(summary: Summary) -> str:
+    hunts = hunt_overview.failures_first(summary)
+    plots = "".join(convergence_plot(hunt) for hunt in hunts if hunt.get("convergence"))
+    return plots and f'<div class="plots">{plots}</div>{note(CONVERGENCE_NOTE)}'
+
+
+def round_ticks(highest: float) -> list[float]:
+    """Return round numbers from 0 to at least `highest`: 23 gives 0, 5, …, 25."""
+    least = highest / MAX_COUNT_TICKS
+    power = 10.0 ** floor(log10(least))
+    stride = next(factor * power for factor in (1, 2, 5, 10) if factor * power >= least)
+    return [count * stride for count in range(ceil(highest / stride) + 1)]
+
+
+def convergence_plot(hunt: Row) -> str:
+    """Return the slowest and the median time of convergence against the number of nodes."""
+    rows = hunt["convergence"]
+    sizes = round_ticks(max(rows[-1]["nodes"], MAX_COUNT_TICKS))  # so that they are whole
+    times = round_ticks(hunt["slowest_convergence"]["seconds"] or 1)
+
+    def x(nodes: float) -> float:
+        return LEFT + (RIGHT - LEFT) * nodes / sizes[-1]
+
+    def y(seconds: float) -> float:
+        return BOTTOM - (BOTTOM - TOP) * seconds / times[-1]
+
+    parts = [*grid("nodes", {x(n): f"{n:g}" for n in sizes}, {y(t): f"{t:g}" for t in times})]
+    for name in ("median", "slowest"):
+        points = [(x(row["nodes"]), y(row[name])) for row in rows]
+        parts.append(f'<polyline class="{name}" points="{coordinates(points)}"/>')
+        for row, (left, top) in zip(rows, points, strict=True):
+            title = (
+                f"{plural(row['nodes'], 'node')}, {plural(row['seeds'], 'run')}: median"
+                f" {row['median']:g} s, slowest {row['slowest']:g} s (seed {row['seed']})"
+            )
+            dot = f'class="{name}" cx="{left:.1f}" cy="{top:.1f}" r="3.5"'
+            parts.append(f"<circle {dot}><title>{title}</title></circle>")
+    return (
+        f"<figure><figcaption><b>{escape(hunt['label'])}</b><br>seconds to converge: "
+        '<span class="slowest">slowest</span> <span class="median">median</span></figcaption>'
+        f'<svg viewBox="0 0 {WIDTH} {HEIGHT}" role="img" aria-label="convergence against nodes">'
+        f"{''.join(parts)}</svg></figure>"
+    )

@@ -1,0 +1,68 @@
+"""The report of a sweep of scopes as a page."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from roamcheck.checker.core.wording.display import display_heading
+from roamcheck.checker.support.html import escape
+from roamcheck.checker.support.text import plural
+from roamcheck.checker.sweeps.report import scopes
+from roamcheck.checker.sweeps.report.kinds import (
+    Summary,
+)
+from roamcheck.checker.sweeps.report.overview import Row
+
+from .causes import Traces
+from .headline import sweep_headline
+from .hunt import cause_item
+from .page import document, errors, note, text_table
+
+FINDINGS = {
+    "violated": "a violation",
+    "error": "an error",
+    "suspected": "a suspected failure",
+    "not closed": "an undecided scope",
+    "not run": "an unchecked scope",
+}
+
+
+def render_scopes(location: str, summary: Summary, traces: Traces) -> str:
+    """Return the page of the sweep at `location`."""
+    sections = dict.fromkeys(("Scopes", "Verdicts", "Errors", "Causes", "Asked for"), "")
+    configurations = sorted(scopes.by_configuration(summary), key=lambda each: urgency(each[1]))
+    findings: dict[str, list[str]] = {text: [] for text in FINDINGS.values()}
+    for entry, own in configurations:
+        for status in FINDINGS.keys() & {row["status"] for row in own}:
+            findings[FINDINGS[status]].append(entry["label"])
+        causes = [cause for cause in summary["causes"] if cause["label"] == entry["label"]]
+        parts = {
+            "Scopes": text_table(scopes.COLUMNS, map(scopes.cells, own))
+            + "".join(map(note, scopes.remarks(own))),
+            "Verdicts": "".join(
+                f"<p><b>{verdict}</b> in {escape(where)}: {escape(properties)}</p>"
+                for verdict, where, properties in scopes.verdict_groups(own)
+            ),
+            "Causes": "".join(
+                cause_item(cause, scopes.cause_extent(cause), traces, cause is summary["causes"][0])
+                for cause in causes
+            ),
+            "Asked for": "".join(
+                f"<p>{escape(line)}</p>" for line in map(display_heading, entry["bounds"])
+            ),
+        }
+        for title, markup in parts.items():
+            if markup:
+                sections[title] += f"<h3>{escape(entry['label'])}</h3>{markup}"
+    sections["Scopes"] = note(scopes.legend(summary)) + sections["Scopes"]
+    sections["Errors"] = errors(summary)
+    states = plural(sum(row["states"] or 0 for row in summary["scopes"]), "state")
+    result = [scopes.result_sentence(entry["label"], own) for entry, own in configurations]
+    result += summary["result"][len(configurations) :]  # those about the whole sweep
+    if len(configurations) > 1:
+        result.insert(0, sweep_headline(findings, len(configurations), "configuration"))
+    return document(location, states, result, "", sections)
+
+
+def urgency(rows: Sequence[Row]) -> int:
+    return min([*scopes.STATUSES].index(row["status"]) for row in rows)

@@ -1,1 +1,0 @@
-"""The reference explorer: exact states and no reduction. Every engine must agree with it."""

@@ -1,0 +1,403 @@
+"""`System`: a model with all its settings, independent of the kind of input it came from.
+
+`loader.load` returns a `NetworkSystem` or a `ScenarioSystem`, and all other code uses the
+interfaces here. A system is an immutable description. It hands out three roles:
+
+* a `ModelBuilder` compiles it, and holds whatever the searches of one command learn;
+* `TraceFiles` names and encodes its traces;
+* a `Deployment` runs its nodes over sockets.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import field, replace
+from hashlib import sha256
+from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
+
+from roamcheck.checker.engines.context import NO_CONTEXT, SearchContext
+from roamcheck.checker.support.storage.filenames import TraceFiles
+from roamcheck.checker.support.text import without_lists
+from roamcheck.checker.verdicts.unreached import Unreached
+from roamcheck.checker.verdicts.verdict import Exploration, Verdict
+from roamcheck.model.compiler.layout import NodeLayout
+from roamcheck.model.interface import Measure, Model
+from roamcheck.nodes.errors import RebuildModel
+from roamcheck.nodes.learned import Learned
+from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.runtime import PLAIN_RUNTIME, Runtime
+from roamcheck.nodes.support.quoting import printable
+from roamcheck.nodes.support.records import record
+
+if TYPE_CHECKING:
+    from roamcheck.checker.core.traces.trace import Presenter
+    from roamcheck.model.runtime.log import NodeConfig
+    from roamcheck.nodes.guards.purity import Guards
+
+T = TypeVar("T")
+ONLY_CHECK = "only an exhaustive check uses it"
+
+# Every JSON result has all of these keys; those that do not apply to its input are null.
+DESCRIPTION_KEYS = (
+    "scenario",
+    "network",
+    "file",
+    "set",
+    "protocol",
+    "readings",
+    "world",
+    "assumptions",
+)
+
+
+@record(frozen=True, kw_only=True)
+class System(ABC):
+    """A network or scenario that is ready to be checked. Create one with `roamcheck.load`."""
+
+    file: str | None = None  # the target as the user wrote it
+    selected: tuple[str, ...] = ()  # the properties requested by name; empty: all
+    # What its model is built with at first; see `ModelBuilder`. Step indices and the state layout
+    # depend on it, so a result or trace refers to a system with what its own search had learned.
+    learned: Learned = field(default_factory=Learned, compare=False)
+
+    default_max_states: ClassVar[int | None] = None
+
+    # ---- identity --------------------------------------------------------------------------------
+
+    @property
+    @abstractmethod
+    def name(self) -> str:
+        """What results call the model."""
+
+    @property
+    @abstractmethod
+    def world(self) -> str:
+        """Either "real" or "ideal"."""
+
+    @abstractmethod
+    def settings(self) -> dict[str, Any]:
+        """Return the parameters and options that the verdicts depend on, as JSON."""
+
+    @abstractmethod
+    def sources(self) -> Mapping[str, str] | None:
+        """Return the SHA-256 of each source of the model, or None if the sources are unknown."""
+
+    @abstractmethod
+    def heading(self) -> list[str]:
+        """Return a line that names the model, then the lines that state its assumptions."""
+
+    def fault_model(self) -> list[str]:
+        """Return the phrases that state the assumed faults. A search may refine the tick."""
+        return []
+
+    def fault_model_lines(self) -> list[str]:
+        """Return the part of the heading that states the fault model."""
+        return []
+
+    def symmetry_notes(self) -> list[Notice]:
+        """Return the line that says why a declared symmetry is not used, if that is so."""
+        return []
+
+    def log_notes(self) -> list[str]:
+        """Return a line for each declaration that `run` and `validate` do not use."""
+        return [*self.symmetry_notes()]
+
+    def source_files(self) -> list[str]:
+        """Return the paths of the user's files from which the model was loaded."""
+        return [self.file] if self.file and os.path.isfile(self.file) else []
+
+    def describe(self) -> dict[str, Any]:
+        """Return the model's name, file, settings and fault model, as JSON."""
+        return {
+            **dict.fromkeys(DESCRIPTION_KEYS),
+            "file": self.file,
+            **self.settings(),
+            "fault_model": self.fault_model() or None,
+        }
+
+    def digest(self) -> str | None:
+        """Return a hash of the model's file, your modules that it imports, and its settings.
+
+        A `Network` or function that was passed as an object has no known sources, and gives None.
+        """
+        sources = self.sources()
+        return None if sources is None else json_digest([self.settings(), sources])
+
+    def require_shippable(self) -> None:
+        """Raise UsageError if a pickled copy would run other code than this process does."""
+        return
+
+    @property
+    def runtime(self) -> Runtime:
+        """What the nodes run on, such as the event loops of programs."""
+        return PLAIN_RUNTIME
+
+    def refuse_cut_handlers(self, feature: str) -> None:
+        """Raise UsageError if a crash may fall within a handler, which `feature` cannot do."""
+        return
+
+    def refuse_opaque_nodes(self, feature: str, advice: str) -> None:
+        """Raise UsageError if a node's state cannot be copied, stored or renamed for `feature`."""
+        return
+
+    def __repr__(self) -> str:
+        return f"<System {'; '.join(without_lists(self.heading()))}>"
+
+    # ---- properties ------------------------------------------------------------------------------
+
+    def why_not_applicable(self) -> str | None:
+        """Return why there is no model to check, or None."""
+        return None
+
+    def is_required(self, name: str) -> bool:
+        """Return whether a property affects the exit code even if it was not selected."""
+        return True
+
+    def severity(self, name: str) -> int:
+        """Return how bad it is if this property fails. The worst failure is shown first."""
+        return 0
+
+    def racing_settings(self) -> Mapping[str, object]:
+        """Return the parameters that turn races on, if only a default has them off."""
+        return {}
+
+    def stored_name(self, name: str) -> str:
+        """Return the name that results, JSON and traces use for what a user calls `name`."""
+        return name
+
+    def label(self, name: str) -> str:
+        """Return the property's name as tables show it, on one line."""
+        return printable(name if self.is_required(name) else f"{name} (not promised)")
+
+    # ---- derived systems -------------------------------------------------------------------------
+
+    @abstractmethod
+    def select(self, properties: Sequence[str]) -> Self:
+        """Return the system restricted to `properties`; unchanged if there are none."""
+
+    def with_all_properties(self) -> Self:
+        """Return the system with its required properties, beside those that were selected."""
+        return self
+
+    def with_learned(self, more: Learned) -> Self:
+        """Return the system with these facts added to `learned`."""
+        return replace(self, learned=self.learned | more)
+
+    def without_capacity(self) -> Self:
+        """Return the system with unbounded queues, for commands that follow single executions."""
+        return self
+
+    @abstractmethod
+    def with_random_losses(self, keys: Collection[str | tuple[str, str]] | None) -> Self:
+        """Return the system in which any next message of a channel may be lost, without a budget.
+
+        `keys` are those of `Network.losses`, and None covers all channels. Raises UsageError if
+        the model has a feature for which no probability can be computed.
+        """
+
+    @abstractmethod
+    def on_sockets(self) -> Self:
+        """Return the system under the assumptions that hold for TCP."""
+
+    # ---- roles -----------------------------------------------------------------------------------
+
+    def imports(self) -> AbstractContextManager[object]:
+        """Return the context in which the model's code finds its own modules."""
+        return nullcontext()
+
+    @abstractmethod
+    def builder(self) -> ModelBuilder:
+        """Return a new builder, which has learned nothing yet."""
+
+    def with_model(self, use: Callable[[Model], T]) -> T:
+        """Return `use(model)`, and forget what was learned. To make a trace, use `builder`."""
+        return self.builder().with_model(use)
+
+    @property
+    @abstractmethod
+    def presenter(self) -> Presenter: ...
+
+    @property
+    @abstractmethod
+    def trace_files(self) -> TraceFiles: ...
+
+    @property
+    @abstractmethod
+    def deployment(self) -> Deployment: ...
+
+
+@record(frozen=True)
+class OtherMeaning:
+    """A `system` in which the property `name` means what it would if `condition` were true."""
+
+    name: str
+    system: System
+    condition: str
+    advice: str
+
+
+@record(frozen=True, kw_only=True)
+class Uses:
+    """The reductions that a command's search can use, and the records that it wants."""
+
+    widening: bool = False  # a timed model may round its durations outwards; see `refinement.py`
+    # Whether states of class nodes that differ only in dict order count as one. None: as recorded.
+    merged_dicts: bool | None = None
+    symmetry_obstacle: str | None = ONLY_CHECK  # why the declared symmetry is not used, if so
+    reach: bool = False  # for `Review.unreached`
+    guard_counts: bool = False  # for `Review.uncovered_guards`
+
+
+class ModelBuilder(ABC):
+    """Compiles a system for one command, and keeps what that command's searches learn about it.
+
+    Some facts about a network show only when its handlers run, such as how many outcomes a step
+    has. A search that meets one raises RebuildModel. The builder then records the fact by
+    replacing `system`, compiles that system, and repeats the search.
+    """
+
+    system: System  # the one that the latest model was built from
+    context: SearchContext = NO_CONTEXT  # for the searches of that model
+    keeps_model = False  # between calls of `with_model`, for a caller that takes single steps
+
+    @abstractmethod
+    def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
+        """As `with_model`, and also pass the mapping of nodes and links to slots."""
+
+    def with_model(self, use: Callable[[Model], T]) -> T:
+        """Return `use(model)`. `use` must let RebuildModel propagate, and may be called again."""
+        return self.with_layout(lambda model, _: use(model))
+
+    def verify(self) -> None:
+        """Finish the deferred checks on which a verdict depends. Raises ModelError, RebuildModel.
+
+        `with_model` does so before it returns.
+        """
+        return
+
+    @abstractmethod
+    def all_guards(self) -> Sequence[Guards]:
+        """Return the guards that watch the globals of the user's code."""
+
+    def prepare(self, uses: Uses) -> None:
+        """Say what the command can use, before the first build. A model may have no use for it."""
+        return
+
+    def without_memos(self) -> AbstractContextManager[object]:
+        """Return a context whose steps run their handlers anew, and leave no result behind."""
+        return nullcontext()
+
+    # ---- about the latest model ------------------------------------------------------------------
+
+    def with_symmetry(self, model: Model, context: SearchContext) -> tuple[Model, SearchContext]:
+        """Return both, prepared for symmetry reduction if the system uses it."""
+        return model, context
+
+    def can_exclude(self, error: BaseException) -> bool:
+        """Return whether `ExcludeFailure(error)` would prune steps that the model still has."""
+        return False
+
+    @abstractmethod
+    def review(self) -> Review: ...
+
+    def observations(self) -> list[tuple[str, ...]]:
+        """Return what the review needs of the steps that this process has run."""
+        return []
+
+    def merge(self, observations: Iterable[Sequence[str]]) -> None:
+        """Add the `observations` of another process."""
+        return
+
+    def measures(self) -> tuple[Measure, ...]:
+        """Return the state metrics that a guided search maximizes."""
+        return ()
+
+    def library_hashes(self) -> dict[str, str]:
+        """Return a hash of each installed package that the class nodes use."""
+        return {}
+
+
+class Review(ABC):
+    """What a result must say, besides its verdicts, about the searches of the latest model."""
+
+    def all_verdicts(self, verdicts: Mapping[str, Verdict]) -> dict[str, Verdict]:
+        """Return `verdicts` with the properties that do not apply added."""
+        return dict(verdicts)
+
+    @abstractmethod
+    def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[Notice]:
+        """Yield the reasons why a verdict may mean less than it seems to."""
+
+    def unreached(self, model: Model, exploration: Exploration) -> Iterator[Unreached]:
+        """Yield the code and the faults that a complete search did not exercise."""
+        return iter(())
+
+    def unsampled(self) -> Iterator[Unreached]:
+        """Yield the code that a random search did not exercise."""
+        return iter(())
+
+    def guard_bounds(self) -> list[str]:
+        """Return the bounds that disable steps, so that no engine sees them prune anything."""
+        return []
+
+    def doubts(self) -> Iterator[Notice]:
+        """Yield those `warnings` that any further call of the user's code may add to."""
+        return iter(())
+
+    def other_meanings(self) -> Iterator[OtherMeaning]:
+        """Yield what else the author of each ambiguous property may have meant."""
+        return iter(())
+
+    def has_skipped_orders(self) -> bool:
+        """Return whether the steps evaluated so far may have outcomes that were not tried."""
+        return False
+
+    def uncovered_guards(self) -> dict[str, list[str]] | None:
+        """Return the guards of a published algorithm that were never true, false or reached."""
+        return None
+
+
+class ExcludeFailure(RebuildModel):
+    """Search again without the steps that raise at the same place as `error`."""
+
+    def __init__(self, error: BaseException) -> None:
+        super().__init__(error)
+        self.error = error
+
+
+class Deployment(ABC):
+    """What `run`, `serve` and `validate` need to know about a system."""
+
+    @abstractmethod
+    def node_configs(self, mutant: str | None = None) -> dict[str, NodeConfig]:
+        """Return what each node's process needs. `mutant` is NAME or NAME@NODE."""
+
+    @property
+    @abstractmethod
+    def tolerates_loss(self) -> bool:
+        """Whether `run` may drop messages."""
+
+    @property
+    def subscribers(self) -> tuple[str, ...]:
+        """The nodes whose received events `run` reports."""
+        return ()
+
+    @abstractmethod
+    def allowing_losses(self, count: int) -> System:
+        """Return the system with a budget of at least `count` lost messages."""
+
+    @abstractmethod
+    def log_manifest(self) -> tuple[str, str]:
+        """Return the name and text of the file that identifies the model in a log folder."""
+
+    @abstractmethod
+    def alternatives(self) -> Iterator[tuple[str, System]]:
+        """Yield variants that differ in one assumption, likeliest first, with the difference."""
+
+
+def json_digest(value: object) -> str:
+    return sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()

@@ -1,1 +1,0 @@
-"""The interfaces behind which a network and a scenario look alike."""

@@ -1,0 +1,51 @@
+"""Tell `CutOffs` which transitions of a search in Python stay inside the bounds."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from roamcheck.model.interface import Model, State
+from roamcheck.nodes.values.identity import ExactTuple
+
+from .liveness.graph import PRUNED
+
+if TYPE_CHECKING:
+    from roamcheck.model.compiler.cut_offs import CutOffs
+
+
+class Admissions:
+    """Reports each input of an awaited step once."""
+
+    def __init__(self, cut_offs: CutOffs | None) -> None:
+        self.cut_offs = cut_offs
+        # `cut_offs` keeps this mapping up to date. It is nearly always empty.
+        self.awaited = {} if cut_offs is None else cut_offs.awaited
+        self.reported: set[ExactTuple] = set()
+
+    def report(
+        self,
+        model: Model,
+        row: State,
+        steps: list[int],
+        targets: list[int],
+        decode: Callable[[State], State],
+    ) -> None:
+        """Report the transitions from one state, which is `decode(row)`.
+
+        `steps` are numbered as in `model`, which gains steps when a search resumes.
+        """
+        assert self.cut_offs is not None
+        target_by_step = dict(zip(steps, targets, strict=True))
+        for index in self.cut_offs.awaited_steps(model):
+            step = model.steps[index]
+            # A step that needs an effect has no edge where it is a self-loop.
+            has_edge = index in target_by_step
+            if target_by_step.get(index) == PRUNED or not (has_edge or step.needs_effect):
+                continue
+            slots = (step.footprint.takes, *step.footprint.reads)
+            inputs = [row[slot] for slot in slots if slot is not None]
+            key = ExactTuple((step.action, step.arguments, *inputs))
+            if key not in self.reported:
+                self.reported.add(key)
+                self.cut_offs.admit(model, index, decode(row))

@@ -1,0 +1,281 @@
+"""The state graph of the compiled and Spark engines, and its fair SCCs, in NumPy arrays.
+
+The algorithms are those of `checker/engines/liveness/graph.py`, applied to all SCCs at once.
+A set of states is a mask, and a set of edges is two parallel arrays, `source` and `edges`, sorted
+by source. A set of fairness classes for each state or SCC is one sorted array of packed `pairs`.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Callable, Iterable, Sequence
+from functools import cached_property
+from itertools import pairwise
+from typing import Any
+
+import numpy as np
+
+from roamcheck.checker.engines.compiled.storage.arrays import Integers, Mask, StateVectors
+from roamcheck.checker.engines.compiled.tables.predicates import BatchPredicates, group_rows
+from roamcheck.checker.engines.liveness.fairness import Fairness
+from roamcheck.checker.engines.liveness.properties import (
+    UNREACHED,
+    ExploredGraph,
+    Path,
+    ShortestPaths,
+)
+from roamcheck.checker.engines.liveness.region import FairRegion
+from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
+from roamcheck.model.interface import Model, Predicate, State, Value, step_input
+from roamcheck.nodes.values.identity import ExactTuple
+
+from . import scc
+from .array_region import ArrayRegion
+from .edge_arrays import EdgeArrays, run_bounds
+
+UNLABELLED = -3  # the fairness class depends on the state, and is not computed yet
+CLASS_BITS = 32  # a state or an SCC shares one integer with a fairness class
+
+
+class ArrayGraph(ExploredGraph):
+    """States as `rows` of indices into `values`, and every enabled step as an edge.
+
+    A set of states is a boolean mask. A fairness class is a group of steps that share one fairness
+    obligation, such as the deliveries on one channel.
+    """
+
+    def __init__(
+        self,
+        model: Model,
+        values: list[Value],
+        rows: StateVectors,
+        edges: EdgeArrays,
+        depth: Callable[[int], int],
+        path: Callable[[int], Path],
+    ) -> None:
+        """Find the terminal states, in which no fair step is enabled, and the SCCs with a cycle.
+
+        `depth` returns a state's distance from the initial states. `path` returns a shortest way
+        there, as the index of an initial state and the steps.
+        """
+        self.model = model
+        self.fairness = Fairness(model)
+        self.values = values
+        self.rows = rows
+        self.edges = edges
+        self.depth = depth
+        self.path = path
+        self.count = len(rows)
+        self.predicates = BatchPredicates(PredicateMemos(values))
+        self.is_fair = np.array(self.fairness.is_fair, bool)  # by step
+        self.states = np.ones(len(rows), bool)  # the set of all states
+        self.terminal = edges.without_steps(np.array([s.kind.is_fair for s in model.steps], bool))
+        self.scc_ids = edges.cyclic_sccs()  # by state; -1 if it is on no cycle
+        self.cyclic = self.scc_ids[:-1] >= 0  # the last id is that of the targets outside
+
+    def mask(self, states: Integers | slice) -> Mask:
+        """Return a mask over all state ids in which `states` are set."""
+        mask = np.zeros(self.count, bool)
+        mask[states] = True
+        return mask
+
+    def between(self, first: int, end: int) -> Mask:
+        return self.mask(slice(first, end))
+
+    def subset(self, states: Iterable[int]) -> Mask:
+        return self.mask(np.fromiter(states, np.int64))
+
+    def transitions(self, state: int) -> Iterable[tuple[int, int]]:
+        edges = self.edges
+        span = slice(edges.out[state], edges.out[state + 1])
+        return zip(edges.step[span].tolist(), edges.target[span].tolist(), strict=True)
+
+    def vector(self, state: int) -> State:
+        return ExactTuple(map(self.values.__getitem__, self.rows[state].tolist()))
+
+    def failing(self, predicate: Predicate, among: Mask) -> Mask:
+        states = np.flatnonzero(among)
+        rows = self.rows if len(states) == self.count else self.rows.take(states, 0)
+        return self.mask(states[self.predicates.failing(predicate, rows)])
+
+    def members(self, states: Mask) -> Sequence[int]:
+        return np.flatnonzero(states).data
+
+    def contains(self, states: Mask, state: int) -> bool:
+        return bool(states[state])
+
+    def shortest_paths(self, sources: Mask, among: Mask, bound: int) -> ShortestPaths:
+        """Find the shortest paths from an initial state through `sources`, then within `among`.
+
+        Return each state's path length, which is UNREACHED from `bound` on, and a function that
+        gives its previous state and step. The search is breadth first; each source joins the
+        frontier at its own depth.
+        """
+        graph = self.edges
+        # The sources that have not joined yet. Ids are in breadth-first order, so by depth.
+        waiting = np.flatnonzero(sources)
+        # The states that the search may still enter.
+        is_open = np.append(among & ~sources, False)  # the extra entry is for targets outside
+        length = np.full(self.count, UNREACHED)
+        arrival = np.full(self.count, len(graph.step))  # by state: the least edge that reaches it
+        level = waiting[:0]
+        for depth in range(bound):
+            if not len(level) and not len(waiting):
+                break
+            joining = bisect_right(waiting.data, depth, key=self.depth)
+            level = np.concatenate([level, waiting[:joining]])
+            waiting = waiting[joining:]
+            length[level] = depth
+            _, edges = graph.leaving(level)
+            edges = edges[is_open[graph.target[edges]]]
+            targets = graph.target[edges]
+            np.minimum.at(arrival, targets, edges)
+            # Keep each target once, by its least edge.
+            level = targets[arrival[targets] == edges].astype(np.int64)
+            is_open[level] = False
+
+        def parent(state: int) -> tuple[int, int]:
+            return graph.source(arrival[state]), int(graph.step[arrival[state]])
+
+        return length.data, parent
+
+    @cached_property
+    def classes(self) -> Integers:
+        """The fairness class of each edge, or UNLABELLED."""
+        by_step = np.array(self.fairness.static, np.int32)
+        by_step[[*self.fairness.dynamic]] = UNLABELLED
+        return by_step[self.edges.step]
+
+    def label(self, source: Integers, edges: Integers) -> Integers:
+        """Return the fairness classes of `edges`, computing those that are still unknown.
+
+        `source[i]` is the state that `edges[i]` leaves. The unknown classes are computed in one
+        batch per step.
+        """
+        missing = np.flatnonzero(self.classes[edges] == UNLABELLED)
+        steps = self.edges.step[edges[missing]]
+        order = np.argsort(steps, kind="stable")
+        for first, end in pairwise(run_bounds(steps[order]).tolist()):
+            chosen = missing[order[first:end]]
+            self.classes[edges[chosen]] = self.classify(int(steps[order[first]]), source[chosen])
+        return self.classes[edges]
+
+    def classify(self, index: int, states: Integers) -> Integers:
+        """Return a step's fairness class in each of `states`, computed once per distinct input."""
+        step = self.model.steps[index]
+        rows = self.rows.take(states, 0)
+        # A step that takes from a channel without reading it sees only the first message.
+        if (channel := step.footprint.takes) is not None and channel not in step.footprint.reads:
+            rows[:, channel] = self.merge_by_head(rows[:, channel])
+        # Group the rows by the slots that decide the class. `first` has one row of each group, and
+        # `group` gives each row's group.
+        first, group = group_rows(rows, [*self.fairness.dynamic[index]])
+        vectors = (tuple(map(self.values.__getitem__, row)) for row in rows[first].tolist())
+        classes = [self.fairness.dynamic_class(index, step_input(step, v)) for v in vectors]
+        return np.array(classes, np.int32)[group]
+
+    def merge_by_head(self, channels: Integers) -> Integers:
+        """Replace the ids of channel values that start with the same message by one of them."""
+        # The table first counts each id, and then maps those that occur to their replacements.
+        table = np.bincount(channels)
+        by_head = dict[ExactTuple, int]()
+        values: list[Any] = self.values
+        ids = np.flatnonzero(table).tolist()
+        table[ids] = [by_head.setdefault(ExactTuple(values[i][:1]), i) for i in ids]
+        return table[channels]
+
+    def fair_region(self, among: Mask, wanted: Mask, internal: bool = False) -> FairRegion:
+        """Return the maximal fair SCCs within `among` that contain a `wanted` state.
+
+        With `internal`, they use no step of the environment. Unfair edges are removed and the SCCs
+        recomputed until `apply_fairness` removes nothing.
+        """
+        graph = self.edges
+        scc_ids = self.scc_ids
+        # Start with the inner edges of the SCCs that have a wanted state. The edges are parallel
+        # arrays: `source` has their states, `edges` their indices, and `kept` marks those to keep.
+        goals = np.flatnonzero(wanted & self.cyclic)
+        states: Integers = np.flatnonzero(among & self.cyclic)
+        has_goal = self.mask(scc_ids[goals])  # by SCC
+        source, edges = graph.leaving(states[has_goal[scc_ids[states]]])
+        kept = scc_ids[source] == scc_ids[graph.target[edges]]
+        source, edges = source[kept], edges[kept]
+        kept = among[graph.target[edges]]
+        if internal:
+            kept &= np.array(self.fairness.is_internal, bool)[graph.step[edges]]
+        while len(edges):
+            if not kept.all():  # removing edges may split SCCs
+                source, edges = source[kept], edges[kept]
+                scc_ids = scc.components(source, graph.target[edges], self.count)
+                labels = scc_ids[source]
+                has_goal = self.mask(scc_ids[goals])
+                kept = (labels == scc_ids[graph.target[edges]]) & has_goal[labels]
+                source, edges = source[kept], edges[kept]
+            source, edges, kept = self.apply_fairness(scc_ids, source, edges)
+            if kept.all():
+                break
+        if not len(edges):
+            return FairRegion(sccs=(), edges=lambda _: (), pending=lambda _: frozenset())
+        region = ArrayRegion(graph, self.fairness, self.classes, edges)
+        # `source` is sorted, so the start of each run gives each state once.
+        states = source[run_bounds(source)[:-1]]
+        return region.with_sccs(states, scc_ids[states])
+
+    def apply_fairness(
+        self, scc_ids: Integers, source: Integers, edges: Integers
+    ) -> tuple[Integers, Integers, Mask]:
+        """Keep only the edges of the weakly fair SCCs; return their sources, indices and a mask.
+
+        `edges` lie within SCCs, `source` gives the state that each leaves, and `scc_ids` each
+        state's SCC. An SCC is weakly fair if it takes every class that is enabled in all its
+        states. The mask is false for the losses of messages that their SCC never delivers.
+        """
+        fair = self.is_fair[self.edges.step[edges]]
+        # `taken`, `always`, `starved` and `lost` hold pairs of an SCC and a class, each packed into
+        # one integer with the SCC above the low CLASS_BITS bits. `label` gives the edges' classes.
+        taken = distinct(pairs(scc_ids[source[fair]], self.label(source[fair], edges[fair])))
+        always = self.always_enabled(scc_ids, source[run_bounds(source)[:-1]])
+        starved = always[~is_member(always, taken)]
+        is_unfair = self.mask(starved >> CLASS_BITS)  # by SCC
+        kept = ~is_unfair[scc_ids[source]]
+        source, edges = source[kept], edges[kept]
+        loss = np.array(self.fairness.is_loss, bool)[self.edges.step[edges]]
+        lost = pairs(scc_ids[source[loss]], self.label(source[loss], edges[loss]))
+        kept = ~loss
+        kept[loss] = is_member(lost, taken)
+        return source, edges, kept
+
+    def always_enabled(self, scc_ids: Integers, states: Integers) -> Integers:
+        """Return each SCC with each fairness class that is enabled in all of its `states`.
+
+        `scc_ids` gives each state's SCC. An entry packs both numbers: the SCC above the low
+        CLASS_BITS bits, and the class in them.
+        """
+        source, edges = self.edges.leaving(states)
+        fair = self.is_fair[self.edges.step[edges]]
+        by_state = distinct(pairs(source[fair], self.label(source[fair], edges[fair])))
+        by_scc = np.sort(pairs(scc_ids[by_state >> CLASS_BITS], by_state & (1 << CLASS_BITS) - 1))
+        # A pair occurs once for each state that enables the class; compare with the SCC's size.
+        bounds = run_bounds(by_scc)
+        enabled = by_scc[bounds[:-1]]
+        is_always: Mask = np.diff(bounds) == np.bincount(scc_ids[states])[enabled >> CLASS_BITS]
+        return enabled[is_always]
+
+
+def pairs(owners: Integers, classes: Integers) -> Integers:
+    """Pack each state or SCC id with a fairness class into one integer."""
+    return owners.astype(np.int64) << CLASS_BITS | classes
+
+
+def distinct(values: Integers) -> Integers:
+    """Return the sorted distinct values. `np.unique` hashes them, which is much slower."""
+    values = np.sort(values)
+    return values[run_bounds(values)[:-1]]
+
+
+def is_member(values: Integers, ordered: Integers) -> Mask:
+    """Return which of `values` occur in the sorted array `ordered`."""
+    if not len(ordered):
+        return np.zeros(len(values), bool)
+    result: Mask = ordered.take(np.searchsorted(ordered, values), mode="clip") == values
+    return result

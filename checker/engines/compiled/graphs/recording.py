@@ -1,0 +1,145 @@
+"""Keep the states and edges that a search expands, so that the liveness check can reuse them."""
+
+from __future__ import annotations
+
+import numpy as np
+
+from roamcheck.checker.engines.compiled.storage.arrays import I32, U16, Integers, StateVectors
+from roamcheck.checker.engines.compiled.storage.candidates import Candidates
+from roamcheck.checker.engines.compiled.storage.store import Chunk, byte_view
+from roamcheck.checker.support.system_memory import available
+from roamcheck.model.interface import Model
+from roamcheck.native import extension as kernels
+
+from .edge_arrays import EdgeArrays
+
+MAX_MEMORY_SHARE = 0.25  # of what is available at the start; the search itself needs the rest
+
+
+class RecordedGraph:
+    """The vectors and edges of the first `count` states.
+
+    They are stored in bytearrays, which grow without being copied.
+    """
+
+    def __init__(self, model: Model) -> None:
+        self.model = model
+        self.max_bytes = MAX_MEMORY_SHARE * available()
+        # By step: whether it counts as enabled only if it changes the state.
+        self.needs_effect = np.array([step.needs_effect for step in model.steps], bool)
+        self.row_type: np.dtype[np.integer] = np.dtype(np.uint16)
+        self.clear()
+
+    def clear(self) -> None:
+        self.count = 0
+        self._rows = bytearray()
+        self._edges = bytearray(), bytearray(), bytearray()  # degrees, targets and steps
+
+    def record(self, batch: Chunk, candidates: Candidates, first_new: int) -> None:
+        """Add a batch whose successors are in the visited set, the new ones from `first_new` on.
+
+        Nothing is kept if earlier batches are missing, as after resuming, or if memory is short.
+        """
+        if batch.first != self.count or sum(map(len, (self._rows, *self._edges))) > self.max_bytes:
+            self.clear()
+            return
+        if batch.rows.itemsize > self.row_type.itemsize:  # value ids have outgrown 16 bits
+            self._rows = bytearray(byte_view(self.rows().astype(batch.rows.dtype)))
+            self.row_type = batch.rows.dtype
+        self._rows += byte_view(np.ascontiguousarray(batch.rows, self.row_type))
+        target, step = list_edges(self.model, candidates, len(batch), first_new)
+        self.add_edges(len(batch), candidates, target, step)
+
+    def add_edges(self, count: int, candidates: Candidates, target: I32, step: U16) -> None:
+        """Add the transitions of the next `count` states. A target of -1 is outside the graph.
+
+        A step that lacks its required effect gets no edge, and one that a step constraint prunes
+        leads to -1.
+
+        `target` and `step` list the transitions in order of their source state.
+        """
+        degree = candidates.size[:count].copy()
+        if self.needs_effect.any():
+            row = np.repeat(np.arange(count), degree)
+            # Drop the self-loops of the steps that count only if they change the state.
+            kept = (row + self.count != target) | ~self.needs_effect[step]
+            if candidates.has_effect is not None:
+                kept |= candidates.has_effect[: len(kept)]
+            degree[:] = np.bincount(row[kept], minlength=count)
+            target, step = target[kept], step[kept]
+        # Append an edge for each pruned step to the edges of the states in which it was pruned.
+        for index, rows in candidates.pruned.items():
+            if len(rows := rows[rows < count]):
+                ends = np.cumsum(degree, dtype=np.int64)[rows]
+                target = np.insert(target, ends, -1)
+                step = np.insert(step, ends, index)
+                degree[rows] += 1
+        columns: list[Integers] = [degree, target, step]
+        for buffer, column in zip(self._edges, columns, strict=True):
+            buffer += byte_view(column)
+        self.count += count
+
+    def rows(self) -> StateVectors:
+        shape = self.count, len(self.model.layout.slots)
+        rows: StateVectors = np.frombuffer(self._rows, self.row_type).reshape(shape)
+        return rows
+
+    def copy(self, count: int) -> RecordedGraph:
+        """Return the first `count` states as a graph of their own, so that this one can grow."""
+        part = RecordedGraph(self.model)
+        part.count = count
+        part.row_type = self.row_type
+        part._rows = self._rows[: count * len(self.model.layout.slots) * self.row_type.itemsize]
+        degree, target, step = self._edges
+        degree = degree[: 2 * count]  # the factors are the bytes of an item; see `edges`
+        edges = int(np.frombuffer(degree, np.uint16).sum(dtype=np.int64))
+        part._edges = degree, target[: 4 * edges], step[: 2 * edges]
+        return part
+
+    def edges(self) -> EdgeArrays:
+        """Return the graph. No batch can be added afterwards."""
+        degree, target, step = self._edges
+        return EdgeArrays(
+            np.frombuffer(degree, np.uint16),
+            np.frombuffer(target, np.int32),
+            np.frombuffer(step, np.uint16),
+        )
+
+
+def list_edges(model: Model, candidates: Candidates, rows: int, first_new: int) -> tuple[I32, U16]:
+    """Return the target and step of each transition of a batch's first `rows` states.
+
+    The batch's new states have the ids from `first_new` on. A transition that leaves the state
+    constraint has the target -1.
+    """
+    start = candidates.start[:rows]
+    size = candidates.size[:rows]
+    count = int(size.sum(dtype=np.int64))
+    target = np.empty(count, np.uint32)
+    step = np.empty(count, np.uint16)
+    all_steps = np.ones(len(model.steps), np.uint8)
+    # The kernel labels edges with their reactions. Passing steps in their place labels by step.
+    end = int((start + size).max(initial=0))
+    labels = candidates.step[:end].astype(np.int32)
+    degree = np.empty(rows, np.uint16)
+    kernels.write_edges(
+        all_steps,
+        candidates.target,
+        candidates.step,
+        labels,
+        start,
+        size,
+        0,
+        rows,
+        first_new,
+        candidates.id_translation,
+        degree,
+        target,
+        step,
+    )
+    for origin, indices in candidates.outside:  # these became self-loops
+        # By row: what to add to a candidate's index to get that of its edge.
+        shift: Integers = np.cumsum(size, dtype=np.int64) - size - start
+        listed = origin < rows
+        target.view(np.int32)[shift[origin[listed]] + indices[listed]] = -1
+    return target.view(np.int32), step

@@ -1,0 +1,95 @@
+"""Liveness for the compiled engine, on a model whose quiescence follows from its enabled steps."""
+
+from __future__ import annotations
+
+from weakref import proxy
+
+import numpy as np
+
+from roamcheck.checker.engines.liveness.lookout import Lookout
+from roamcheck.checker.engines.liveness.properties import LIVENESS, LivenessResult, check_liveness
+from roamcheck.checker.engines.reference import StopSearch
+from roamcheck.model.interface import Model
+
+from .expand import MAX_STATES, BatchExpander
+from .graphs.array_graph import ArrayGraph
+from .graphs.recording import RecordedGraph
+from .reconstruct import look_up_targets, rebuild
+from .search import CompiledSearch
+from .storage.arrays import StateVectors
+
+
+def has_liveness(model: Model) -> bool:
+    return any(prop.kind in LIVENESS for prop in model.properties)
+
+
+def check_expanded(
+    search: BatchExpander, model: Model, count: int, is_constrained: bool
+) -> LivenessResult:
+    """Check liveness on the first `count` states.
+
+    Those must all be expanded. `is_constrained` says that the state constraint pruned the graph.
+    The graph recorded during the search is used if it is complete, and is rebuilt otherwise.
+    """
+    recording = None if search.quiescence is None else search.quiescence.recording
+    # There is a recording only if the model has a liveness property.
+    if recording is None or not count:
+        return LivenessResult()
+    rows = recording.rows() if recording.count == count else expand_again(search, recording, count)
+    edges = recording.edges()
+    graph = ArrayGraph(model, search.tables.values, rows, edges, search.depth, search.path)
+    return check_liveness(graph, search.context.findings, is_constrained)
+
+
+class CycleWatch:
+    """Lets a `Lookout` see the first states of a network's search, between two batches."""
+
+    def __init__(self, search: CompiledSearch, model: Model) -> None:
+        self.search = proxy(search)  # a cycle would keep a discarded search's states in memory
+        self.model = model
+        self.lookout = Lookout(model, search.context.findings, search.first)
+        # Of one look. A memory limit leaves room for one batch.
+        self.max_states = MAX_STATES if search.memory.limit is None else search.memory.batch
+
+    def __call__(self, expanded: int, starts_level: bool) -> None:
+        """Take the looks that are due. Raises StopSearch if they decide the outcome."""
+        lookout = self.lookout
+        while lookout.next_size <= self.max_states and lookout.is_due(expanded, starts_level):
+            self.search.drain()  # the committing thread writes the graph, and runs properties
+            lookout.look(self.graph_of, lookout.next_size)
+            if lookout.is_decided:
+                raise StopSearch
+            self.search.context.findings.publish(is_urgent=True)
+
+    def take_last_looks(self) -> None:
+        search = self.search
+        quiescence = search.quiescence
+        # States can be expanded again only with the visited set, which a MemoryError has freed.
+        count = quiescence.expanded if search.visited.shards else quiescence.recording.count
+        self.lookout.take_last_looks(self.graph_of, min(count, self.max_states))
+
+    def graph_of(self, count: int) -> ArrayGraph:
+        search = self.search
+        recording = search.quiescence.recording
+        if count <= recording.count:
+            part = recording.copy(count)
+            rows = part.rows()
+        else:
+            part = RecordedGraph(self.model)
+            rows = expand_again(search, part, count)
+        values = search.tables.values
+        return ArrayGraph(self.model, values, rows, part.edges(), search.depth, search.path)
+
+
+def expand_again(search: BatchExpander, recording: RecordedGraph, count: int) -> StateVectors:
+    """Rebuild the first `count` states, add their edges to `recording` and return their vectors."""
+    recording.clear()
+    states = rebuild(search, np.arange(count))
+    for first in range(0, count, search.memory.batch):
+        batch = states.part(first, first + search.memory.batch)
+        search.expand_again(batch)
+        _, indices = search.candidates.by_row(len(batch))
+        # As a signed number, UNKNOWN is -1: outside the graph.
+        target = look_up_targets(search, len(batch))[indices].view(np.int32)
+        recording.add_edges(len(batch), search.candidates, target, search.candidates.step[indices])
+    return states.rows

@@ -1,0 +1,139 @@
+"""What partial-order reduction adds before, during and after a breadth-first search.
+
+Before, a sample decides whether to reduce. Reduction doubles the cost of expanding a state. It
+prunes almost nothing if messages converge on a few nodes, where their order matters, as happens
+when every node may move.
+
+During the search, the *cycle proviso* requires every cycle of the reduced graph to contain a fully
+expanded state. Otherwise a step could be postponed forever (the ignoring problem). One state of
+each SCC of reduced states is expanded fully and the search continues, until no such SCC remains.
+
+Afterwards, a small unreduced search shortens the counterexamples to invariants. Stubborn sets
+preserve only the shortest paths to states without enabled steps.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+
+import numpy as np
+
+from roamcheck.checker.engines.reference import StopSearch
+from roamcheck.checker.verdicts.verdict import Counterexample, Progress
+from roamcheck.model.interface import PropertyKind
+
+from . import cycle_candidates
+from .reconstruct import rebuild
+from .search import CompiledSearch
+from .storage.store import StoreError
+
+SAMPLE_STATES = 5_000  # rounded up to a whole level
+MAX_FULLY_EXPANDED_RATIO = 0.93  # in the last sampled level
+MAX_SHORTENING_STATES = 100_000
+
+
+def is_reduction_worthwhile(search: CompiledSearch) -> bool:
+    """Return whether partial-order reduction prunes enough to justify its cost.
+
+    Samples whole BFS levels, so a resumed search makes the same decision.
+    """
+    search.initialize()
+    with suppress(StopSearch):  # a step raised; the real search will report it
+        search.run(observe=None, states=SAMPLE_STATES)
+    # The search ended within the sample, so reducing it costs next to nothing.
+    if search.states < SAMPLE_STATES:
+        return True
+    # `full` marks the states in which the reduction pruned no step.
+    lo, hi = search.levels[-2:]  # the last level that was expanded
+    return float(search.full.read(lo, hi).mean()) < MAX_FULLY_EXPANDED_RATIO
+
+
+def run_to_completion(search: CompiledSearch, observe: Callable[[Progress], None] | None) -> None:
+    """Start or continue a search until it is exhausted and satisfies the cycle proviso.
+
+    Raises StopSearch if it ends early.
+
+    The proviso applies under partial-order reduction: every cycle must contain a fully expanded
+    state, so that no step is postponed forever.
+    """
+    if not search.states:
+        search.initialize(observe)
+    search.run(observe)
+    while search.reduction is not None:
+        # By state: 1 if some enabled step was pruned and it has not been re-expanded since.
+        is_reduced = 1 - search.full.read(0, len(search.full))
+        for state_ids, _ in search.reexpanded:
+            is_reduced[state_ids] = 0
+        cyclic = cycle_candidates.cyclic_states(search, is_reduced)
+        if not len(cyclic.states):
+            break
+        # Fully expand one state of each cyclic SCC, then explore what that discovers.
+        _, first_of_each_scc = np.unique(cyclic.component, return_index=True)
+        chosen = np.sort(cyclic.states[first_of_each_scc])
+        search.expand_fully(chosen, rebuild(search, chosen))
+        search.run(observe)
+
+
+def shorten(
+    reduced: CompiledSearch, counterexamples: Mapping[str, Counterexample]
+) -> tuple[dict[str, Counterexample], frozenset[str]]:
+    """Search for shortest invariant counterexamples with a bounded, unreduced BFS.
+
+    Returns those found, and the names of the properties whose counterexample may not be shortest.
+
+    `reduced` is the search with partial-order reduction that found `counterexamples`. Lassos are
+    never shortened.
+    """
+    model = reduced.model
+    sought = {
+        index: prop.name
+        for index, prop in enumerate(model.properties)
+        if prop.kind is PropertyKind.EVERY_STATE and prop.name in counterexamples
+    }
+    lassos = {name for name, path in counterexamples.items() if path.loop is not None}
+    if not sought:
+        return {}, frozenset(lassos)
+    search = CompiledSearch(
+        model,
+        max_states=MAX_SHORTENING_STATES,
+        max_depth=0,
+        workers=reduced.workers,
+        fingerprint_bits=64 * reduced.width,
+        previous=reduced,
+    )
+    search.active[:-1] = 0  # check only the sought properties
+    search.active[[*sought]] = 1
+    longest = max(counterexamples[name].length for name in sought.values())
+    # When states or memory run out, the longer counterexamples are kept.
+    with suppress(StopSearch, StoreError):
+        search.initialize()
+        # Go one level deeper at a time. Beyond `longest`, no path would be an improvement.
+        while len(search.violations) < len(sought) and (search.max_depth or 0) < longest:
+            search.max_depth = len(search.levels)
+            is_exhausted = explore_next_level(search)
+            if is_exhausted:
+                break
+    shortest = {sought[prop]: search.counterexample(prop) for prop in search.violations}
+    # Invariants are checked on discovery, so only fully discovered levels rule out a shorter path.
+    unproved = {
+        name
+        for name in sought.values()
+        if name not in shortest and counterexamples[name].length >= len(search.levels)
+    }
+    return shortest, frozenset(lassos | unproved)
+
+
+def explore_next_level(search: CompiledSearch) -> bool:
+    """Search up to `search.max_depth`, and return whether that exhausts the state space.
+
+    Raises StopSearch at MAX_SHORTENING_STATES, or if a step fails.
+    """
+    try:
+        search.run(observe=None)
+    except StopSearch:
+        # With neither of those causes, the search has only reached its depth limit.
+        if search.states < MAX_SHORTENING_STATES and search.failed is None:
+            return False
+        raise
+    return True

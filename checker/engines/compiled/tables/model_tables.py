@@ -1,0 +1,128 @@
+"""Memo tables of interned values, reactions and predicate results, as arrays for the kernels.
+
+The tables grow on demand: a kernel reports the row and the step or check of each lookup miss, and
+the model's pure function is then evaluated here, once. The stored results must equal those of
+`roamcheck.model.interface.fire`. `TableArrays` documents the columns.
+"""
+
+from __future__ import annotations
+
+from roamcheck.checker.engines.context import Cache
+from roamcheck.model.interface import Model
+from roamcheck.native.extension import TableArrays
+
+from .lookup import LookupView
+from .step_tables import StepTables
+from .value_table import Memos
+
+COMMIT_VIEW = 1  # used by the committing thread while others expand
+
+
+class Tables(StepTables):
+    """All memo tables of one model."""
+
+    def arrays(self, view: int = 0) -> TableArrays:
+        """Return the kernels' snapshot of the tables, valid until the next call for this view.
+
+        `view` selects a copy of the trie: 0 for expansion, or COMMIT_VIEW. With one worker, both
+        are the same copy.
+        """
+        with self.lock:
+            return self._arrays(self.lookup.views[view % len(self.lookup.views)])
+
+    def _arrays(self, view: LookupView) -> TableArrays:
+        """Return the tables as arrays, reusing the snapshot in `view` if nothing was added."""
+        # The tables only grow, so equal lengths mean that the snapshot is current.
+        size = (
+            self.entry_count,
+            len(self.values),
+            len(self.cases),
+            len(self.reactions.items),
+            len(self.checks.triggered.items),
+        )
+        if view.arrays is not None and view.size == size:
+            return view.arrays
+        self.lookup.sync(view)
+        view.arrays = TableArrays(
+            key=self.key.array,
+            busy=self.busy.array,
+            head=self.head.array,
+            tail=self.tail.array,
+            pop_delta=self.pop_delta.array,
+            may_violate=self.checks.may_violate.array,
+            index_in_slot=self.checks.index_in_slot.array,
+            disabled_steps=self.disabled_steps.array,
+            gate_slots=self.gate_slots.array[: len(self.gate_slots.items)],
+            holds=self.lookup.holds.array,
+            lookup=view.table,
+            shift=view.shift,
+            selector=self.selector.array[: len(self.selector.items)],
+            selector_node=self.selector_node.array,
+            guard=self.guard.array,
+            guard_node=self.guard_node.array,
+            input_channel=self.input_channel.array,
+            needs_quiescence=self.needs_quiescence.array,
+            is_protocol=self.is_protocol.array,
+            flags=self.flags.array,
+            takes=self.takes.array,
+            start=self.start.array,
+            read_range=self.read_range.array,
+            read_slots=self.read_slots.array,
+            reactions=self.reactions.array,
+            delta=self.delta.array,
+            change=self.change.array,
+            append=self.appended.array,
+            triggered_checks=self.checks.triggered.array,
+            checks=self.checks.table.array,
+            check_slots=self.checks.slots.array,
+            members=self.checks.members.array,
+        )
+        view.size = size
+        return view.arrays
+
+    @property
+    def entry_count(self) -> int:
+        """The number of entries in the lookup trie."""
+        return len(self.lookup.entries)
+
+
+def tables_for(model: Model, cache: Cache, memos: Memos | None, wide: bool, views: int) -> Tables:
+    """Return new tables, or those of the search that ended because a branch limit had to grow.
+
+    The branch limit is the number of outcomes that an action has steps for. `cache`
+    outlives a rebuild of the model, and keeps the latest tables. `wide` selects 128-bit
+    fingerprints, and `views` is the number of the kernels' copies of the trie. New tables adopt
+    `memos`, those of the search that has handed over.
+    """
+    tables = cache.pop(Tables)
+    # `widen` discards failures, so a single failed outcome would come to look disabled.
+    if (
+        tables is not None
+        and not tables.has_failed_outcome
+        and len(tables.slots) == len(tables.values)  # the audit may have interned more since
+        and (tables.width > 1, len(tables.lookup.views)) == (wide, views)
+        and only_has_more_steps(model, tables.model)
+    ):
+        tables.widen(model)
+    else:
+        tables = Tables(model, memos or Memos.empty(model), wide, views)
+    return cache.put(tables)
+
+
+def only_has_more_steps(model: Model, old: Model) -> bool:
+    """Return whether `model` is `old` with further steps, so that the tables of `old` stay valid.
+
+    Sharing a cache does not imply that: either model may have been derived for another task.
+    """
+    steps = {(step.action, step.arguments) for step in model.steps}
+    old_steps = {(step.action, step.arguments) for step in old.steps}
+    return (
+        steps > old_steps
+        and model.properties == old.properties
+        and model.idle == old.idle
+        and all(
+            prop.predicates is old_prop.predicates  # `==` ignores their functions
+            for prop, old_prop in zip(model.properties, old.properties, strict=True)
+        )
+        and model.constraints is old.constraints
+    )

@@ -1,0 +1,377 @@
+"""Reduce each kind of liveness property to terminal states and fair SCCs.
+
+* Termination fails on a fair cycle without environment steps.
+* ◇□P fails in a terminal state without P, or on a fair cycle that visits a state without P.
+  With a deadline, it also fails in an overdue state without P; see `lateness.py`.
+* P leads to Q fails if, from a state with P, a path without Q ends or stays in a fair cycle.
+
+The reductions use only the set operations of `ExploredGraph`, so all engines share them.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from bisect import bisect_left
+from collections.abc import Callable, Container, Iterable, Sequence
+from dataclasses import field, replace
+from functools import cache, partial
+from math import inf
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+from roamcheck.checker.verdicts.findings import Findings
+from roamcheck.checker.verdicts.verdict import Counterexample, nontermination
+from roamcheck.model.interface import (
+    Model,
+    Predicate,
+    Property,
+    PropertyKind,
+    State,
+    failed_constraint,
+)
+from roamcheck.nodes.support.records import record
+from roamcheck.nodes.violation import Violation
+
+from .fairness import Fairness
+from .region import VISIT, FairRegion
+
+if TYPE_CHECKING:
+    from .lateness import UndisturbedPaths
+
+States: TypeAlias = Any  # a set or a boolean array; both support &, | and ^
+Path: TypeAlias = tuple[int, tuple[int, ...]]  # an initial state's index, and steps
+# The length of the path to each state, and a function that returns its previous state and step.
+ShortestPaths: TypeAlias = tuple[Sequence[int], Callable[[int], tuple[int, int]]]
+UNREACHED = 1 << 62
+FIRST_BLOCK_STATES = 256  # where the search for a true premise starts
+LIVENESS = (
+    PropertyKind.RUN,
+    PropertyKind.TERMINATION,
+    PropertyKind.EVENTUALLY_ALWAYS,
+    PropertyKind.LEADS_TO,
+)
+
+
+class ExploredGraph(ABC):
+    """Fully expanded states, numbered in breadth-first order. Edges may lead out of them."""
+
+    model: Model
+    fairness: Fairness
+    count: int  # exceeds every state id
+    states: States  # all of them
+    cyclic: States  # those on a cycle
+    terminal: States  # those in which no fair step is enabled
+    depth: Callable[[int], int]
+    path: Callable[[int], Path]
+
+    @abstractmethod
+    def between(self, first: int, end: int) -> States:
+        """Return the states whose ids are in [first, end)."""
+
+    @abstractmethod
+    def subset(self, states: Iterable[int]) -> States: ...
+
+    @abstractmethod
+    def transitions(self, state: int) -> Iterable[tuple[int, int]]:
+        """Return the step and target of each edge of a state."""
+
+    @abstractmethod
+    def vector(self, state: int) -> State: ...
+
+    @abstractmethod
+    def failing(self, predicate: Predicate, among: States) -> States:
+        """Evaluate a predicate in the states `among`, and return those in which it is false."""
+
+    @abstractmethod
+    def members(self, states: States) -> Sequence[int]:
+        """Return the states in ascending order."""
+
+    @abstractmethod
+    def contains(self, states: States, state: int) -> bool: ...
+
+    @abstractmethod
+    def shortest_paths(self, sources: States, among: States, bound: int) -> ShortestPaths:
+        """Find the shortest paths from an initial state through `sources`, then within `among`.
+
+        Lengths from `bound` on are UNREACHED. Ties go to the least previous state, then step.
+        """
+
+    @abstractmethod
+    def fair_region(self, among: States, wanted: States, internal: bool = False) -> FairRegion:
+        """Return the maximal fair SCCs within `among` that contain a `wanted` state.
+
+        With `internal`, they use no step of the environment.
+        """
+
+
+@record(slots=True)
+class LivenessResult:
+    """What the liveness checks of one graph have found, by the name of the property."""
+
+    counterexamples: dict[str, Counterexample] = field(default_factory=dict)
+    lower_bounds: dict[str, float] = field(default_factory=dict)  # on any counterexample's length
+    vacuous: set[str] = field(default_factory=set)  # `leads_to` whose premise never holds
+    has_fair_execution: bool = True
+
+    def merge_into(self, counterexamples: dict[str, Counterexample]) -> frozenset[str]:
+        """Add the new or shorter counterexamples; return the names of those not proved shortest."""
+        for name, path in self.counterexamples.items():
+            if name not in counterexamples or path.length < counterexamples[name].length:
+                counterexamples[name] = path
+        return frozenset(
+            n for n in self.counterexamples if self.lower_bounds[n] < counterexamples[n].length
+        )
+
+
+def check_liveness(
+    graph: ExploredGraph,
+    findings: Findings,
+    is_constrained: bool = False,
+    skipped: Container[str] = (),
+) -> LivenessResult:
+    """Check the model's liveness properties. `is_constrained`: a state constraint pruned a step."""
+    result = LivenessResult()
+    # RUN and TERMINATION properties both require termination, so they share one search.
+    refute_termination = cache(lambda: Refutation(graph).never_terminates())
+    undisturbed = cache(lambda: undisturbed_paths(graph))
+    for prop in graph.model.properties:
+        if prop.name in skipped:
+            continue
+        if prop.kind is PropertyKind.TERMINATION and prop.predicates:
+            refutation = Refutation(graph).fails_without_rest(prop)
+        elif prop.kind in (PropertyKind.RUN, PropertyKind.TERMINATION):
+            refutation = refute_termination()
+        elif prop.kind is PropertyKind.EVENTUALLY_ALWAYS:
+            refutation = Refutation(graph).fails_forever(prop)
+            if prop.traps is not None and refutation.best is None:
+                refutation.cannot_rest(prop)
+            if prop.deadline is not None and prop.predicates:
+                refutation.misses_deadline(prop.predicates, prop.deadline, undisturbed())
+        elif prop.kind is PropertyKind.LEADS_TO:
+            refutation = Refutation(graph)
+            # The predicates alternate: a premise, then its goal.
+            premises, goals = prop.predicates[::2], prop.predicates[1::2]
+            for premise, goal in zip(premises, goals, strict=True):
+                refutation.misses_goal(premise, goal)
+            if not is_satisfiable(graph, premises):
+                result.vacuous.add(prop.name)
+        else:
+            continue
+        if refutation.best is not None:
+            result.counterexamples[prop.name] = refutation.best
+            result.lower_bounds[prop.name] = refutation.lower_bound
+            findings.record(graph.model, {prop.name: refutation.best})
+            findings.publish()
+    # If the constraint cuts every fair execution short, the properties hold only vacuously.
+    if is_constrained and not result.counterexamples and not graph.members(graph.terminal):
+        result.has_fair_execution = bool(graph.fair_region(graph.states, graph.states).sccs)
+    return result
+
+
+def undisturbed_paths(graph: ExploredGraph) -> UndisturbedPaths:
+    from .lateness import UndisturbedPaths  # few checks need it
+
+    count = len(graph.members(graph.states))  # those of a network are the first so many
+    return UndisturbedPaths(graph.model, count, graph.transitions, graph.vector)
+
+
+def is_satisfiable(graph: ExploredGraph, predicates: Sequence[Predicate]) -> bool:
+    """Return whether any predicate holds in any state, trying ever larger blocks of states."""
+    first = 0
+    end = FIRST_BLOCK_STATES
+    while first < graph.count:
+        block = graph.between(first, end)
+        # `^` removes the failing states from the block, which leaves those that satisfy p.
+        if any(graph.members(block ^ graph.failing(p, block)) for p in predicates):
+            return True
+        # Small blocks find an early match cheaply, and growing ones keep the number of rounds low.
+        first, end = end, 4 * end
+    return False
+
+
+class Refutation:
+    """The shortest counterexample to one property so far."""
+
+    def __init__(self, graph: ExploredGraph) -> None:
+        self.graph = graph
+        self.best: Counterexample | None = None
+        self.lower_bound = inf  # on the length of any lasso or late path
+
+    @property
+    def bound(self) -> int:
+        """The length that another counterexample must beat."""
+        return UNREACHED if self.best is None else self.best.length
+
+    def never_terminates(self) -> Refutation:
+        """Look for a fair cycle without environment steps, which refutes termination.
+
+        The cycle must visit a state in which a fair step is enabled. Returns `self`, with any
+        counterexample in `best`.
+        """
+        graph = self.graph
+        active = graph.states ^ graph.terminal  # `^` removes the terminal states
+        region = graph.fair_region(graph.states, active, internal=True)
+        # The graph may be a reduced one, in which depth need not grow with the id.
+        if graph.model.semantics.declares_independence:
+            region = region.sorted_by(graph.depth)
+        self.add_lasso(region, active)
+        return self
+
+    def fails_without_rest(self, prop: Property) -> Refutation:
+        """As `never_terminates`, for a cycle that visits a state in which a predicate is false."""
+        graph = self.graph
+        region = graph.fair_region(graph.states, graph.states ^ graph.terminal, internal=True)
+        if region.sccs:
+            # The predicates may raise in states that are merely on the way to rest.
+            restless = graph.subset(state for scc in region.sccs for state in scc)
+            failing = graph.between(0, 0)
+            for predicate in prop.predicates:
+                failing = failing | graph.failing(predicate, restless)
+            self.add_lasso(graph.fair_region(restless, failing, internal=True), failing)
+        return self
+
+    def fails_forever(self, prop: Property) -> Refutation:
+        """Refute "eventually always P" by a terminal state or a fair cycle in which P is false.
+
+        P is the conjunction of the property's predicates. Returns `self`, with any counterexample
+        in `best`.
+        """
+        graph = self.graph
+        recurrent = graph.terminal | graph.cyclic
+        failing = graph.between(0, 0)  # the empty set
+        for predicate in prop.predicates:
+            failing = failing | graph.failing(predicate, recurrent)
+        # States are numbered breadth first, so the first one has the shortest path.
+        for state in graph.members(failing & graph.terminal)[:1]:
+            self.add(finite_counterexample(graph.path(state), graph.vector(state), prop.predicates))
+        self.add_lasso(graph.fair_region(graph.states, failing), failing)
+        return self
+
+    def cannot_rest(self, prop: Property) -> None:
+        """Look for a fair SCC that no step leaves, and in which the network is never at rest."""
+        graph = self.graph
+        model = graph.model
+
+        def is_trap(scc: Sequence[int]) -> bool:
+            inside = set(scc)
+            exits = []
+            for state in scc:
+                for step, target in graph.transitions(state):
+                    if target not in inside:
+                        if 0 <= target < graph.count:
+                            return False
+                        exits.append((model.steps[step], state))
+            if any(prop.traps.may_rest(model, graph.vector(state)) for state in scc):
+                return False
+            # A step that has to wait, such as a tick, has an edge to nowhere.
+            if not all(failed_constraint(step, graph.vector(state)) for step, state in exits):
+                return False
+            return bool(prop.traps.fails_in(model, [*map(graph.vector, scc)]))
+
+        region = graph.fair_region(graph.states, graph.states)
+        # Each confirmation is slow, so the nearest trap will do. Its lasso need not be shortest.
+        if (trap := next(filter(is_trap, region.sccs), None)) is not None:
+            self.add_lasso(replace(region, sccs=[trap]), graph.states)
+            self.lower_bound = 0
+
+    def misses_deadline(
+        self, predicates: Sequence[Predicate], deadline: int, paths: UndisturbedPaths
+    ) -> None:
+        """Refute "eventually always P" by an overdue state in which P is false."""
+        graph = self.graph
+        if paths.tick and deadline // paths.tick >= self.bound:
+            return  # its ticks alone would be more steps than `best` has
+        overdue = graph.subset(paths.overdue(deadline))
+        late = [s for p in predicates for s in graph.members(graph.failing(p, overdue))[:1]]
+        if late:
+            start, steps = paths.path_into(min(late), deadline)
+            initial, stem = graph.path(start)
+            path = initial, (*stem, *steps)
+            self.add(finite_counterexample(path, graph.vector(min(late)), predicates))
+            self.lower_bound = min(self.lower_bound, graph.depth(min(late)))
+
+    def misses_goal(self, premise: Predicate, goal: Predicate) -> None:
+        """Refute `premise` leads to `goal` by a terminal state or a fair cycle without the goal."""
+        graph = self.graph
+        # The states without the goal in which an execution can end or cycle.
+        stuck = graph.failing(goal, graph.terminal | graph.cyclic)
+        region = graph.fair_region(stuck, stuck)
+        ends = graph.members(stuck & graph.terminal)
+        if not region.sccs and not ends:
+            return
+        bound = self.bound
+        # Only states at a depth below `bound` can give a shorter counterexample.
+        near = graph.between(0, bisect_left(range(graph.count), bound, key=graph.depth))
+        waiting = graph.failing(goal, near)
+        triggered = waiting ^ graph.failing(premise, waiting)  # the premise without the goal
+        # A stem is a path from an initial state on which the premise holds, and from there on the
+        # goal does not. It can end in a terminal state, or lead into a cycle.
+        stems = Stems(graph, triggered, waiting, bound)
+        if ends and stems.length(end := min(ends, key=stems.length)) < bound:
+            self.add(finite_counterexample(stems.path(end), graph.vector(end), ()))
+        self.add_lasso(region.sorted_by(stems.length), stuck, stems)
+        # The premise may also hold for the first time inside the cycle.
+        inside = [scc for scc in region.sccs if any(map(partial(graph.contains, triggered), scc))]
+        self.add_lasso(replace(region, sccs=inside), triggered)
+
+    def add_lasso(self, region: FairRegion, wanted: States, stems: Stems | None = None) -> None:
+        """Consider the shortest lasso whose cycle visits a `wanted` state.
+
+        A lasso is a stem, then a fair cycle in `region`. `stems` supplies the stems; by default
+        they are the shortest paths from an initial state.
+        """
+        if not region.sccs:
+            return
+        from .lasso import shortest_lasso
+
+        graph = self.graph
+
+        @cache
+        def pending(state: int) -> frozenset[int]:
+            """Add the visit as one more fairness obligation, which a `wanted` state discharges."""
+            classes = region.pending(state)
+            return classes if graph.contains(wanted, state) else classes | {VISIT}
+
+        distance = graph.depth if stems is None else stems.length
+        visiting = replace(region, pending=pending, wanted=wanted)
+        if lasso := shortest_lasso(visiting, distance, self.bound):
+            initial, stem = (stems or graph).path(lasso.start)
+            cycle = tuple(edge.step for edge in lasso.cycle)
+            violation = nontermination(graph.model.steps[step] for step in cycle)
+            # The third argument is the index of the step at which the cycle begins.
+            self.add(Counterexample(initial, stem + cycle, len(stem), violation))
+            self.lower_bound = min(self.lower_bound, lasso.lower_bound)
+
+    def add(self, path: Counterexample) -> None:
+        """Keep a counterexample if it is the shortest so far."""
+        if self.best is None or path.length < self.best.length:
+            self.best = path
+
+
+class Stems:
+    """Shortest paths, shorter than `bound`, that pass one of `sources` and then stay in `among`."""
+
+    def __init__(self, graph: ExploredGraph, sources: States, among: States, bound: int) -> None:
+        self.graph = graph
+        self.sources = sources
+        lengths, self.parent = graph.shortest_paths(sources, among, bound)
+        self.length: Callable[[int], int] = lengths.__getitem__
+
+    def path(self, state: int) -> Path:
+        """Return the shortest stem to `state`: an initial state's index, and steps."""
+        steps = []
+        # Walk back to a source. The graph knows the shortest path up to there.
+        while not self.graph.contains(self.sources, state):
+            state, step = self.parent(state)
+            steps.append(step)
+        initial, prefix = self.graph.path(state)
+        return initial, (*prefix, *reversed(steps))
+
+
+def finite_counterexample(
+    path: Path, state: State, predicates: Iterable[Predicate]
+) -> Counterexample:
+    """Return `path` with the violation of the first predicate that is false in its last `state`."""
+    violations = (p.check(tuple(state[slot] for slot in p.reads)) for p in predicates)
+    # With no false predicate, the failure is that the run ends. Its loop is None: it has no cycle.
+    default = Violation("the run ends here", describes_failure=True)
+    return Counterexample(*path, None, next(filter(None, violations), default))

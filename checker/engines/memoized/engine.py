@@ -1,0 +1,315 @@
+"""The reference explorer's search, run on the memo tables of `memo_tables.py`.
+
+It needs no NumPy and no batches, which makes it the fastest engine for small and mid-size models.
+It finds the same states in the same order as the reference explorer. Besides the memo tables, it
+saves work by checking in a new state only the predicates that read a slot which the last step may
+have changed: the parent has passed the others. If the extension is built, the inner loop is native.
+
+At a *milestone*, a given number of states, a callback decides whether the search goes on or is
+handed over, to the partial-order reduction or the compiled engine.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterable
+from dataclasses import replace
+
+from roamcheck import native
+from roamcheck.checker.engines import reference
+from roamcheck.checker.engines.context import NO_CONTEXT, SearchContext
+from roamcheck.checker.engines.liveness.graph import PRUNED
+from roamcheck.checker.engines.reference import PER_STATE_KINDS, StopSearch
+from roamcheck.checker.support.collector import gc_disabled
+from roamcheck.checker.verdicts.verdict import Exploration, Growth, Progress, StepFailed
+from roamcheck.model.interface import Model, Predicate, Step, fire
+from roamcheck.nodes.errors import RebuildModel
+from roamcheck.nodes.violation import Violation
+
+from .memo_tables import BY_CHANNEL, NEVER_ENABLED, MemoTables, Row, projection
+from .predicate_memo import MAX_RESULTS, PredicateMemo, PredicateMemos
+
+if native.is_built():
+    from roamcheck.native.extension import SearchLoop
+
+# A predicate in the inner loop; see `make_check`.
+Check = tuple[Callable[[Row], Hashable], set[Hashable], Callable[[Row], bool], PredicateMemo]
+Edges = tuple[list[int], list[int], bool]  # steps, targets, and whether a node leaves the state
+
+
+def make_check(memo: PredicateMemo) -> Check:
+    """Return a predicate's `Check`, with which a row that is known to pass costs one lookup.
+
+    Its parts are a function from a row of value ids to the ids that the predicate reads, the set of
+    those known to pass, the full test, which adds to that set, and the memo, for the native loop.
+    """
+    project = projection(tuple(memo.predicate.observed))
+    passed = set[Hashable]()
+
+    def fails(row: Row) -> bool:
+        if memo.fails(row):
+            return True
+        # The set is only a cache, so it is emptied to bound its memory.
+        if len(passed) >= MAX_RESULTS:
+            passed.clear()
+        passed.add(project(row))
+        return False
+
+    return project, passed, fails, memo
+
+
+def written_slots(step: Step) -> frozenset[int | None]:
+    """Return the slots that a step may change, which include those that it reads."""
+    footprint = step.footprint
+    budget = None if step.cost is None else step.cost[0]
+    return frozenset((footprint.takes, budget, *footprint.reads, *footprint.appends))
+
+
+class MemoizedSearch(MemoTables, reference.ReferenceSearch):
+    """A breadth-first search over rows: states in which each slot's value is replaced by an id.
+
+    States are numbered in the order of discovery. At a *milestone*, a given number of states, a
+    callback decides whether the search goes on or is handed over to another engine.
+    """
+
+    def __init__(
+        self,
+        model: Model,
+        max_states: int | None,
+        max_depth: int | None,
+        first: bool,
+        context: SearchContext = NO_CONTEXT,
+    ) -> None:
+        """Set up the search. With `first`, it stops once a trace decides the check's outcome."""
+        MemoTables.__init__(self, model)
+        self.predicates = PredicateMemos(self.values)
+        self.context = context
+        self.start_afresh(max_states, max_depth, first)
+
+    def start_afresh(self, max_states: int | None, max_depth: int | None, first: bool) -> None:
+        """Forget all states and findings, but keep the memo tables."""
+        context = self.context
+        reference.ReferenceSearch.__init__(self, self.model, max_states, max_depth, first, context)
+        self.canonical: Callable[[Row], Row] | None = None  # maps a row to its representative
+        if context.symmetry is not None:
+            self.canonical = context.symmetry.representatives(self.values)
+        # Called at `milestone` states. It returns the next milestone, or None to hand over.
+        self.on_milestone: Callable[[MemoizedSearch], int | None] = lambda search: None
+        self.milestone: int | None = None
+        self.hands_over = False  # whether the search stopped so that another can take over
+        self.seeks_early_lasso = first  # at the first milestone
+        self.failed_state: int | None = None  # the state whose expansion raised
+        # By step: the predicates to check again after it, since it may change what they read.
+        self.constraint_checks: list[list[Check]] = []
+        self.invariant_checks: list[list[Check]] = []
+        self.inner_loop: Callable[..., Edges] = self.fire_steps  # or its native twin
+        self.current_state = 0  # the last one that the inner loop has begun to expand
+
+    def explore(self, observe: Callable[[Progress], None] | None) -> Exploration:
+        try:
+            with gc_disabled():
+                return super().explore(observe)
+        except RebuildModel:  # the time may be up before the next search has come as far
+            self.context.findings.record(self.model, {}, self.counts())
+            raise
+
+    def run(self, observe: Callable[[Progress], None] | None) -> None:
+        """Search to the end. A resumed search first completes the level in which a step raised."""
+        self.prepare_loop()
+        # The search was suspended in that state, and now has a model with more steps. The last
+        # entry of `levels` is the id at which the interrupted level ends.
+        if self.failed_state is not None:
+            i = self.failed_state
+            while i < self.levels[-1]:
+                i = self.expand_from(i, self.levels[-1])
+        super().run(observe)
+
+    def prepare_loop(self) -> None:
+        """Set up the inner loop for the model's current steps."""
+        self.constraint_checks = self.checks_by_step(self.model.constraints)
+        self.index_invariants()
+        if native.is_built():
+            self.inner_loop = SearchLoop(self, NEVER_ENABLED, BY_CHANNEL, PRUNED).fire_steps
+
+    def index_invariants(self) -> None:
+        """List for each step the undecided invariants and goals that it may affect."""
+        self.invariant_checks = self.checks_by_step(
+            predicate
+            for prop in self.model.properties
+            if prop.kind in PER_STATE_KINDS and prop.name not in self.counterexamples
+            for predicate in prop.predicates
+        )
+
+    def checks_by_step(self, predicates: Iterable[Predicate]) -> list[list[Check]]:
+        """Return for each step the predicates that read a slot which it may change."""
+        observed = [(p.observed, make_check(self.predicates[p])) for p in predicates]
+        # Under symmetry a successor is replaced by a renaming, which may differ in any slot.
+        if self.canonical is not None:
+            return [[check for _, check in observed]] * len(self.model.steps)
+        written = [*map(written_slots, self.model.steps)]
+        affected = {
+            slots: [check for reads, check in observed if not slots.isdisjoint(reads)]
+            for slots in set(written)
+        }
+        return [affected[slots] for slots in written]
+
+    def encode(self, state: Row) -> Row:
+        row = super().encode(state)
+        return row if self.canonical is None else self.canonical(row)
+
+    def expand_from(self, i: int, end: int) -> int:
+        """Expand state i, and perhaps further ones before `end`. Raises StepFailed."""
+        # The loop returns only the edges of the last state that it expands.
+        needs_all_edges = self.keeps_edges or self.admissions.awaited
+        self.current_step = -1  # the loop sets it if the exception is a step's
+        try:
+            steps, targets, is_active = self.inner_loop(i, i if needs_all_edges else end)
+        except Exception as cause:
+            # Only a step's own exception is reported as a failed step.
+            if self.current_step < 0 or isinstance(cause, MemoryError):
+                raise
+            i = self.failed_state = self.current_state
+            failed = self.model.steps[self.current_step]
+            error = self.reference_error(failed, self.states[i], cause)
+            raise StepFailed(failed, self.current_step, *self.path(i), error) from cause
+        i = self.current_state
+        if self.admissions.awaited:
+            self.admissions.report(self.model, self.states[i], steps, targets, self.state)
+        # Even if edges are not kept, this call checks a state in which no node can act.
+        if self.keeps_edges or not is_active:
+            self.record_edges(i, steps, targets, is_active)
+        return i + 1
+
+    def fire_steps(self, i: int, end: int = 0) -> Edges:
+        """Discover the successors of state i, and return its edges.
+
+        `SearchLoop` in native/memoized.pxi does the same, and must change with this and `discover`.
+        While all its lookups hit and a node is active, it goes on to the next state before `end`.
+        """
+        self.current_state = i
+        fired, lookup, canonical = self.fired, self.ids.get, self.canonical  # locals are faster
+        steps, targets = [], []
+        is_active = False  # whether a node's step leaves the state
+        for step, after in self.transitions(self.states[i], self.quiescent[i] > 0):
+            target: int | None
+            # A step constraint has pruned the step.
+            if after is None:
+                target = PRUNED
+            else:
+                fired[step] += 1
+                if (target := lookup(after)) == i:
+                    # A self-loop. A step that needs an effect does not count as enabled here.
+                    if not self.needs_effect[step]:
+                        steps.append(step)
+                        targets.append(i)
+                    continue
+                # Under symmetry, a renaming of the successor may be known.
+                if target is None and canonical is not None:
+                    target = lookup(after := canonical(after))
+                if target is None:
+                    target = self.discover(after, i, step)
+            is_active = is_active or self.is_node_step[step]
+            steps.append(step)
+            targets.append(target)
+        return steps, targets, is_active
+
+    def discover(self, row: Row, origin: int, step: int) -> int:
+        """Add and check a successor, and return its id or PRUNED.
+
+        The parent passed every check, so only those that the step affects are repeated.
+
+        `origin` is the parent's id, and `step` leads from it to `row`. PRUNED means that the row is
+        outside the state constraint.
+        """
+        # `project` extracts the ids that a predicate reads, `passed` holds those known to satisfy
+        # it, and `fails` is the full test.
+        for project, passed, fails, _ in self.constraint_checks[step]:
+            if project(row) not in passed and fails(row):
+                if not self.pruned:  # one suffices to mark the search as bounded
+                    self.pruned.add(row)
+                return PRUNED
+        i = len(self.states)
+        if i == self.max_states:
+            raise StopSearch
+        if self.milestone is not None and i >= self.milestone:
+            self.pass_milestone()
+        self.ids[row] = i
+        self.states.append(row)
+        self.origin.append(origin)
+        self.arrival.append(step)
+        self.quiescent.append(is_quiescent := self.declares_quiescence and self.is_quiescent(row))
+        # Further properties apply to a quiescent state, so it gets the full check.
+        if is_quiescent:
+            self.check_state(i)
+            return i
+        for project, passed, fails, _ in self.invariant_checks[step]:
+            if project(row) not in passed and fails(row):
+                self.check_state(i)
+                break
+        return i
+
+    def pass_milestone(self) -> None:
+        """Ask the callback for the next milestone. Raises StopSearch to hand over or to finish.
+
+        A network's search that stops at its first violation also looks for cycles at the first
+        milestone, among all the states expanded so far.
+        """
+        if self.seeks_early_lasso:
+            self.seeks_early_lasso = False
+            if self.lookout.look_at_all(self):
+                raise StopSearch
+        self.milestone = self.on_milestone(self)
+        if self.milestone is None:
+            self.hands_over = True
+            raise StopSearch
+
+    def check_state(self, i: int) -> None:
+        """Check state i, and stop watching the properties that it decides."""
+        decided = len(self.counterexamples)
+        super().check_state(i)
+        if len(self.counterexamples) > decided:
+            self.index_invariants()
+
+    def reference_error(self, step: Step, row: Row, cause: Exception) -> Exception:
+        """Return the exception that `fire` raises for this step, or `cause` if it raises none."""
+        try:
+            fire(self.model, step, self.state(row))
+        except Exception as raised:
+            return raised
+        return cause
+
+    def evaluate(self, predicate: Predicate, row: Row, /) -> Violation | None:
+        return self.predicates[predicate].violation(row)
+
+    def is_at_limit(self) -> bool:
+        """Return whether a limit ended the search, which a hand-over is not."""
+        return super().is_at_limit() and not self.hands_over
+
+    def is_idle(self, state: Row) -> bool:
+        return super().is_idle(self.state(state))
+
+    def busy(self, i: int) -> frozenset[int]:
+        """Return the variables of state i that have pending work."""
+        return self.busy_slots(self.states[i])
+
+    def is_budget_spent(self, i: int) -> bool:
+        """Return whether the environment has used up its budget of moves in state i."""
+        return bool(self.call(self.budget_spent, self.states[i]))
+
+    def result(
+        self, complete: bool, interrupted: bool, failed: StepFailed | None = None
+    ) -> Exploration:
+        """Return the result so far, with statistics of the memo tables."""
+        slots = self.model.layout.slots
+        steps = self.model.steps
+        values = {spec.name: len(ids) for spec, ids in zip(slots, self.value_ids, strict=True)}
+        evaluations = {str(step): times for step, times in zip(steps, self.evaluated, strict=True)}
+        return replace(
+            super().result(complete, interrupted, failed),
+            growth=Growth(values, evaluations, sum(self.evaluated)),
+        )
+
+
+def task(model: Model, context: SearchContext) -> tuple[object, ...]:
+    """Return a key for what is checked, which a rebuild that only adds steps leaves unchanged."""
+    parts = (*model.properties, *model.constraints, context.symmetry)
+    return model.initial_states, *map(id, parts)

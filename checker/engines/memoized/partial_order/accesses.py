@@ -1,0 +1,158 @@
+"""How a step accesses the slots of one state, as a bit mask with one bit per slot and mode."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+from contextlib import suppress
+from functools import cache
+from typing import NamedTuple
+
+from roamcheck.checker.engines.memoized.memo_tables import Row, projection
+from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
+from roamcheck.model.interface import (
+    Disabled,
+    Footprint,
+    Layout,
+    Model,
+    Predicate,
+    Slot,
+    Step,
+    Value,
+    extend,
+)
+
+# TAKE and APPEND use opposite ends of a FIFO channel, and nothing else of it. WAIT finds it empty.
+READ, WRITE, TAKE, APPEND, WAIT = MODES = range(5)
+# By mode, the accesses that a step must not overtake. A waiting step is disabled, so it is on no
+# path and cannot be overtaken: nothing depends on whether WAIT has been recorded.
+CONFLICTS = {
+    READ: (WRITE, TAKE, APPEND),
+    WRITE: (READ, WRITE, TAKE, APPEND),
+    TAKE: (READ, WRITE, TAKE),
+    APPEND: (READ, WRITE, APPEND),
+    WAIT: (WRITE, APPEND),
+}
+
+
+def access(mode: int, slots: Iterable[Slot]) -> int:
+    """Return the mask for accessing `slots` in one mode."""
+    return sum(1 << slot * len(MODES) + mode for slot in set(slots))
+
+
+def set_bits(mask: int) -> Iterator[int]:
+    """Yield the positions of the bits that are set, in ascending order."""
+    while mask:
+        lowest = mask & -mask
+        yield lowest.bit_length() - 1
+        mask ^= lowest
+
+
+class Accesses(NamedTuple):
+    """The accesses of a step that are known before its handler runs."""
+
+    inputs: int
+    outputs: tuple[tuple[Slot, int], ...] = ()  # the access that a change of each slot implies
+
+
+class AccessTable:
+    """One step's accesses, memoized by the slots that can disable it before its handler runs.
+
+    Those *gates* are its budget, the slot from which `selector` computes its footprint, and the
+    channel that it takes from. A `row` is a state given by ids into `values`.
+    """
+
+    def __init__(self, model: Model, step: Step, values: Sequence[Value]) -> None:
+        self.slots = model.layout.slots
+        self.step = step
+        self.values = values
+        self.selector = model.hints.dynamic_footprints.get((step.action, step.arguments))
+        # `cost` and `selector` each pair a slot with a function of its value.
+        gates = [gate[0] for gate in (step.cost, self.selector) if gate is not None]
+        if step.footprint.takes is not None:
+            gates.append(step.footprint.takes)
+        self.project = projection(tuple(gates))
+        self.cache: dict[Hashable, Accesses] = {}  # by the value ids of the gates
+
+    def look_up(self, row: Row) -> Accesses:
+        if (accesses := self.cache.get(key := self.project(row))) is None:
+            accesses = self.cache[key] = self.compute(row)
+        return accesses
+
+    def compute(self, row: Row) -> Accesses:
+        """Follow the stages of a step (cost, footprint, dequeue) until one disables it.
+
+        Return the bit mask of what it has accessed by then. If no stage disables it, add for each
+        slot the access that a change of it would imply. WAIT means that the channel is empty.
+        """
+        reads = set()
+        footprint = self.step.footprint
+        for gate in (self.step.cost, self.selector):
+            if gate is not None:
+                slot, evaluate = gate
+                reads.add(slot)
+                if isinstance(result := evaluate(self.values[row[slot]]), Disabled):
+                    return Accesses(access(READ, reads))
+                if isinstance(result, Footprint):
+                    footprint = result
+        takes = set() if footprint.takes is None else {footprint.takes}
+        # An empty channel disables the step.
+        if any(not self.values[row[slot]] for slot in takes):
+            return Accesses(access(READ, reads) | access(TAKE, takes) | access(WAIT, takes))
+        appends = set(footprint.appends)
+        # TAKE and APPEND commute only at opposite ends of a FIFO channel. Other uses are reads.
+        reads |= {*footprint.reads, *(takes & appends)}
+        # `extend` is the append function of a FIFO channel.
+        reads |= {slot for slot in takes | appends if self.slots[slot].append is not extend}
+        modes = dict.fromkeys(takes, TAKE) | dict.fromkeys(appends, APPEND)
+        modes |= dict.fromkeys(reads, WRITE)
+        outputs = tuple((slot, access(mode, [slot])) for slot, mode in modes.items())
+        return Accesses(access(READ, reads) | access(TAKE, takes), outputs)
+
+
+class Visibility:
+    """Which changes of a slot an invariant or goal can observe.
+
+    Each predicate gets a pseudo slot, which a step writes if it changes anything that the predicate
+    reads. All such steps then conflict, so every order of them is explored.
+    """
+
+    def __init__(
+        self, layout: Layout, values: list[Value], predicates: Sequence[Predicate]
+    ) -> None:
+        self.slots = layout.slots
+        memos = PredicateMemos(values)
+        self.memos = [memos[predicate] for predicate in predicates]
+        # The predicates that may read further slots in states not yet seen.
+        self.lazy = [memo for memo in self.memos if memo.unread]
+        # (slot, old value id, new value id) -> a mask of the writes to pseudo slots.
+        self.changes = cache(self.find_changes)
+
+    def learn_reads(self, row: Row) -> bool:
+        """Return whether a predicate reads a slot in this state that it has not read before."""
+        has_grown = False
+        for memo in self.lazy:
+            # `columns` lists the slots read so far, and evaluating the predicate extends it.
+            known = len(memo.columns)
+            # The search reports an exception, unless it no longer evaluates the predicate.
+            with suppress(Exception):
+                memo.fails(row)
+            has_grown |= len(memo.columns) > known
+        if has_grown:
+            self.changes.cache_clear()
+        return has_grown
+
+    def find_changes(self, slot: Slot, before: int, after: int) -> int:
+        """Return the writes to pseudo slots that a change between two value ids implies.
+
+        The pseudo slots are numbered after the real ones. `classes` gives equal numbers to the
+        values that a predicate cannot tell apart.
+        """
+        # A step need not read a FIFO channel to change it, so the result must not depend on it.
+        is_fifo = self.slots[slot].append is extend
+        observers = (
+            pseudo_slot
+            for pseudo_slot, memo in enumerate(self.memos, len(self.slots))
+            for observed, classes in memo.columns
+            if observed == slot and (is_fifo or classes[before] != classes[after])
+        )
+        return access(WRITE, observers)

@@ -1,0 +1,183 @@
+"""Decide, in a paused search, whether partial-order reduction pays; if so, finish with it.
+
+Each stage costs more than the one before and can end the attempt: stubborn sets of a few known
+states, a reduced search to the depth reached so far, and a complete one. All limits count states,
+so the decision is the same on every machine.
+
+A reduced search that outgrows its allowance is *postponed*: the kernels may well finish the whole
+model sooner. If they run out of states or memory instead, only the reduction can still give a
+verdict, and `finish_reduced` runs it up to the user's limits.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from dataclasses import replace
+
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.engines.reference import PER_STATE_KINDS
+from roamcheck.checker.support.collector import gc_disabled
+from roamcheck.checker.support.system_memory import OUT_OF_MEMORY
+from roamcheck.checker.verdicts.verdict import Exploration, Progress, is_outcome_decided, path_of
+
+from .reduced_search import enabled_steps, search_to_fixed_point
+from .stubborn import StubbornSets
+
+SAMPLE_STATES = 48
+MAX_EXPLORED_RATIO = 0.7  # of the sample's transitions
+MIN_GAIN = 4  # unreduced states per reduced state, up to the same depth
+# A state costs far more here than in the kernels, so only a large gain justifies a long search.
+STATES_PER_GAIN = 2_500
+MAX_REDUCED_STATES = 200_000
+MAX_SHORTENING_STATES = 100_000  # of the unreduced search, while it looks for shorter traces
+SHORTENING_INTERVAL = 1_000  # states between its milestones
+
+
+class ReductionAttempt:
+    """Tries partial-order reduction when the unreduced search `full` pauses at a milestone.
+
+    A milestone is a number of states. If the reduction does not pay, the callback `fallback` takes
+    over. `reduced` is the reduced search's result, once that is usable. `max_states` further limits
+    that search.
+    """
+
+    def __init__(
+        self,
+        fallback: Callable[[MemoizedSearch], int | None],
+        observe: Callable[[Progress], None] | None,
+        max_states: int = sys.maxsize,
+    ) -> None:
+        self.fallback = fallback
+        self.observe = observe
+        self.max_states = max_states
+        self.reduced: Exploration | None = None
+        self.is_postponed = False  # the model reduces well, but not within the allowance
+
+    def __call__(self, full: MemoizedSearch) -> int | None:
+        """Return the next milestone, or None to stop the unreduced search."""
+        full.on_milestone = self.fallback
+        sets = stubborn_sets(full)
+        if (gain := estimate_gain(full, sets)) < MIN_GAIN:
+            return self.fallback(full)
+        # `gain` is the estimated ratio of unreduced to reduced states. More gain earns more states.
+        allowance = min(int(gain * STATES_PER_GAIN), MAX_REDUCED_STATES, self.max_states)
+        limit = min(allowance, full.max_states or allowance)
+        result = search_to_fixed_point(full, sets, limit, full.max_depth, self.observe)
+        if result.interrupted or result.failed is not None:
+            self.reduced = result
+            return None
+        if not is_decided(full, result) and not is_at_limit(full, result):
+            self.is_postponed = True
+            return self.fallback(full)
+        # The result stands, but the unreduced search may still find shorter traces.
+        self.reduced = result
+        full.on_milestone = self.shorten
+        return self.shorten(full)
+
+    def shorten(self, full: MemoizedSearch) -> int | None:
+        """Let the unreduced search continue for a while, if it may find shorter traces."""
+        if len(full.states) < MAX_SHORTENING_STATES and self.not_shortest(full):
+            return len(full.states) + SHORTENING_INTERVAL
+        return None
+
+    def not_shortest(self, full: MemoizedSearch) -> frozenset[str]:
+        """Return the properties whose trace is not known to be a shortest one.
+
+        A trace of the unreduced search is shortest. So is one to a quiescent state from a complete
+        reduced search, which finds those states at their true depth.
+        """
+        assert self.reduced is not None
+        return frozenset(
+            prop.name
+            for prop in full.model.properties
+            if path_of(self.reduced.verdicts[prop.name]) and prop.name not in full.counterexamples
+            if prop.kind in PER_STATE_KINDS or not self.reduced.complete
+        )
+
+    def result(self, full: MemoizedSearch, unreduced: Exploration) -> Exploration:
+        """Return the reduced search's result, with the traces that the unreduced one has found."""
+        # An unreduced search that ran to its end, or to a failing step, has the better counts.
+        if self.reduced is None or unreduced.complete or unreduced.failed is not None:
+            return unreduced
+        shortest = {name: unreduced.verdicts[name] for name in full.counterexamples}
+        return replace(
+            self.reduced,
+            verdicts={**self.reduced.verdicts, **shortest},
+            not_shortest=self.not_shortest(full),
+            seconds=unreduced.seconds,
+            growth=unreduced.growth,
+        )
+
+
+def is_decided(full: MemoizedSearch, result: Exploration) -> bool:
+    """Return whether `result` answers all that `full` was asked."""
+    return result.complete or (full.first and is_outcome_decided(full.model, result.paths))
+
+
+def is_at_limit(full: MemoizedSearch, result: Exploration) -> bool:
+    """Return whether `result` reaches one of the user's limits, which `full` holds."""
+    return result.counts.states == full.max_states or result.counts.depth == full.max_depth
+
+
+def is_too_large(unreduced: Exploration, max_states: int | None) -> bool:
+    """Return whether a search ran out of states or memory."""
+    if unreduced.complete or unreduced.interrupted or unreduced.failed is not None:
+        return False
+    return unreduced.counts.states == max_states or OUT_OF_MEMORY in (unreduced.stopped or "")
+
+
+def finish_reduced(
+    tables: MemoizedSearch, unreduced: Exploration, observe: Callable[[Progress], None] | None
+) -> Exploration:
+    """Run a postponed reduction, since the search that gave `unreduced` was too large.
+
+    `tables` is a search that has not started. It supplies the memo tables and the user's limits.
+    """
+    tables.counterexamples.update(unreduced.paths)  # a decided property no longer hinders it
+    limit = tables.max_states or sys.maxsize
+    with gc_disabled():
+        sets = stubborn_sets(tables)
+        return search_to_fixed_point(
+            tables, sets, limit, tables.max_depth, observe, may_give_up=False
+        )
+
+
+def stubborn_sets(full: MemoizedSearch) -> StubbornSets:
+    """Return an empty record of dependencies, for the properties that are still undecided."""
+    undecided = [prop for prop in full.model.properties if prop.name not in full.counterexamples]
+    predicates = [p for prop in undecided if prop.kind in PER_STATE_KINDS for p in prop.predicates]
+    return StubbornSets(full.model, full.values, predicates)
+
+
+def estimate_gain(full: MemoizedSearch, sets: StubbornSets) -> float:
+    """Return the factor by which the reduction shrinks the levels that `full` has completed."""
+    # Skip the reduced search if a cheap sample shows little reduction. A factor of 1 is no gain.
+    if not prunes_sample(full, sets):
+        return 1
+    # `levels` holds the first state of each depth. The reduced search stops as soon as it is too
+    # large for the minimum gain.
+    states = full.levels[-1]
+    depth = len(full.levels) - 2  # that of the level being expanded
+    result = search_to_fixed_point(full, sets, states // MIN_GAIN + 1, depth)
+    # The reduced search has caught Ctrl-C, which must end the unreduced one too.
+    if result.interrupted:
+        raise KeyboardInterrupt
+    return states / max(1, result.counts.states)
+
+
+def prunes_sample(full: MemoizedSearch, sets: StubbornSets) -> bool:
+    """Return whether stubborn sets postpone enough steps in evenly spaced, expanded states."""
+    # All states before the level that is being expanded.
+    expanded = full.levels[-2]
+    rows = full.states[: expanded : expanded // SAMPLE_STATES + 1]
+    sample = {row: enabled_steps(full, row) for row in rows}
+    # Record the whole sample first, so that every set is built from the same dependencies.
+    for row, successors in sample.items():
+        sets.record(row, successors)
+    # Count transitions without self-loops, which lead to no new state.
+    explored = enabled = 0
+    for row, successors in sample.items():
+        explored += sum(successors[step] != row for step in sets.select(row, successors))
+        enabled += sum(after != row for after in successors.values())
+    return explored < MAX_EXPLORED_RATIO * enabled

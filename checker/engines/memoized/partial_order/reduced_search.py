@@ -1,0 +1,142 @@
+"""A breadth-first search that explores only a stubborn set of steps in each state."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+
+from roamcheck import native
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.engines.memoized.memo_tables import BY_CHANNEL, NEVER_ENABLED, Row
+from roamcheck.checker.engines.reference import ReferenceSearch, StopSearch
+from roamcheck.checker.verdicts.verdict import Exploration, Progress, StepFailed
+from roamcheck.model.interface import Predicate, State
+from roamcheck.nodes.violation import Violation
+
+from .stubborn import StubbornSets
+
+MAX_UNREDUCED_STATES = 10_000  # states that explore several steps and postpone none
+MAX_FULL_PASSES = 4  # bounds the states of all passes together
+
+
+class ReducedSearch(ReferenceSearch):
+    """One pass over a network, on the memo tables of `full`, a paused, unreduced search.
+
+    In each state it explores only a stubborn set: steps whose order the others cannot affect.
+    `sets` learns the dependencies between steps on the way, and its `version` then increases.
+    """
+
+    def __init__(
+        self,
+        full: MemoizedSearch,
+        sets: StubbornSets,
+        max_states: int,
+        max_depth: int | None,
+        may_give_up: bool = True,
+    ) -> None:
+        """With `may_give_up`, the pass stops if it too often postpones nothing."""
+        super().__init__(full.model, max_states, max_depth, full.first, full.context)
+        self.is_reduced = True
+        self.may_give_up = may_give_up
+        self.full = full
+        self.sets = sets
+        self.began = full.began
+        self.counterexamples.update(full.counterexamples)
+        self.initial_version = sets.version  # the pass is complete only if this stays current
+        # Counts of the states expanded, and of those that had several steps and postponed none.
+        self.expanded = self.unreduced_states = 0
+
+    def encode(self, state: State) -> Row:
+        return self.full.encode(state)
+
+    def state(self, row: Row, /) -> State:
+        return self.full.state(row)
+
+    def evaluate(self, predicate: Predicate, row: Row, /) -> Violation | None:
+        return self.full.evaluate(predicate, row)
+
+    def successors(self, i: int) -> Iterator[tuple[int, Row]]:
+        """Yield the steps of a stubborn set, or all if it leads only to expanded states.
+
+        That is the cycle proviso, which keeps a step from being postponed forever: from any state,
+        a path of increasing ids ends in one in which all steps are explored.
+        """
+        row = self.states[i]
+        try:
+            successors = enabled_steps(self.full, row)
+        except MemoryError:
+            raise
+        except Exception as cause:
+            index = self.full.current_step
+            self.full.current_step = -1  # no step is at fault any more
+            failed = self.model.steps[index]
+            # Run the step again without memo tables, to report the reference explorer's error.
+            error = self.full.reference_error(failed, row, cause)
+            raise StepFailed(failed, index, *self.path(i), error) from cause
+        selected = self.sets.select(row, successors)
+        # States up to i are expanded. An unknown successor gets the default i + 1.
+        leads_only_back = all(self.ids.get(successors[step], i + 1) <= i for step in selected)
+        if leads_only_back:
+            selected = [*successors]
+        if len(successors) > 1 and len(selected) == len(successors):
+            self.unreduced_states += 1
+        if self.may_give_up and self.unreduced_states > MAX_UNREDUCED_STATES:
+            raise StopSearch
+        for step in selected:
+            yield step, successors[step]
+        self.expanded += 1
+
+    def result(
+        self, complete: bool, interrupted: bool, failed: StepFailed | None = None
+    ) -> Exploration:
+        """Return the result. It is incomplete if the record of dependencies has grown."""
+        self.context.findings.record_failure(
+            self.model, failed
+        )  # the attempt may discard this result
+        complete = complete and self.sets.version == self.initial_version
+        return replace(
+            super().result(complete, interrupted, failed),
+            reductions=("partial-order",),
+            not_shortest=frozenset(self.counterexamples).difference(self.full.counterexamples),
+        )
+
+    def is_exhausted(self) -> bool:
+        """Return whether the pass has expanded all of its states above `max_depth`."""
+        is_deep_enough = self.max_depth is not None and len(self.levels) > self.max_depth
+        # `levels` holds the first state of each depth, so the last level is not due at the limit.
+        due = self.levels[-1] if is_deep_enough else len(self.states)
+        return due > 0 and self.expanded == due
+
+
+def search_to_fixed_point(
+    full: MemoizedSearch,
+    sets: StubbornSets,
+    max_states: int,
+    max_depth: int | None = None,
+    observe: Callable[[Progress], None] | None = None,
+    may_give_up: bool = True,
+) -> Exploration:
+    """Repeat the reduced search until a pass learns no new dependency, or stops early.
+
+    `full` is the paused, unreduced search whose tables are shared, and `sets` records the
+    dependencies. `max_states` limits each pass, and `allowance` all passes together.
+    """
+    allowance = MAX_FULL_PASSES * max_states
+    while True:
+        search = ReducedSearch(full, sets, max_states, max_depth, may_give_up)
+        result = search.explore(observe)
+        allowance -= len(search.states)
+        # Another pass helps only if this one learned something and was not cut short.
+        is_final = sets.version == search.initial_version
+        if is_final or result.interrupted or not search.is_exhausted() or allowance <= 0:
+            return result
+
+
+def enabled_steps(search: MemoizedSearch, row: Row) -> dict[int, Row]:
+    """Return the successor of a state under each enabled step."""
+    if native.is_built():
+        from roamcheck.native.extension import SuccessorLoop
+
+        return SuccessorLoop(search, NEVER_ENABLED, BY_CHANNEL).successors(row)
+    transitions = search.transitions(row, quiescent=False)
+    return {step: after for step, after in transitions if after is not None}

@@ -1,0 +1,399 @@
+"""The reference explorer: breadth-first search over exact states, without optimizations.
+
+It defines the results that every other engine must reproduce. States are never fingerprinted,
+`roamcheck.model.interface.fire` runs every step in every state in model order, and invariants are
+checked on discovery, so the first counterexample is a shortest one.
+"""
+
+from __future__ import annotations
+
+from array import array
+from bisect import bisect_right
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import replace
+from time import monotonic
+
+from roamcheck.checker.support.interrupts import check_time_limit
+from roamcheck.checker.support.system_memory import (
+    OUT_OF_MEMORY,
+    RESERVED_BYTES,
+    available,
+    free,
+    limit_used_up,
+    resident,
+)
+from roamcheck.checker.verdicts.verdict import (
+    BASIC_KINDS,
+    LIVENESS_KINDS,
+    NETWORK_KINDS,
+    RECURRENCE_KINDS,
+    Counterexample,
+    Counts,
+    Exploration,
+    Progress,
+    StepFailed,
+    count_by_action,
+    decide_verdicts,
+    is_outcome_decided,
+)
+from roamcheck.model.interface import (
+    Disabled,
+    Model,
+    Predicate,
+    Property,
+    PropertyKind,
+    Pruned,
+    State,
+    fire,
+)
+from roamcheck.nodes.violation import Violation
+
+from .admissions import Admissions
+from .context import NO_CONTEXT, SearchContext
+from .liveness.graph import PRUNED, Adjacency, ListGraph
+from .liveness.lookout import ListLookout
+from .liveness.properties import LIVENESS, LivenessResult, check_liveness
+
+PER_STATE_KINDS = {PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY}
+SCENARIO_KINDS = BASIC_KINDS.union(RECURRENCE_KINDS, PER_STATE_KINDS)
+PROGRESS_INTERVAL = 0.1  # seconds
+
+
+def explore(
+    model: Model,
+    *,
+    max_states: int | None = None,
+    max_depth: int | None = None,
+    first: bool = False,
+    observe: Callable[[Progress], None] | None = None,
+    context: SearchContext = NO_CONTEXT,
+) -> Exploration:
+    """Explore `model` and return a verdict for each property.
+
+    The search stops early beyond `max_states` or `max_depth`, on Ctrl-C, when a step raises, and
+    with `first` once `is_outcome_decided`. Nothing is then claimed about unexplored states.
+    """
+    return ReferenceSearch(model, max_states, max_depth, first, context).explore(observe)
+
+
+class StopSearch(Exception):
+    """A limit, a violation or a failed step ends the search early."""
+
+
+class ReferenceSearch:
+    """A breadth-first search that identifies states by their order of discovery."""
+
+    def __init__(
+        self,
+        model: Model,
+        max_states: int | None,
+        max_depth: int | None,
+        first: bool,
+        context: SearchContext = NO_CONTEXT,
+    ) -> None:
+        """With `first`, the search ends as soon as the outcome of the check is decided."""
+        self.model = model
+        self.context = context
+        self.max_states = max_states
+        self.max_depth = max_depth
+        self.first = first
+        self.began = monotonic()
+        self.ids: dict[State, int] = {}
+        self.states: list[State] = []
+        self.quiescent = bytearray()  # a flag for each state
+        self.origin = array("q")  # each state's BFS parent, or -1 - i for model.initial_states[i]
+        self.arrival = array("I")  # each state's incoming step
+        self.levels = [0]  # the first state of each depth
+        self.graph = Adjacency(array("Q", [0]))
+        # A scenario says which slots are idle. A network is quiescent if no node can change it.
+        self.declares_quiescence = model.declares_quiescence
+        self.has_move_budget = model.semantics.has_move_budget
+        has_liveness = any(p.kind in LIVENESS_KINDS for p in model.properties)
+        self.keeps_edges = self.has_move_budget or has_liveness
+        self.classify_steps()
+        self.pruned: set[State] = set()  # by the state constraint
+        self.admissions = Admissions(context.cut_offs)
+        self.liveness = LivenessResult()
+        self.lookout = ListLookout(model, context.findings, first)
+        self.unfair_cycles = self.waiting_cycles = 0  # SCCs, as counted by `count_cycles`
+        self.is_reduced = False  # whether a subclass skips steps, and so may miss shortest paths
+        self.counterexamples: dict[str, Counterexample] = {}
+
+    def classify_steps(self) -> None:
+        """Set up the tables that have an entry for each step of the model."""
+        self.fired = array("q", [0]) * len(self.model.steps)  # the number of transitions
+        self.is_node_step = [step.kind.is_node_step for step in self.model.steps]
+        self.is_fair = [step.kind.is_fair for step in self.model.steps]
+        # Whether the step counts only if it changes the state.
+        self.needs_effect = [step.needs_effect for step in self.model.steps]
+
+    def explore(self, observe: Callable[[Progress], None] | None) -> Exploration:
+        """Run the search and return its result, also if it stops early."""
+        try:
+            try:
+                self.run(observe)
+            except StopSearch:
+                # A cycle among the expanded states of a network is already a counterexample.
+                if not self.has_move_budget and self.is_at_limit():
+                    self.check_liveness(self.expanded_states())
+                return self.result(complete=False, interrupted=False)
+        except KeyboardInterrupt:
+            self.lookout.finish(self)
+            return self.result(complete=False, interrupted=True)
+        except MemoryError:
+            limit = self.context.max_memory
+            stopped = limit_used_up(limit) if limit and resident() > limit else OUT_OF_MEMORY
+            self.ids.clear()  # free memory for building the result
+            self.lookout.finish(self)
+            return replace(self.result(complete=False, interrupted=False), stopped=stopped)
+        except StepFailed as failed:
+            return self.result(complete=False, interrupted=False, failed=failed)
+        return self.result(complete=True, interrupted=False)
+
+    def run(self, observe: Callable[[Progress], None] | None) -> None:
+        """Expand all states level by level, then check the cycles."""
+        for i, initial in enumerate(map(self.encode, self.model.initial_states)):
+            if initial not in self.ids and self.admits(initial):
+                self.add(initial, origin=-1 - i, arrival=0)
+        next_report = self.began
+        # `levels` holds the first state of each depth. An empty last level ends the search.
+        while self.levels[-1] < len(self.states):
+            if self.max_depth is not None and len(self.levels) > self.max_depth:
+                raise StopSearch
+            if self.lookout.watch(self, starts_level=True):
+                raise StopSearch
+            self.levels.append(len(self.states))
+            i, end = self.levels[-2:]
+            while i < end:
+                if (now := monotonic()) >= next_report:
+                    self.lookout.watch(self, starts_level=False)
+                    self.report_progress(i, now - self.began, observe)
+                    next_report = monotonic() + PROGRESS_INTERVAL
+                i = self.expand_from(i, end)
+        self.check_cycles()
+
+    def expand_from(self, i: int, end: int) -> int:
+        """Expand state i, and perhaps further ones before `end`. Return the next one."""
+        self.expand(i)
+        return i + 1
+
+    def report_progress(
+        self, i: int, seconds: float, observe: Callable[[Progress], None] | None
+    ) -> None:
+        """Report the counts before state i is expanded. Raises MemoryError if memory runs low."""
+        check_time_limit()
+        # Stop before the system kills the process. Short searches skip the test.
+        limit = self.context.max_memory
+        if seconds > PROGRESS_INTERVAL and (free() if limit else available()) < RESERVED_BYTES:
+            raise MemoryError
+        if limit and resident() > limit:
+            raise MemoryError
+        self.context.findings.publish()
+        if observe is not None:
+            count = len(self.states)
+            observe(Progress(count, sum(self.fired), count - i, self.depth(i), seconds))
+
+    def expanded_states(self) -> range:
+        """Return the states whose edges have been recorded."""
+        return range(len(self.graph.out) - 1)
+
+    def is_at_limit(self) -> bool:
+        """Return whether a limit stopped the search, so that its states are all there will be."""
+        return not (self.first and is_outcome_decided(self.model, self.counterexamples))
+
+    def admits(self, state: State) -> bool:
+        """Return whether a new state satisfies the state constraint."""
+        violations = (self.evaluate(p, state) for p in self.model.constraints)
+        if state not in self.pruned and not any(violations):
+            return True
+        self.pruned.add(state)
+        return False
+
+    def state(self, row: State, /) -> State:
+        """Return the state vector; the inverse of `encode`."""
+        return row
+
+    def evaluate(self, predicate: Predicate, row: State, /) -> Violation | None:
+        return predicate.check(tuple(row[slot] for slot in predicate.reads))
+
+    def encode(self, state: State) -> State:
+        """Return this search's representation of a state."""
+        return state
+
+    def expand(self, i: int) -> None:
+        """Fire every enabled step in state i, and record the edges.
+
+        An edge has the target PRUNED if a step or state constraint rejects its successor.
+        """
+        steps, targets = [], []
+        is_active = False  # whether a node's step leaves the state
+        for step, state in self.successors(i):
+            target = PRUNED
+            if state is not None:
+                self.fired[step] += 1
+                target = self.ids.get(state, PRUNED)
+                if target == PRUNED and (not self.model.constraints or self.admits(state)):
+                    target = len(self.states)
+                    self.add(state, i, step)
+            is_active = is_active or (target != i and self.is_node_step[step])
+            # A step that counts only if it changes the state gets no self-loop.
+            if target != i or not self.needs_effect[step]:
+                steps.append(step)
+                targets.append(target)
+        if self.admissions.awaited:
+            self.admissions.report(self.model, self.states[i], steps, targets, self.state)
+        self.record_edges(i, steps, targets, is_active)
+
+    def record_edges(self, i: int, steps: list[int], targets: list[int], is_active: bool) -> None:
+        """Store the edges of state i, and check it as quiescent unless a node is active.
+
+        `is_active` says that some node's step leads to another state.
+        """
+        if self.keeps_edges:
+            self.graph.steps.extend(steps)
+            self.graph.targets.extend(targets)
+            self.graph.out.append(len(self.graph.steps))
+        if not is_active:
+            self.check_inactive(i, steps)
+
+    def check_inactive(self, i: int, steps: list[int]) -> None:
+        """Check state i, which no node's step leaves, as quiescent. `steps` are enabled there."""
+        if self.declares_quiescence:  # then `add` has decided that
+            return
+        self.quiescent[i] = True
+        self.check_kinds(i, {PropertyKind.QUIESCENT})
+        # An execution may end here only if fairness forces no step.
+        if not any(map(self.is_fair.__getitem__, steps)):
+            self.check_kinds(i, {PropertyKind.RUN})
+
+    def successors(self, i: int) -> Iterator[tuple[int, State | None]]:
+        """Yield each enabled step and its successor, or None if Pruned. Raises StepFailed."""
+        try:
+            for index, step in enumerate(self.model.steps):
+                after = fire(self.model, step, self.states[i])
+                if not isinstance(after, Disabled):
+                    yield index, after
+                elif isinstance(after, Pruned):
+                    yield index, None
+        except MemoryError:
+            raise
+        except Exception as cause:
+            raise StepFailed(step, index, *self.path(i), cause) from cause
+
+    def add(self, state: State, origin: int, arrival: int) -> None:
+        """Record a new state with its parent and incoming step, and check it."""
+        if len(self.states) == self.max_states:
+            raise StopSearch
+        i = self.ids[state] = len(self.states)
+        self.states.append(state)
+        self.origin.append(origin)
+        self.arrival.append(arrival)
+        self.quiescent.append(self.is_idle(state))
+        self.check_state(i)
+
+    def check_state(self, i: int) -> None:
+        """Check the safety and reachability properties that apply to the new state i."""
+        kinds = {*PER_STATE_KINDS}
+        if self.quiescent[i]:
+            kinds.add(PropertyKind.QUIESCENT)
+            if self.is_budget_spent(i):
+                kinds.add(PropertyKind.RUN)
+        self.check_kinds(i, kinds)
+
+    def check_kinds(self, i: int, kinds: set[PropertyKind]) -> None:
+        """Check the properties of the given kinds in state i, recording first violations."""
+        for prop in self.model.properties:
+            if prop.kind not in kinds or prop.name in self.counterexamples:
+                continue
+            if (violation := self.first_violation(prop, self.states[i])) is not None:
+                self.counterexamples[prop.name] = Counterexample(*self.path(i), None, violation)
+                self.context.findings.record(
+                    self.model, self.counterexamples, self.counts(), not self.is_reduced
+                )
+                if self.first and is_outcome_decided(self.model, self.counterexamples):
+                    raise StopSearch
+
+    def first_violation(self, prop: Property, state: State) -> Violation | None:
+        results = (self.evaluate(predicate, state) for predicate in prop.predicates)
+        return next((violation for violation in results if violation is not None), None)
+
+    def is_idle(self, state: State) -> bool:
+        return self.model.is_idle(state)
+
+    def is_budget_spent(self, i: int) -> bool:
+        """Return whether the environment has no move left in state i."""
+        return self.model.spent(tuple(self.states[i][slot] for slot in self.model.budget))
+
+    def busy(self, i: int) -> frozenset[int]:
+        """Return the slots that are not idle in state i."""
+        values = enumerate(self.states[i])
+        return frozenset(slot for slot, value in values if not self.model.idle(slot, value))
+
+    def depth(self, i: int) -> int:
+        return bisect_right(self.levels, i) - 1
+
+    def path(self, i: int) -> tuple[int, tuple[int, ...]]:
+        """Return a shortest path to state i: an initial state's index, and steps."""
+        steps = []
+        while self.origin[i] >= 0:
+            steps.append(self.arrival[i])
+            i = self.origin[i]
+        return -1 - self.origin[i], tuple(reversed(steps))
+
+    def check_cycles(self) -> None:
+        """Check the liveness and recurrence properties on the complete graph."""
+        if not self.has_move_budget:
+            self.check_liveness(range(len(self.states)))
+            return
+        from .liveness.protocol_cycles import count_cycles
+        from .liveness.recurrence import check_recurrence
+
+        final, self.unfair_cycles, self.waiting_cycles = count_cycles(self)
+        self.check_liveness(final)
+        self.counterexamples |= check_recurrence(self)
+
+    def check_liveness(self, states: Collection[int]) -> None:
+        """Check the liveness properties on the subgraph of `states`, which must be expanded."""
+        if states and any(prop.kind in LIVENESS for prop in self.model.properties):
+            self.liveness = check_liveness(
+                ListGraph(self, states), self.context.findings, is_constrained=bool(self.pruned)
+            )
+
+    def counts(self) -> Counts:
+        return Counts(
+            states=len(self.states),
+            transitions=sum(self.fired),
+            depth=max(0, self.depth(len(self.states) - 1)),
+            quiescent=sum(self.quiescent),
+            unfair_cycles=self.unfair_cycles,
+            waiting_cycles=self.waiting_cycles,
+        )
+
+    def result(
+        self, complete: bool, interrupted: bool, failed: StepFailed | None = None
+    ) -> Exploration:
+        """Return the counts and verdicts so far."""
+        not_shortest = self.liveness.merge_into(self.counterexamples)
+        verdicts = decide_verdicts(
+            self.model,
+            self.counterexamples,
+            self.counts(),
+            complete=complete,
+            failed=failed,
+            reduced=self.is_reduced,
+            supports=SCENARIO_KINDS if self.has_move_budget else NETWORK_KINDS,
+            vacuous=self.liveness.vacuous,
+            has_fair_execution=self.liveness.has_fair_execution,
+        )
+        return Exploration(
+            counts=self.counts(),
+            verdicts=verdicts,
+            complete=complete,
+            interrupted=interrupted,
+            seconds=monotonic() - self.began,
+            steps_by_action=count_by_action(self.model, self.fired),
+            unfired=tuple(i for i, times in enumerate(self.fired) if not times),
+            failed=failed,
+            not_shortest=not_shortest,
+            bounded=bool(self.pruned),
+        )

@@ -1,0 +1,119 @@
+"""Give a search a verified symmetry, and account for it in its result."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from roamcheck.checker.engines.context import SearchContext, SymmetryGroup
+from roamcheck.checker.verdicts.verdict import LIVENESS_KINDS, SYMMETRY, Exploration
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.compiler.network_layout import NetworkLayout
+from roamcheck.model.compiler.predicates.properties import declared_properties
+from roamcheck.model.interface import Model, Predicate, Property, Step
+
+from .applicability import SymmetryUnavailable
+from .canonical import Symmetry
+from .handlers import SymmetricCompiler
+from .predicates import PredicateCheck
+
+if TYPE_CHECKING:
+    from roamcheck.model.classes.lowering import Lowering
+
+
+def symmetric_compiler(
+    lowering: Lowering | None, selected: Collection[str], *arguments: Any
+) -> NetworkCompiler:
+    """Return a verifying `NetworkCompiler(*arguments)`. Raises ModelError, SymmetryUnavailable.
+
+    `lowering` holds the frozen form of class nodes, and is None without them. `selected` names the
+    properties to check.
+    """
+    compiler = SymmetricCompiler(*arguments)
+    require_applicable(compiler, selected)
+    if lowering is None:
+        compiler.prepare(None)
+    else:
+        from .class_nodes import SnapshotRenamer  # not loaded for frozen nodes
+
+        compiler.prepare(SnapshotRenamer(lowering))
+    return compiler
+
+
+class VerifiedSymmetry(NamedTuple):
+    """A model's group, with its properties and constraints wrapped to verify their symmetry."""
+
+    group: Symmetry
+    properties: tuple[Property, ...]
+    constraints: tuple[Predicate, ...]
+
+
+def with_symmetry(
+    model: Model, context: SearchContext, compiler: NetworkCompiler
+) -> tuple[Model, SearchContext]:
+    """Return the model with predicates that verify themselves, and the context with its group.
+
+    Both outlive a rebuild that only adds steps, as the engines' tables do.
+    """
+    assert isinstance(compiler, SymmetricCompiler)
+    if (verified := context.cache.get(VerifiedSymmetry)) is None:
+        group = Symmetry(compiler.groups, compiler.automorphisms.values())
+
+        def verifying(name: str, predicates: Sequence[Predicate]) -> tuple[Predicate, ...]:
+            # Any state can supply the slots that do not affect a predicate's result.
+            filler = model.initial_states[0]
+            return PredicateCheck(compiler, group, name, predicates, filler).predicates
+
+        wrapped = (replace(p, predicates=verifying(p.name, p.predicates)) for p in model.properties)
+        constraints = verifying("constraint", model.constraints)
+        verified = context.cache.put(VerifiedSymmetry(group, tuple(wrapped), constraints))
+    model = replace(model, properties=verified.properties, constraints=verified.constraints)
+    return model, context._replace(symmetry=verified.group)
+
+
+def as_reduced(exploration: Exploration, model: Model, symmetry: SymmetryGroup) -> Exploration:
+    """Mark a result as reduced by symmetry, and correct its list of steps that never fired.
+
+    The search visits one renaming of each state, so a step counts as fired if one that differs only
+    in symmetric names has.
+    """
+    # Longest first, so that the pattern matches "s10" rather than its prefix "s1".
+    names = sorted(symmetry.names, key=len, reverse=True)
+    pattern = re.compile("|".join(map(re.escape, names)))
+    unfired = {*exploration.unfired}
+
+    def shape(step: Step) -> str:
+        """Describe a step without the symmetric names, so that its images look the same."""
+        if step.action == "partition":  # its groups are sorted, and may be exchanged
+            return step.action
+        # "move" is the move's position in its list, which differs between counterparts.
+        arguments = [(key, value) for key, value in step.arguments if key != "move"]
+        return pattern.sub("", str([step.action, *arguments]))
+
+    fired = {shape(step) for index, step in enumerate(model.steps) if index not in unfired}
+    remaining = tuple(i for i in exploration.unfired if shape(model.steps[i]) not in fired)
+    return replace(exploration, reductions=(SYMMETRY,), unfired=remaining)
+
+
+def require_applicable(layout: NetworkLayout, selected: Collection[str]) -> None:
+    """Raise SymmetryUnavailable for liveness, or if a built-in step depends on name order.
+
+    `selected` names the properties to check; empty means all.
+    """
+    net = layout.net
+    if all(len(group) < 2 for group in net.symmetric):
+        raise SymmetryUnavailable("no group has two nodes")
+    for name, (kind, _) in declared_properties(net):
+        if kind in LIVENESS_KINDS and (name in selected or not selected):
+            raise SymmetryUnavailable(
+                f"it is unsound for the liveness property {name}; select the others with --property"
+            )
+    # A renaming would change the order of events in this built-in step.
+    if net.order == "any" and any(
+        layout.has_handler(sender, "returned") for sender, _ in layout.breakable_links
+    ):
+        raise SymmetryUnavailable(
+            'with order="any", a link that goes down returns its messages in sorted order'
+        )

@@ -1,0 +1,355 @@
+"""Sample the runs of a network with class nodes on live objects.
+
+A step on the state graph costs a snapshot of its node. A step here costs one handler
+call, or a lookup if that call has been made before. But a live run only raises a suspicion: it is
+then followed through the graph, under the guards, and what `SampledRun` finds there is reported. A
+few runs without suspicion are followed too.
+
+The graph samples the models that live objects would serve badly; see `Sampling` and `NeedsGraph`.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property, partial
+from random import Random
+from typing import TYPE_CHECKING, NamedTuple
+
+from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
+from roamcheck.checker.core.live.direct import DirectExecutor, has_direct_steps
+from roamcheck.checker.core.live.executor import Unrepeatable
+from roamcheck.checker.core.live.observer import Observer, Unobservable
+from roamcheck.checker.core.networks.buildable import BuildableNetwork
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.results.early import ViolationListener
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.system import ModelBuilder, System
+from roamcheck.checker.explorer.hooks import ExplorerHooks
+from roamcheck.checker.support.options import COMPARED_STATES, SamplingOptions
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.verdict import Unknown
+from roamcheck.model.compiler.set_warnings import set_warnings
+from roamcheck.model.interface import Model, State
+from roamcheck.nodes.errors import HandlerError, RebuildModel
+from roamcheck.nodes.runtime import Runtime
+
+from .following import follow, make_lockstep
+from .known_steps import Taken, take_known_steps
+from .plans import Planner
+from .sampler import EXCEPTION, NeedsGraph, Sampler
+from .weights import Periods, Weigh, Weights, draw
+
+if TYPE_CHECKING:
+    from roamcheck.model.classes.lowering import ClassNodes
+
+SPOT_CHECKS = frozenset(32**n for n in range(5))  # the numbers of the runs that are always followed
+# To compare a late state, a node gets all its inputs again, so the cost is quadratic in the length.
+MAX_SPOT_CHECK_STEPS = 1000
+# The graph takes over once the work beyond one handler call per step exceeds these.
+MAX_REPEATS_PER_STEP = 4  # inputs that are given again to bring an object back to an earlier state
+MAX_FOLLOWED_SHARE = 0.1  # of all runs
+GRACE_STEPS = 500
+GRACE_RUNS = 10
+MAX_REMEMBERED_RUNS = 100_000  # bounds `Memory.lengths`
+
+
+class Sampling:
+    """How one search samples a network of plain nodes. A `Runtime` may supply a subclass."""
+
+    @property
+    def late_start_note(self) -> str:
+        """For a sweep, which samples only after a search has reached `{max_states}`."""
+        return ""
+
+    def begin(
+        self, system: System, options: SamplingOptions, on_violation: ViolationListener | None
+    ) -> None:
+        """Prepare what the search does besides drawing runs. Here, that is nothing."""
+
+    def completed(self, result: Result) -> Result:
+        """Return the result of the drawn runs, with what else the search has found."""
+        return result
+
+    def live_runs(
+        self, builder: NetworkBuilder, sampler: Sampler, memory: Memory
+    ) -> LiveRuns | None:
+        """Return what samples a model with class nodes; None if the graph must."""
+        assert builder.compiler is not None
+        assert builder.lowering is not None
+        # A step property compares two states of one node.
+        if builder.system.network.every_step or not has_direct_steps(builder.compiler):
+            return None
+        if builder.system.network.converges_within is not None:  # an `Observer` keeps no time
+            return None
+        if memory.is_suitable is None:
+            memory.is_suitable = has_predictable_code(builder.lowering.nodes)
+        if memory.layout is not sampler.model.layout:
+            memory.layout = sampler.model.layout
+            memory.lengths.clear()
+        return PlainRuns(builder, sampler, memory) if memory.is_suitable else None
+
+    def compared_states(self, is_late: bool) -> int:
+        """Return how many states to search for a shorter trace. `is_late`: the time is up."""
+        return COMPARED_STATES
+
+    def can_keep_models(self, system: BuildableNetwork) -> bool:
+        """Return whether each rebuild is asked for by one step, whatever has run before it."""
+        return not system.merges_dicts  # merged orders are refined by comparing all calls so far
+
+
+def sampling_of(runtime: Runtime) -> Sampling:
+    """Return a new `Sampling` for the nodes of a `Runtime`."""
+    return ExplorerHooks.of(runtime).sampling()
+
+
+class Ending(NamedTuple):
+    """What live runs add to the sampler's findings, once the budget is spent."""
+
+    is_interrupted: bool = False
+    shrunk: Collection[str] = ()  # the properties whose traces need no more shrinking
+    unconfirmed: Mapping[str, Unknown] = {}  # by property, a failure that has no trace
+
+
+@dataclass
+class Memory:
+    """What the attempts of one search share, so that a rebuild of the model repeats little."""
+
+    sampling: Sampling = field(default_factory=Sampling)
+    is_suitable: bool | None = None  # see `has_predictable_code`
+    layout: object = None  # of the model to which `lengths` applies
+    lengths: dict[int, int] = field(default_factory=dict)  # of the runs without a finding, by seed
+    executors: dict[int, DirectExecutor] | None = None  # if they are kept: by address of the model
+
+
+@dataclass
+class Walk:
+    """A run on live objects."""
+
+    start: State | None = None  # None if starting has failed
+    taken: Taken = field(default_factory=list)
+    failures: Sequence[str] = ()  # the properties that it violates, or whose goal it reaches
+    is_doubtful: bool = False  # only the graph can judge it, for example because it has a cycle
+
+
+def live_runs(builder: ModelBuilder, sampler: Sampler, memory: Memory) -> LiveRuns | None:
+    """Return what samples the builder's latest model on live objects; None if the graph must."""
+    if not isinstance(builder, NetworkBuilder) or not builder.lowering or not builder.compiler:
+        return None
+    if fails_to_start(sampler.model):
+        return None
+    return memory.sampling.live_runs(builder, sampler, memory)
+
+
+def fails_to_start(model: Model) -> bool:
+    """Return whether a node has raised while starting. The model's only step repeats that."""
+    return [step.action for step in model.steps] == ["start"]
+
+
+def has_predictable_code(classes: ClassNodes, serves_clocks: bool = False) -> bool:
+    """Return whether handlers may run without the guards, and with the interpreter's set order.
+
+    The graph tries the other orders of a set, and gives the same runs under every hash seed.
+    """
+    shared = classes.guards.shared
+    traits = shared.traits.with_served_clocks() if serves_clocks else shared.traits
+    if not traits.is_predictable or shared.harmless:
+        return False
+    if any(stubs.patches for stubs in classes.stubs.values()):
+        return False
+    initial = dict.fromkeys(s for states in classes.initial_states for s in states.values())
+    nodes = [state.restore() for state in initial]
+    return not any(set_warnings(classes.network, nodes, shared.scan, keeps_sets=True))
+
+
+class LiveRuns(ABC):
+    """Draws runs on live objects for a strategy. A subclass judges them, for its kind of nodes."""
+
+    def __init__(
+        self, sampler: Sampler, memory: Memory, executor: DirectExecutor, observer: Observer
+    ) -> None:
+        self.sampler = sampler
+        self.lengths = memory.lengths
+        self.executor = executor
+        self.observer = observer
+        self.rng = executor.rng  # each run sets its own seed
+        self.model = executor.model
+        self.is_node_step = [step.kind.is_node_step for step in self.model.steps]
+
+    @abstractmethod
+    def judge(self, seed: int, weigh: Weigh) -> bool:
+        """Do what `sample` says, once the budget allows it. Raises NeedsGraph."""
+
+    def planner(self) -> Planner:
+        return Planner(self.model)
+
+    def finish(self) -> Ending:
+        """Deal with what is left when the sampling stops. Here, each run has been judged."""
+        return Ending()
+
+    def sample(self, seed: int, weigh: Weigh) -> bool:
+        """Execute, count and record one run, and return whether it has found anything.
+
+        `seed` must identify the run, including its weights. Raises StopSampling.
+        """
+        sampler = self.sampler
+        sampler.require_budget()
+        sampler.pause()
+        if seed in self.lengths:
+            self.count(self.lengths[seed])
+            return False
+        return sampler.catching(self.judge, seed, weigh)
+
+    def count(self, length: int) -> None:
+        self.sampler.count(length)
+        self.sampler.live_runs += 1
+
+    def walk(self, seed: int, weigh: Weigh) -> Walk:
+        """Execute a run until it fails, ends or reaches the step limit."""
+        guards = self.executor.objects.classes.guards
+        return guards.live_run(partial(self.attempt, seed, weigh))
+
+    def attempt(self, seed: int, weigh: Weigh) -> Walk:
+        self.rng.seed(seed)
+        periods = weigh(self.rng)
+        walk = Walk()
+        try:
+            self.extend(walk, periods)
+        except (RebuildModel, MemoryError):
+            raise
+        except (Unobservable, Unrepeatable):
+            raise NeedsGraph from None
+        except HandlerError:
+            walk.failures = [NO_EXCEPTION]
+        except Exception:  # a mistake in the model, of which the graph gives the usual report
+            walk.is_doubtful = True
+        walk.is_doubtful |= self.observer.has_cycle
+        return walk
+
+    def extend(self, walk: Walk, periods: Periods) -> None:
+        executor = self.executor
+        observer = self.observer
+        observer.reset()
+        walk.start = executor.start()
+        if executor.is_bounded and not executor.is_within_bounds(walk.start):
+            return
+        walk.failures = observer.visit(walk.start)
+        max_steps = self.sampler.max_steps
+        end, weights = next(periods)
+        while not walk.failures:
+            untried, index = take_known_steps(observer, walk.taken, min(end, max_steps), weights)
+            if len(walk.taken) == end < max_steps:
+                end, weights = next(periods)
+            elif not self.advance(walk, untried, index, weights):
+                return
+
+    def advance(self, walk: Walk, untried: list[int], index: int | None, weights: Weights) -> bool:
+        """Try step `index`, and then others, and return whether one was enabled and was taken."""
+        observer = self.observer
+        state = observer.state
+        awaits_rest = observer.awaits_rest
+        cut_off: list[int] = []
+        while index is not None:
+            # Once the step is taken, the objects have left this state.
+            if awaits_rest and not self.is_node_step[index]:
+                awaits_rest = False
+                walk.failures = observer.failures_at_rest(state, untried, cut_off)
+                if walk.failures:
+                    return False
+            after = self.take(state, index, cut_off)
+            if after is not None:
+                walk.taken.append((index, after))
+                walk.failures = observer.visit(after, self.is_node_step[index])
+                return True
+            untried.remove(index)
+            index = draw(untried, weights, self.rng.random()) if untried else None
+        if awaits_rest:
+            walk.failures = observer.failures_at_rest(state, untried, cut_off)
+        return False
+
+    def take(self, state: State, index: int, cut_off: list[int]) -> State | None:
+        """Return the state after a step, if any. Add one that leaves the bounds to `cut_off`."""
+        executor = self.executor
+        after = executor.take(state, index)
+        if after is None or not executor.is_bounded or executor.is_within_bounds(after):
+            return after
+        cut_off.append(index)
+        return None
+
+
+class PlainRuns(LiveRuns):
+    """Follows each suspect run on the graph, and leaves the search to it if that is faster."""
+
+    def __init__(self, builder: NetworkBuilder, sampler: Sampler, memory: Memory) -> None:
+        executors = {} if memory.executors is None else memory.executors
+        if id(sampler.model) not in executors:
+            executors[id(sampler.model)] = builder.make_executor(
+                DirectExecutor, Random(0), trusts_properties=True
+            )
+        executor = executors[id(sampler.model)]
+        executor.layout.guards.texts = builder.guards.texts  # so that a `HoldsBut` is reported
+        super().__init__(
+            sampler, memory, executor, Observer(executor, sampler.pending_properties())
+        )
+        self.builder = builder
+        self.followed = 0  # runs
+
+    def make_observer(self) -> Observer:
+        return Observer(self.executor, self.sampler.pending_properties())
+
+    def is_wasteful(self) -> bool:
+        sampler = self.sampler
+        repeats = self.executor.objects.repeated_inputs
+        return (
+            repeats > MAX_REPEATS_PER_STEP * (sampler.steps + GRACE_STEPS)
+            or self.followed > MAX_FOLLOWED_SHARE * sampler.run_count + GRACE_RUNS
+            # A live run ends at an exception, whereas one on the graph takes another step.
+            or EXCEPTION not in sampler.pending
+        )
+
+    def judge(self, seed: int, weigh: Weigh) -> bool:
+        if self.is_wasteful():
+            raise NeedsGraph
+        sampler = self.sampler
+        walk = self.walk(seed, weigh)
+        is_spot_check = sampler.run_count + 1 in SPOT_CHECKS
+        is_suspect = walk.failures or walk.is_doubtful
+        if not (is_suspect or is_spot_check):
+            self.count_clean(seed, walk)
+            return False
+        self.followed += 1
+        taken = walk.taken if is_suspect else walk.taken[:MAX_SPOT_CHECK_STEPS]
+        run = follow(self.lockstep, sampler, walk.start, taken)
+        if isinstance(run, str) or (walk.failures and not run.violations):
+            self.report(walk, seed, weigh, run if isinstance(run, str) else "no such failure")
+            raise NeedsGraph
+        if not run.violations:
+            self.count_clean(seed, walk)
+            return False
+        self.count(len(run.steps))
+        sampler.record(run)
+        self.observer = self.make_observer()
+        return True
+
+    def count_clean(self, seed: int, walk: Walk) -> None:
+        """Count a run without a finding. A rebuild need not repeat it."""
+        self.count(len(walk.taken))
+        if len(self.lengths) < MAX_REMEMBERED_RUNS:
+            self.lengths[seed] = len(walk.taken)
+
+    @cached_property
+    def lockstep(self) -> NetworkLockstep:
+        return make_lockstep(self.builder, self.executor, self.sampler.graph)
+
+    def report(self, walk: Walk, seed: int, weigh: Weigh, reason: str) -> None:
+        """Record the failures that the graph does not confirm, unless the user's code is why."""
+        self.builder.verify()  # a handler that changes a global is refused
+        # A property may change its arguments. Such a failure goes away if they are rebuilt.
+        self.executor = self.builder.make_executor(DirectExecutor, self.rng, False)
+        self.observer = self.make_observer()
+        for name in self.walk(seed, weigh).failures if walk.failures else ():
+            self.sampler.disagreements[name] = (
+                f"run {self.sampler.run_count + 1} fails on live objects, but does not replay:"
+                f" {reason}"
+            )

@@ -1,0 +1,475 @@
+"""Sampled runs, the sampling budget, and the verdicts that sampling can support."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from dataclasses import dataclass, replace
+from math import inf
+from random import Random
+from time import monotonic
+from typing import TypeVar
+
+from roamcheck.checker.core.traces.deadlines import late_violations, undisturbed_after
+from roamcheck.checker.core.traces.violations import find_violations
+from roamcheck.checker.engines.liveness.properties import LIVENESS
+from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.verdicts.deviation import Deviation
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
+from roamcheck.checker.verdicts.findings import NO_FINDINGS, Findings
+from roamcheck.checker.verdicts.verdict import (
+    LIVENESS_KINDS,
+    Counterexample,
+    Counts,
+    HoldsWithin,
+    Suspected,
+    Unknown,
+    Verdict,
+    Violated,
+)
+from roamcheck.model.interface import Measure, Model, Property, PropertyKind
+from roamcheck.nodes.violation import Violation
+
+from .lazy_graph import HandlerRaised, LazyGraph, StateNode
+from .weights import Weigh, Weights, draw
+
+Choices = list[tuple[int, StateNode]]  # (step index, target), in the model's order
+EXCEPTION = -1  # the index of the built-in property no_exception
+T = TypeVar("T")
+PROGRESS_INTERVAL = 0.2  # seconds
+
+
+class SampledRun:
+    """A path through the state graph.
+
+    Safety properties are checked in every state, and liveness properties when a cycle closes or
+    their deadline has passed.
+    """
+
+    def __init__(
+        self, graph: LazyGraph, property_indices: Collection[int], initial: int = 0
+    ) -> None:
+        """Start at initial state number `initial`, checking only `property_indices`."""
+        self.graph = graph
+        self.property_indices = property_indices
+        self.initial = initial
+        self.steps: list[int] = []
+        self.nodes = [graph.initial(initial)]
+        # By property index: the violation in the last state, and the cycle start for a lasso.
+        self.violations: dict[int, tuple[Violation, int | None]] = {}
+        self.failing_step: int | None = None  # a step whose handler raises in the last state
+        self._first_visit: dict[StateNode, int] = {}  # position of each possible cycle start
+        properties = enumerate(graph.model.properties)
+        # (index, property) for the liveness properties among those to check.
+        self._liveness = [
+            (i, p) for i, p in properties if i in property_indices and p.kind in LIVENESS
+        ]
+        self._with_deadline = [(i, p) for i, p in self._liveness if p.deadline is not None]
+        self._undisturbed = 0.0  # microseconds; counted only for a deadline
+        # A run whose initial state violates the state constraint takes no steps.
+        self._is_admitted = graph.is_within(self.node)
+        if self._is_admitted:
+            self._check_last_state()
+
+    @property
+    def node(self) -> StateNode:
+        """The last state of the run."""
+        return self.nodes[-1]
+
+    @property
+    def is_over(self) -> bool:
+        """Whether the run has violated a property or the state constraint."""
+        return bool(self.violations) or not self._is_admitted
+
+    def choices(self) -> Choices:
+        """Return all possible next steps; there are none after a violation or an exception."""
+        try:
+            return [] if self.is_over else self.graph.choices(self.node)
+        except HandlerRaised as raised:
+            self.record_exception(raised)
+            return []
+
+    def advance(self, weights: Weights, rng: Random, later_outcomes: dict[int, int]) -> bool:
+        """Take a random step, and return whether there was one.
+
+        Steps are drawn until one is enabled, and only their actions are evaluated. That gives each
+        enabled step the same chance as if all had been evaluated first.
+
+        An action has a step for each outcome. `later_outcomes` maps those that have been enabled in
+        this search to their action's first step. The model's own list of them would not do: it
+        grows with each rebuild, which would change the runs and could lose a violation.
+        """
+        graph = self.graph
+        node = self.node
+        actions = graph.actions(node)
+        untried = [*actions, *(step for step, first in later_outcomes.items() if first in actions)]
+        while untried and not self.is_over:
+            step = draw(untried, weights, rng.random())
+            first = later_outcomes.get(step, step)
+            rows = {}
+            try:
+                for outcome, row in graph.outcomes(node, actions[first]):
+                    rows[outcome] = row
+            except HandlerRaised as raised:
+                self.record_exception(raised)
+            if new := [other for other in rows if other != first and other not in later_outcomes]:
+                later_outcomes.update(dict.fromkeys(new, first))
+                untried += new
+                step = draw([*rows], weights, rng.random())
+            if step in rows and not self.violations:
+                self.take(step, graph.node(rows[step]))
+                return True
+            untried.remove(step)
+        return False
+
+    def record_exception(self, raised: HandlerRaised) -> None:
+        if EXCEPTION in self.property_indices:
+            self.failing_step = raised.step
+            self.violations[EXCEPTION] = Violation(summarize(raised.cause)), None  # no cycle
+
+    def take(self, step: int, target: StateNode, is_checked: bool = True) -> None:
+        """Append a step. If `is_checked`, evaluate the properties in the new state."""
+        if self.graph.has_move_budget and not self.graph.fairness.is_internal[step]:
+            self._first_visit.clear()  # a scenario's cycle cannot contain a move
+        if self._with_deadline:
+            model = self.graph.model
+            before = self.graph.state(self.node)
+            self._undisturbed = undisturbed_after(
+                model, self._undisturbed, model.steps[step], before
+            )
+        self.steps.append(step)
+        self.nodes.append(target)
+        if is_checked:
+            self._check_last_state()
+
+    def follow(self, step: int) -> bool:
+        """Take the step if it is enabled, and return whether it was."""
+        try:
+            target = None if self.is_over else self.graph.target(self.node, step)
+        except HandlerRaised as raised:
+            self.record_exception(raised)
+            return False
+        if target is not None:
+            self.take(step, target)
+        return target is not None
+
+    def close_cycle(self, loop: int) -> None:
+        """Record what is violated if `steps[loop:]` repeat, although no state has; see `Model`."""
+        for index, prop in self._liveness:
+            violations = find_violations(self.graph, prop, self.steps, self.nodes, loop)
+            if not isinstance(violations, str):
+                self.violations[index] = violations[0], loop
+
+    def counterexample(self, property_index: int) -> Counterexample:
+        """Return this run as a counterexample to a property that it violates."""
+        violation, loop = self.violations[property_index]
+        # A step that raises has no target state, so it is not yet in `steps`.
+        last = () if self.failing_step is None else (self.failing_step,)
+        return Counterexample(self.initial, (*self.steps, *last), loop, violation)
+
+    def _check_last_state(self) -> None:
+        """Record what the last state violates, alone or by closing a cycle."""
+        node = self.nodes[-1]
+        predecessor = self.nodes[-2] if self.steps else None
+        for property_index, violation in self.graph.violations(node, predecessor).items():
+            if property_index in self.property_indices:
+                self.violations[property_index] = violation, None
+        for index, prop in self._with_deadline:
+            if late := late_violations(self.graph, prop, self._undisturbed, node):
+                self.violations.setdefault(index, (late[0], None))
+        # Cycles are considered only once the budget of moves and faults is spent.
+        if not self._liveness or not node.is_budget_spent or self.violations:
+            return
+        first_visit = self._first_visit.setdefault(node, len(self.steps))
+        # The position at which the cycle starts, or None if this state is new.
+        loop = first_visit if first_visit < len(self.steps) else None
+        for index, prop in self._liveness:
+            # A `leads_to` can also fail without a cycle, if the run ends before its goal holds.
+            if loop is not None or prop.kind is PropertyKind.LEADS_TO:
+                # Try the longest cycle through this state, and the shortest.
+                for start in dict.fromkeys((loop, self._previous_visit(loop))):
+                    violations = find_violations(self.graph, prop, self.steps, self.nodes, start)
+                    # A string is the reason why there is no violation.
+                    if not isinstance(violations, str):
+                        self.violations.setdefault(index, (violations[0], start))
+
+    def _previous_visit(self, first: int | None) -> int | None:
+        """Return where the shortest cycle through the last state starts.
+
+        `first` is the position of the first visit to that state, or None if there is no cycle.
+        """
+        if first is None:
+            return None
+        return max(i for i in range(first, len(self.steps)) if self.nodes[i] is self.node)
+
+
+@dataclass(frozen=True, slots=True)
+class SampledCounterexample:
+    """A counterexample, and the 1-based number of the run that first violated its property."""
+
+    counterexample: Counterexample
+    example: int
+    found_length: int  # before any shrinking
+
+
+@dataclass(frozen=True, slots=True)
+class SamplingProgress:
+    """A progress report. `examples` is the number of completed runs."""
+
+    examples: int
+    max_examples: int | None  # None if only time limits a hunt
+    steps: int
+    states: int
+    traces: int
+    seconds: float
+    activity: str = ""  # what is being done with a finding, between two runs
+    notice: str = ""  # to be shown once, and kept on the screen
+
+
+class StopSampling(KeyboardInterrupt):
+    """Ends the search.
+
+    Derives from KeyboardInterrupt so that Hypothesis propagates it at once instead of shrinking it
+    as a failure.
+    """
+
+
+class NeedsGraph(StopSampling):
+    """Ends the runs on live objects. The rest of the budget goes to runs on the graph."""
+
+
+class RunLedger:
+    """What the runs on one build of a model have cost, and what they have found.
+
+    A property is no longer checked after its first violation.
+    """
+
+    def __init__(
+        self,
+        model: Model,
+        *,
+        seconds: float | None = None,
+        observe: Callable[[SamplingProgress], None] | None = None,
+        findings: Findings = NO_FINDINGS,
+        graph: LazyGraph | None = None,
+        stop_at: frozenset[str] = frozenset(),
+    ) -> None:
+        """Allow `seconds` in total. A counterexample to a property in `stop_at` ends the search.
+
+        `observe` receives progress reports, and `findings` the counterexamples as they are found.
+        """
+        self.model = model
+        self.graph = graph or LazyGraph(model, ())
+        self.seconds = seconds
+        self.observe = observe
+        self.findings = findings
+        self.stop_at = stop_at
+        # Property names by index, including the built-in no_exception.
+        self.names = {**dict(enumerate(p.name for p in model.properties)), EXCEPTION: NO_EXCEPTION}
+        self.pending = set(self.names)  # indices of the properties without a trace so far
+        # With reachability goals alone, the whole budget goes into looking for exceptions.
+        self.can_finish = any(p.kind is not PropertyKind.REACHABILITY for p in model.properties)
+        self.counterexamples: dict[str, SampledCounterexample] = {}  # by property name
+        # The runs so far, their total number of steps, and the length of the longest.
+        self.run_count = self.steps = self.max_depth = 0
+        self.live_runs = 0  # those of the runs that were on live objects
+        self.disagreements: dict[str, str] = {}  # by property, a failure that was not confirmed
+        self.suspicions: dict[str, Suspected] = {}  # by property
+        self.error: BaseException | None = None  # what stopped the search; the caller raises it
+        self.start_time = monotonic()
+        self._next_report = self.start_time + PROGRESS_INTERVAL
+        self._has_news = True  # an earlier attempt may have left some
+
+    @property
+    def max_runs(self) -> int | None:
+        return None
+
+    @property
+    def elapsed(self) -> float:
+        """Seconds since the search began."""
+        return monotonic() - self.start_time
+
+    @property
+    def seconds_left(self) -> float:
+        return inf if self.seconds is None else self.seconds - self.elapsed
+
+    def indices(self, name: str) -> set[int]:
+        """Return the numbers of a property in `pending`; none once it has a trace.
+
+        `no_exception` may have two: for a step that raises, and for a task's unretrieved error.
+        """
+        return {index for index in self.pending if self.names[index] == name}
+
+    def pending_properties(self) -> list[Property]:
+        return [prop for index, prop in enumerate(self.model.properties) if index in self.pending]
+
+    def require_budget(self) -> None:
+        """Raise StopSampling unless another run is allowed, and could find anything."""
+        # Stop once every declared property has a trace, unless all are reachability goals.
+        remaining = self.pending - {EXCEPTION} if self.can_finish else self.pending
+        if not remaining or (self.max_runs is not None and self.run_count >= self.max_runs):
+            raise StopSampling
+        # A hang that needs no deviation would recur, at great length, in most later runs.
+        hangs = {name for name, suspicion in self.suspicions.items() if suspicion.deviations == ()}
+        hangs.discard(NO_EXCEPTION)  # a dead task prolongs no run
+        if not self.stop_at.isdisjoint([*self.counterexamples, *hangs]):
+            raise StopSampling
+
+    def count(self, length: int) -> None:
+        """Count a run of this many steps."""
+        self.run_count += 1
+        self.recount(0, length)
+
+    def recount(self, counted: int, length: int) -> None:
+        """Correct the length of a run that has gone on after it was counted."""
+        self.steps += length - counted
+        self.max_depth = max(self.max_depth, length)
+
+    def pause(self) -> None:
+        """Before a run, heed Ctrl-C and the time limit, and report violations and progress."""
+        check_interrupt()
+        if self.seconds_left <= 0:
+            raise StopSampling
+        is_due = monotonic() >= self._next_report
+        # Publishing reads the processor time, which can take longer than a run.
+        if is_due or self._has_news:
+            self._has_news = False
+            self.catching(self.findings.publish)
+        self.show_progress()
+
+    def show_progress(self, activity: str = "") -> None:
+        """Report the progress, if that is due."""
+        if monotonic() < self._next_report:
+            return
+        if self.observe is not None:
+            self.observe(
+                SamplingProgress(
+                    examples=self.run_count,
+                    max_examples=self.max_runs,
+                    steps=self.steps,
+                    states=len(self.graph.nodes),
+                    traces=len(self.counterexamples),
+                    seconds=self.elapsed,
+                    activity=activity,
+                )
+            )
+        self._next_report = monotonic() + PROGRESS_INTERVAL
+
+    def catching(self, function: Callable[..., T], *arguments: object) -> T:
+        """Call into the model; an error must not reach Hypothesis, which would shrink it."""
+        try:
+            return function(*arguments)
+        except (Exception, SystemExit) as error:
+            self.error = error
+            raise StopSampling from error
+
+    def record(
+        self,
+        run: SampledRun,
+        found_length: int | None = None,
+        deviations: tuple[Deviation, ...] | None = None,
+    ) -> None:
+        """Store the run's counterexamples if they are new or shorter than the stored ones.
+
+        `found_length` is that of the run from which this one was shrunk.
+        """
+        for property_index in run.violations:
+            name = self.names[property_index]
+            path = replace(run.counterexample(property_index), deviations=deviations)
+            previous = self.counterexamples.get(name)
+            if previous is None or path.length < previous.counterexample.length:
+                # Keep the number of the run that first violated the property.
+                self.counterexamples[name] = SampledCounterexample(
+                    path,
+                    example=self.run_count if previous is None else previous.example,
+                    found_length=max(found_length or 0, path.length),
+                )
+                counts = Counts(len(self.graph.nodes), self.steps, self.max_depth, quiescent=0)
+                self.findings.record(self.model, {name: path}, counts)
+                self._has_news = True
+        self.pending -= run.violations.keys()
+
+
+class Sampler(RunLedger):
+    """Executes runs on the graph for a strategy, within a budget of runs."""
+
+    def __init__(
+        self,
+        model: Model,
+        *,
+        measures: tuple[Measure, ...] = (),
+        examples: int = 2_000,
+        max_steps: int = 200,
+        seconds: float | None = None,
+        observe: Callable[[SamplingProgress], None] | None = None,
+        findings: Findings = NO_FINDINGS,
+        graph: LazyGraph | None = None,
+        stop_at: frozenset[str] = frozenset(),
+    ) -> None:
+        """Allow `examples` runs of at most `max_steps` steps each.
+
+        `measures` are numeric functions of the state that a strategy may maximize.
+        """
+        super().__init__(
+            model,
+            seconds=seconds,
+            observe=observe,
+            findings=findings,
+            graph=graph or LazyGraph(model, measures),
+            stop_at=stop_at,
+        )
+        self.measures = measures
+        self.examples = examples
+        self.max_steps = max_steps
+        self.later_outcomes: dict[int, int] = {}  # see `SampledRun.advance`
+        self.graph_from = examples  # the runs before the graph took over from live objects
+
+    @property
+    def max_runs(self) -> int:
+        return self.examples
+
+    def sample(self, seed: int, weigh: Weigh) -> bool:
+        """Execute, count and record one run, and return whether it has found anything.
+
+        Raises StopSampling.
+        """
+        return bool(self.add(self.walk, seed, weigh).violations)
+
+    def add(self, execute: Callable[..., SampledRun], *arguments: object) -> SampledRun:
+        """Count and record the run that `execute` returns. Raises StopSampling."""
+        self.require_budget()
+        self.pause()
+        run = self.catching(execute, *arguments)
+        self.count(len(run.steps))
+        self.record(run)
+        return run
+
+    def walk(self, seed: int, weigh: Weigh) -> SampledRun:
+        """Execute a run until it fails, ends or reaches the step limit."""
+        rng = Random(seed)
+        run = SampledRun(self.graph, self.pending, rng.randrange(len(self.model.initial_states)))
+        for end, weights in weigh(rng):
+            while len(run.steps) < end:
+                if len(run.steps) >= self.max_steps or run.is_over:
+                    return run
+                if not run.advance(weights, rng, self.later_outcomes):
+                    return run
+        return run
+
+    def verdict(self, property_index: int, strategy: str) -> Verdict:
+        """Return a property's verdict, which is never `Holds`. `strategy` is quoted in its text."""
+        prop = self.model.properties[property_index]
+        if prop.name in self.counterexamples:
+            return Violated(self.counterexamples[prop.name].counterexample)
+        if prop.name in self.suspicions:
+            return self.suspicions[prop.name]
+        if not self.run_count:
+            return Unknown("the search was stopped before its first run had ended")
+        bound = (
+            f"{self.run_count:,} {('run' if self.run_count == 1 else 'runs')} of at most"
+            f" {self.max_depth} steps, {strategy}"
+        )
+        if prop.kind is PropertyKind.REACHABILITY:
+            return Unknown(f"not reached in {bound}")
+        if prop.kind in LIVENESS_KINDS:
+            return Unknown(f"not violated in {bound}; liveness is never claimed from single runs")
+        return HoldsWithin(bound)

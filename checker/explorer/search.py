@@ -1,0 +1,312 @@
+"""Search a `System` by sampling executions; shrink and replay whatever violates a property."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from time import monotonic
+from types import ModuleType
+
+from roamcheck.checker.core.refinement import Refinement
+from roamcheck.checker.core.results.assembly import (
+    failure_of,
+    make_result,
+    shortest_traces,
+    stopped_by,
+)
+from roamcheck.checker.core.results.early import Announcer, ViolationListener
+from roamcheck.checker.core.results.replay import has_real_times
+from roamcheck.checker.core.results.result import Discovery, Result
+from roamcheck.checker.core.system import ModelBuilder, System, Uses
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.engines import auto
+from roamcheck.checker.support.interrupts import defer_interrupts, is_interrupt_pending
+from roamcheck.checker.support.options import SamplingOptions
+from roamcheck.checker.support.storage.filenames import safe_stem
+from roamcheck.checker.support.storage.files import require_writable_folder
+from roamcheck.checker.support.storage.manifests import read_manifest, write_manifest
+from roamcheck.checker.support.winding_up import confirming, hurry_when
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.findings import NO_FINDINGS, Findings
+from roamcheck.checker.verdicts.stats import Stats
+from roamcheck.checker.verdicts.unreached import unjudged_deadline_warnings
+from roamcheck.checker.verdicts.verdict import LIVENESS_KINDS, Mistimed, Unknown, Violated, path_of
+from roamcheck.model.interface import Model, PropertyKind
+from roamcheck.model.support import formats
+from roamcheck.nodes.guards.barrier import as_callback
+
+from . import random_walks
+from .lazy_graph import LazyGraph
+from .live_runs import Ending, LiveRuns, Memory, live_runs, sampling_of
+from .sampler import NeedsGraph, RunLedger, Sampler, SamplingProgress, StopSampling
+from .shrinking import shrink
+
+
+def search_system(
+    system: System,
+    options: SamplingOptions,
+    progress: Callable[[SamplingProgress], None] | None = None,
+    on_violation: ViolationListener | None = None,
+    builder: ModelBuilder | None = None,
+) -> Result:
+    """Sample executions of the system. After Ctrl-C, the result holds what was found so far.
+
+    Unless `options.compare` is 0, a breadth-first search of up to that many states then determines
+    whether each trace is a shortest one. `on_violation` learns of violations while a long search
+    goes on, before they are shrunk. Pass the system's `builder` to read its observations later.
+    """
+    options.validate()
+    progress = as_callback(progress)
+    builder = builder or system.builder()
+    # The protocol cannot run this scenario, so the result has no model and no verdicts.
+    if system.why_not_applicable() is not None:
+        return make_result(builder, options.strategy, None, {}, Stats(sampling=options))
+    if options.database is not None:
+        prepare_database(options.database)
+    builder.prepare(Uses(widening=True))
+    memory = Memory(sampling_of(system.runtime))
+    memory.sampling.begin(system, options, on_violation)
+    result = None
+    try:
+        # Ctrl-C may also come during a rebuild, or while the traces are being made.
+        with defer_interrupts():
+            found = search_with(
+                builder, options, memory, progress=progress, on_violation=on_violation
+            )
+            result = memory.sampling.completed(found)
+    except KeyboardInterrupt as interrupt:
+        if result is None:
+            raise
+        return stopped_by(result, interrupt)
+    return result
+
+
+def search_with(
+    builder: ModelBuilder,
+    options: SamplingOptions,
+    memory: Memory,
+    graph_of: Callable[[Model], LazyGraph] | None = None,
+    progress: Callable[[SamplingProgress], None] | None = None,
+    on_violation: ViolationListener | None = None,
+) -> Result:
+    """As `search_system`, with a prepared builder. `graph_of` supplies graphs without states."""
+    refinement = Refinement(builder)
+    announcer = None
+    if on_violation is not None:
+        findings = Findings(on_unconfirmed=on_violation)
+        announcer = Announcer(builder, findings, on_violation, options.strategy, options.seed)
+    start_time = monotonic()
+    search = partial(search_model, builder, options, progress, announcer, memory, start_time)
+
+    def attempt(model: Model) -> Result:
+        stop_at = decisive_properties(builder.system, model) if options.first else frozenset()
+        while True:
+            result = search(model, None if graph_of is None else graph_of(model), stop_at)
+            is_late = options.seconds is not None and result.stats.seconds >= options.seconds
+            if is_late or result.stats.interrupted or any(result[name].failed for name in stop_at):
+                break
+            if (scale := refinement.next_scale(result)) is not None:
+                refinement.restart(scale, result)
+            # A path without real times is no violation, so the search has to go beyond it.
+            mistimed = {name for name in stop_at if isinstance(result[name].verdict, Mistimed)}
+            if not mistimed:
+                break
+            stop_at -= mistimed
+        return refinement.completed(result)
+
+    # `with_model` passes the model to the function, and repeats the call if it must be rebuilt.
+    result = builder.with_model(attempt)
+    traces = {name: trace for name, trace in result.traces.items() if not result[name].suspected}
+    max_states = options.compare
+    if max_states is None:
+        is_late = options.seconds is not None and monotonic() >= start_time + options.seconds
+        max_states = memory.sampling.compared_states(is_late)
+        if builder.system.learned.has_common_clock:  # its states never repeat
+            max_states = 0
+    if result.stats.interrupted or not traces or not max_states:
+        return result
+    lengths = builder.with_model(partial(shortest_lengths, builder, traces, max_states))
+    properties = dict(result.properties)
+    for name, prop in result.properties.items():
+        if name in lengths and prop.discovery and prop.trace:
+            discovery = replace(prop.discovery, shortest=lengths[name])
+            properties[name] = replace(
+                prop, discovery=discovery, shortest=prop.trace.unfolded.length <= lengths[name]
+            )
+    return replace(result, properties=properties)
+
+
+def decisive_properties(system: System, model: Model) -> frozenset[str]:
+    """Return the properties of which one trace fails the search. To reach a goal does not."""
+    names = [prop.name for prop in model.properties if prop.kind is not PropertyKind.REACHABILITY]
+    required = [name for name in names if system.is_required(name) or name in system.selected]
+    return frozenset([*required, NO_EXCEPTION])
+
+
+def search_model(
+    builder: ModelBuilder,
+    options: SamplingOptions,
+    progress: Callable[[SamplingProgress], None] | None,
+    announcer: Announcer | None,
+    memory: Memory,
+    start_time: float,
+    model: Model,
+    graph: LazyGraph | None,
+    stop_at: frozenset[str],
+) -> Result:
+    """Sample one build of the system's model, and shrink the counterexamples.
+
+    The model is built again when a step reveals behaviour that it lacks. `start_time` is the
+    `monotonic()` time at which the first attempt began.
+    """
+    if announcer is not None:
+        announcer.findings.listener = partial(announcer.announce, model)
+    sampler = Sampler(
+        model,
+        measures=builder.measures(),
+        examples=options.examples,
+        max_steps=options.max_steps,
+        seconds=options.seconds,
+        observe=progress,
+        findings=NO_FINDINGS if announcer is None else announcer.findings,
+        graph=graph,
+        stop_at=stop_at,
+    )
+    sampler.start_time = start_time  # the time limit includes attempts before a rebuild
+    live = live_runs(builder, sampler, memory)
+    interrupted = run_strategy(
+        sampler,
+        options,
+        options.database and options.database / safe_stem(builder.system.trace_files.database_name),
+        live,
+    )
+    ending = Ending() if live is None else live.finish()
+    # Without measures there was nothing to maximize, so the report must not claim targets.
+    options = options if sampler.measures else replace(options, targets=False)
+    seconds = sampler.elapsed  # without shrinking
+
+    def is_late() -> bool:
+        return options.seconds is not None and sampler.elapsed >= options.seconds
+
+    publish = sampler.findings.publish  # the last run's violation is still unannounced
+    verdicts = {}
+    for index, name in sampler.names.items():
+        if name in sampler.counterexamples:
+            found = sampler.counterexamples[name].counterexample
+            is_real = partial(has_real_times, builder.system, model, name)
+            # A path without real times may get them by shrinking, which changes the verdict.
+            if name not in ending.shrunk and (options.shrinks or not is_real(found)):
+                publish()
+                with confirming(), hurry_when(is_late):
+                    found = shrink(sampler.graph, index, found, is_real=is_real, on_pause=publish)
+            verdicts[name] = Violated(found)
+    undecided = {p.name: sampler.verdict(i, str(options)) for i, p in enumerate(model.properties)}
+    undecided |= {name: Unknown(why) for name, why in sampler.disagreements.items()}
+    undecided |= ending.unconfirmed
+    stats = Stats(
+        states=len(sampler.graph.nodes),
+        transitions=sampler.steps,
+        depth=sampler.max_depth,
+        complete=False,
+        interrupted=interrupted or ending.is_interrupted or is_interrupt_pending(),
+        seconds=seconds,
+        examples=sampler.run_count,
+        live_examples=sampler.live_runs,
+        sampling=options,
+    )
+    result = make_result(builder, options.strategy, model, {**undecided, **verdicts}, stats)
+    if live is not None:
+        unrefuted = (prop for prop in model.properties if prop.name not in verdicts)
+        unjudged = unjudged_deadline_warnings(unrefuted, "a search of programs")
+        result = replace(result, warnings=(*result.warnings, *unjudged))
+    return with_discoveries(result, sampler)
+
+
+def with_discoveries(result: Result, ledger: RunLedger) -> Result:
+    """Add the run that found each trace, its length then, and the failures that did not replay."""
+    discoveries = {
+        name: replace(result[name], discovery=Discovery(hit.example, hit.found_length))
+        for name, hit in ledger.counterexamples.items()
+        if name in result.traces
+    }
+    unconfirmed = [f"{name}: {why}" for name, why in ledger.disagreements.items()]
+    return replace(
+        result,
+        properties={**result.properties, **discoveries},
+        disagreements=(*result.disagreements, *unconfirmed),
+    )
+
+
+def prepare_database(folder: Path) -> None:
+    """Check the format marker of an example database, or add it. Raises FileError."""
+    require_writable_folder(folder)
+    path = folder / "roamcheck-database.json"
+    if read_manifest(path, formats.DATABASE) is None:
+        write_manifest(path, {"format": formats.DATABASE})
+
+
+def run_strategy(
+    sampler: Sampler,
+    options: SamplingOptions,
+    database: Path | None = None,
+    live: LiveRuns | None = None,
+) -> bool:
+    """Sample until the budget is spent, and return whether the search was interrupted.
+
+    With `live`, the runs are on live objects for as long as those serve.
+    """
+
+    def sample(live: LiveRuns | None) -> None:
+        seed = options.seed
+        if options.strategy == "hypothesis":
+            import_hypothesis_guide().guided(sampler, seed, options.targets, database, live)
+        elif options.strategy == "swarm":
+            random_walks.swarm(live or sampler, seed)
+        else:
+            random_walks.uniform(live or sampler, seed)
+
+    try:
+        with suppress(StopSampling), defer_interrupts():
+            try:
+                sample(live)
+            except NeedsGraph:
+                sampler.graph_from = sampler.run_count
+                sample(None)
+    except StopSampling:
+        pass  # the normal end, or an error that is kept in `sampler.error`
+    except KeyboardInterrupt:
+        return True
+    if sampler.error is not None:
+        raise sampler.error
+    return False
+
+
+def import_hypothesis_guide() -> ModuleType:
+    """Return the Hypothesis strategy, which is slow to import."""
+    from . import hypothesis_guide
+
+    return hypothesis_guide
+
+
+def shortest_lengths(
+    builder: ModelBuilder, traces: Mapping[str, Trace], max_states: int, model: Model
+) -> dict[str, int]:
+    """Return the minimum trace lengths that a bounded breadth-first search can establish."""
+    model = replace(model, properties=tuple(p for p in model.properties if p.name in traces))
+    # Only a lasso needs the states beyond a known trace. One more level shows which are quiescent.
+    has_liveness = any(prop.kind in LIVENESS_KINDS for prop in model.properties)
+    max_depth = (
+        None if has_liveness else max(trace.unfolded.length for trace in traces.values()) + 1
+    )
+    exploration = auto.explore(
+        model, max_states=max_states, max_depth=max_depth, context=builder.context
+    )
+    paths = {
+        name: path_of(exploration.verdicts[name]) for name in shortest_traces(model, exploration)
+    }
+    # A handler's exception has no entry among the verdicts.
+    paths[NO_EXCEPTION] = failure_of(model, exploration)
+    return {name: path.length for name, path in paths.items() if path is not None}

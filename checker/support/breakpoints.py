@@ -1,0 +1,68 @@
+"""Pass over `breakpoint()` while the checker runs a model.
+
+A handler is run many times, for executions that exclude each other, and perhaps in a worker that
+has no terminal. `replay` runs a trace once more for the debugger; see `audit/debugging.py`.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from types import CodeType
+
+from roamcheck.nodes.analysis.origins import location
+from roamcheck.nodes.guards.barrier import THIS_THREAD
+from roamcheck.nodes.support.per_thread import PerThread
+
+NOTED: set[str] = set()  # the places that this process has reported
+COLLECTOR: PerThread[SkippedBreakpoints] = PerThread()
+
+
+class SkippedBreakpoints:
+    """A `sys.breakpointhook` that only records where it is called."""
+
+    def __init__(self) -> None:
+        self.places: dict[tuple[CodeType, int], None] = {}
+
+    def __call__(self, *arguments: object, **options: object) -> None:
+        caller = sys._getframe(1)
+        self.places[caller.f_code, caller.f_lineno] = None
+
+    @contextmanager
+    def expected(self) -> Iterator[None]:
+        """Collect the breakpoints that are skipped meanwhile, in place of the note on each."""
+        previous = COLLECTOR.set(self)
+        try:
+            yield
+        finally:
+            COLLECTOR.reset(previous)
+
+
+def debugger_name() -> str:
+    """Return PYTHONBREAKPOINT as Python takes it: "" for pdb, and "0" for no debugger."""
+    return "" if sys.flags.ignore_environment else os.environ.get("PYTHONBREAKPOINT", "")
+
+
+@contextmanager
+def skipping_breakpoints() -> Iterator[None]:
+    """Skip them, and say so unless they are `expected`."""
+    original = sys.breakpointhook
+    is_skipping = isinstance(original, SkippedBreakpoints) and COLLECTOR.value in (None, original)
+    # Nodes that are deployed run each handler once.
+    if is_skipping or THIS_THREAD.is_live or debugger_name() == "0":
+        yield
+        return
+    sys.breakpointhook = skipped = COLLECTOR.value or SkippedBreakpoints()
+    try:
+        yield
+    finally:
+        sys.breakpointhook = original
+        places = () if COLLECTOR.value else skipped.places
+        for place in sorted({location(*each) for each in places} - NOTED):
+            NOTED.add(place)
+            logging.getLogger("roamcheck").warning(
+                "note: breakpoint() at %s is skipped; `roamcheck replay` stops there", place
+            )

@@ -1,0 +1,197 @@
+"""The options of exhaustive and sampling searches, and their validation."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import field
+from pathlib import Path
+
+from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.support.records import record
+
+ENGINES = ("tabled", "reference", "spark")
+# Beyond this many steps, a sampled trace of programs may not say which outcome each step has. A
+# replay then tells it by the recorded state.
+NUMBERED_STEPS = 60
+COMPARED_STATES = 20_000
+COMPARED_PROGRAM_STATES = 100  # each costs as much as a hundred sampled steps
+STRATEGIES = ("hypothesis", "random", "swarm")
+HUNT_BOUNDS = ("brokers", "subscribers", "moves", "kinds")  # these take the place of a model
+OVERLAP_BOUNDS = ("concurrent_moves", "pending")
+SCOPE_BOUNDS = ("brokers", "subscribers", "filters", "events", "kinds", *OVERLAP_BOUNDS)  # likewise
+DEFAULT_RUNS = 2_000
+DEFAULT_RUN_LENGTH = 200
+MAX_RUN_LENGTH = 100_000  # of the commands' `--steps`
+
+KERNEL_OPTIONS = ("checkpoint", "max_memory", "debug", "workers")  # a search in Python has none
+
+
+@record(frozen=True, slots=True)
+class EngineOptions:
+    """The limits and resources of an exhaustive search. `check` takes them as keywords.
+
+    Args:
+        max_states: Stop after this many states. A partial search proves nothing.
+        max_depth: Stop at this depth.
+        first: Stop at the first violation.
+        reduce: Allow partial-order and symmetry reduction. False explores every state.
+        workers: How many threads search, or how many processes for `deviations`.
+        takes_all_cores: Only for the commands: use every core if `deviations` take long, and there
+            is only one worker.
+        fingerprint_bits: 64 or 128. More bits make it less likely that two states collide.
+        max_memory: Beyond this many bytes, states spill to files.
+        checkpoint: A folder to which the search is saved after each level.
+        resume: Continue from the checkpoint.
+        master: Spark's master URL.
+        conf: Spark's properties.
+        partitions: Into how many parts Spark divides the states.
+        debug: Validate every step against its declared footprint, which is slow.
+        warn_only: Only for the commands: log instead of refusing where an option has no effect.
+        strict: Report a `holds` as unknown if it is vacuous, or subject to a known hole.
+        audit: How many steps on live objects test a `holds`. None chooses by the model's size.
+        deviations: For programs: explore only the executions with up to this many deviations.
+        seconds: Stop after this much wall time.
+        accept: The warnings that `strict` lets pass, each as `CODE` or `CODE:SUBJECT`.
+    """
+
+    max_states: int | None = None
+    max_depth: int | None = None
+    first: bool = False
+    reduce: bool = True
+    workers: int = 1
+    takes_all_cores: bool = False
+    fingerprint_bits: int = 64
+    max_memory: int | None = None
+    checkpoint: str | os.PathLike[str] | None = None
+    resume: bool = False
+    master: str | None = None
+    conf: Mapping[str, str] = field(default_factory=dict)
+    partitions: int | None = None
+    debug: bool = False
+    warn_only: bool = False
+    strict: bool = False
+    audit: int | None = None
+    deviations: int | None = None
+    seconds: float | None = None
+    accept: str | Sequence[str] = ()
+
+    def validate(self, engine: str) -> None:
+        """Raise UsageError for an invalid value, or an option that needs the missing extension."""
+        from roamcheck import native  # loads the extension, which pytest's plugin must not
+
+        require_choice("engine", engine, ENGINES)
+        require_choice("fingerprint_bits", self.fingerprint_bits, (64, 128))
+        for name in ("max_states", "workers", "partitions"):
+            require_integer(name, getattr(self, name), 1)
+        for name in ("max_depth", "max_memory", "audit", "deviations"):
+            require_integer(name, getattr(self, name), 0)
+        for name in ("first", "reduce", "resume", "debug", "strict"):
+            require_choice(name, getattr(self, name), (True, False))
+        require_seconds(self.seconds)
+        if self.deviations is not None:
+            return
+        needs_kernels = ["--engine spark"] if engine == "spark" else self.kernel_flags()
+        needs_kernels = [flag for flag in needs_kernels if flag != "--debug"]  # it does more
+        if needs_kernels and not native.is_built():
+            raise UsageError(f"{needs_kernels[0]} is unavailable: {native.why_missing()}")
+
+    def kernel_flags(self) -> list[str]:
+        """Return the flags of the options that are set, and that only the kernels implement."""
+        return [
+            f"--{name.replace('_', '-')}"
+            for name in KERNEL_OPTIONS
+            if getattr(self, name) != getattr(EngineOptions(), name)
+        ]
+
+
+UNREDUCED = EngineOptions(reduce=False)  # as the reference explorer searches
+
+
+@record(frozen=True, slots=True)
+class SamplingOptions:
+    """How `search` chooses executions, and for how long."""
+
+    strategy: str = "hypothesis"
+    targets: bool = True  # let Hypothesis maximize the system's measures
+    examples: int = DEFAULT_RUNS  # executions
+    max_steps: int = DEFAULT_RUN_LENGTH  # steps per execution
+    seed: int = 0
+    seconds: float | None = None
+    database: Path | None = None  # Hypothesis's example database
+    # The states searched breadth first for the shortest length. None: as suits the model.
+    compare: int | None = None
+    first: bool = False  # stop at the first violation
+    deviates: bool = True  # give up to half of the budget to deviations, if the runtime has those
+    shrinks: bool = True  # False if only the verdicts are wanted
+
+    def validate(self) -> None:
+        """Raise UsageError for an invalid value, or an option that the strategy does not have."""
+        require_choice("strategy", self.strategy, STRATEGIES)
+        # The last argument is the minimum. `or 0` makes None fail, as these two are required.
+        require_integer("examples", self.examples or 0, 1)
+        require_integer("steps", self.max_steps or 0, 1)
+        require_integer("compare", self.compare, 0)
+        require_choice("first", self.first, (True, False))
+        if not isinstance(self.seed, int):
+            raise UsageError(f"seed must be an integer, got {self.seed!r}")
+        require_seconds(self.seconds)
+        for flag, is_set in (("no-targets", not self.targets), ("database", self.database)):
+            if is_set and self.strategy != "hypothesis":
+                raise UsageError(f"--{flag} is an option of --strategy hypothesis")
+
+    @property
+    def method(self) -> str:
+        """How the runs came about. "By hypothesis" would read as "by assumption"."""
+        if self.strategy == "hypothesis":
+            return "drawn by Hypothesis"
+        return "drawn at random" if self.strategy == "random" else "drawn by swarm testing"
+
+    def __str__(self) -> str:
+        targets = f", {'with' if self.targets else 'without'} targets"
+        return f"{self.method}{targets * (self.strategy == 'hypothesis')}, seed {self.seed}"
+
+
+def require_choice(name: str, value: object, choices: tuple[object, ...]) -> None:
+    if value not in choices:
+        raise UsageError(f"{name} must be one of {', '.join(map(str, choices))}, got {value!r}")
+
+
+def require_integer(name: str, value: object, minimum: int) -> None:
+    """Raise UsageError unless `value` is None or an integer of at least `minimum`."""
+    if value is not None and (type(value) is not int or value < minimum):
+        raise UsageError(f"{name} must be an integer of at least {minimum}, got {value!r}")
+
+
+def as_sizes(name: str, value: object) -> range | None:
+    """Return the range for 32, "2-32", (2, 32) or range(2, 33). Raises UsageError.
+
+    The caller checks the limits, which differ between hunts, scopes and generated scenarios.
+    """
+    match value:
+        case range() if value.start > value.stop:
+            raise UsageError(f"{name}: {value} is reversed; begin with the smaller number")
+        case None | range():
+            return value
+        case int() | str() if ends := re.fullmatch(r"(\d{1,9})(?:-(\d{1,9}))?", str(value)):
+            first = int(ends[1])
+            last = int(ends[2] or ends[1])
+        case tuple((int(first), int(last))):
+            pass
+        case _:
+            raise UsageError(f'{name} must be a number or a range such as "2-32", got {value!r}')
+    if first > last:
+        raise UsageError(f"{name}: the range {first}-{last} is reversed; write {last}-{first}")
+    return range(first, last + 1)
+
+
+def require_seconds(value: object) -> None:
+    is_positive = isinstance(value, int | float) and value is not True and value > 0
+    if value is not None and not is_positive:
+        raise UsageError(f"seconds must be a positive number, got {value!r}")
+
+
+def require_known(function: str, keywords: Iterable[str], known: Collection[str]) -> None:
+    if unknown := [name for name in keywords if name not in known]:
+        raise UsageError(f"{function}() takes no {', '.join(unknown)}; it takes {', '.join(known)}")

@@ -1,0 +1,122 @@
+"""Read text files with one-line errors, and write them atomically."""
+
+from __future__ import annotations
+
+import codecs
+import os
+import stat
+from contextlib import suppress
+from pathlib import Path
+
+from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.support.quoting import printable
+
+
+class FileError(UsageError):
+    """A file cannot be read or written. The message gives the path and the reason."""
+
+
+def exists(name: str) -> bool:
+    """Return whether the path exists. An invalid path does not."""
+    try:
+        return Path(name).exists()
+    except (OSError, ValueError):  # too long, or contains NUL
+        return False
+
+
+def detect_encoding(path: Path) -> str:
+    """Return "utf-16" for a file with that byte-order mark, as PowerShell writes, else "utf-8"."""
+    with path.open("rb") as file:
+        return "utf-16" if file.read(2) in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE) else "utf-8"
+
+
+def read_text(name: str, limit: int = 16 << 20) -> str:
+    """Return the text of a regular file of at most `limit` bytes. Raises FileError.
+
+    A byte-order mark is removed, and all line endings become LF.
+    """
+    where = printable(name)
+    path = Path(name)
+    try:
+        size = path.stat().st_size  # first, since `is_file` hides every error from Python 3.14
+        if path.is_dir():
+            raise FileError(f"{where}: is a folder; expected a file")
+        if not path.is_file():
+            raise FileError(f"{where}: is not a regular file")
+        if size > limit:
+            raise FileError(f"{where}: {size:,} bytes; at most {limit:,} are read")
+        return path.read_text(encoding=detect_encoding(path)).removeprefix("\ufeff")
+    except (FileNotFoundError, NotADirectoryError):
+        raise FileError(f"{where}: no such file") from None
+    except UnicodeDecodeError as error:
+        raise FileError(f"{where}: not UTF-8 text (byte {error.start})") from None
+    except (OSError, ValueError) as error:
+        if isinstance(error, FileError):
+            raise
+        raise FileError(
+            f"{where}: cannot be read: {getattr(error, 'strerror', None) or error}"
+        ) from None
+
+
+def require_writable_folder(folder: Path) -> None:
+    """Raise FileError unless `folder` is writable or can be created. Creates nothing."""
+    try:
+        nearest_existing = next(
+            path for path in (folder.absolute(), *folder.absolute().parents) if path.exists()
+        )
+        with suppress(AttributeError, OSError):  # Linux can tell without the slow import
+            return os.close(os.open(nearest_existing, os.O_TMPFILE | os.O_WRONLY, 0o600))
+        from tempfile import TemporaryFile
+
+        TemporaryFile(dir=nearest_existing).close()
+    except (OSError, ValueError) as error:
+        reason = getattr(error, "strerror", None) or error
+        raise FileError(
+            f"{printable(str(folder))}: cannot write files here: {reason}; name a writable folder"
+        ) from None
+
+
+def require_writable_file(path: Path) -> None:
+    """Raise FileError unless `write_text` can write to `path`."""
+    if path.is_dir():
+        raise FileError(f"{printable(str(path))}: is a folder; expected a file")
+    if path.is_file() or not path.exists():  # pipes and devices need no temporary file
+        require_writable_folder(path.resolve().parent)
+
+
+def write_text(path: Path, text: str) -> None:
+    """Write UTF-8 with `write_bytes`. Line endings stay as they are on Windows, so hashes agree."""
+    write_bytes(path, text.encode(errors="backslashreplace"))
+
+
+def write_bytes(path: Path, content: bytes) -> None:
+    """Replace the file atomically; a pipe or device is written directly. Raises FileError."""
+    import tempfile
+
+    try:
+        if path.exists() and not path.is_file() and not path.is_dir():
+            path.write_bytes(content)
+            return
+        path = path.resolve()
+        path.parent.mkdir(parents=True, exist_ok=True)
+        mode = stat.S_IMODE(path.stat().st_mode) if path.exists() else 0o666 & ~_umask()
+        handle, temporary = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name[:40]}.")
+        try:
+            with os.fdopen(handle, "wb") as file:
+                file.write(content)
+            Path(temporary).chmod(mode)
+            Path(temporary).replace(path)
+        except BaseException:
+            Path(temporary).unlink(missing_ok=True)
+            raise
+    except (OSError, ValueError, RuntimeError) as error:
+        raise FileError(
+            f"{printable(str(path))}: cannot be written:"
+            f" {getattr(error, 'strerror', None) or error}"
+        ) from None
+
+
+def _umask() -> int:
+    current = os.umask(0)  # it can be read only by setting it
+    os.umask(current)
+    return current

@@ -1,0 +1,103 @@
+"""Locks on folders, and temporary folders that are cleaned up even if their process is killed."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+from roamcheck.nodes.support.quoting import printable
+
+from .files import FileError
+
+try:
+    import fcntl
+except ImportError:  # Windows
+    fcntl = None  # type: ignore[assignment]
+
+# A folder gets its final name only once it is locked, so it is never taken for a leftover.
+LOCKED_PREFIX = "roamcheck-scratch-"
+UNLOCKED_PREFIX = "roamcheck-new-"
+LOCK_RETRIES = 20
+RETRY_SECONDS = 0.05
+
+
+@contextmanager
+def scratch() -> Iterator[Path]:
+    """Yield a locked temporary folder, and remove it afterwards.
+
+    First removes the folders of killed processes, which are those whose lock is free.
+    """
+    if fcntl is None:  # without locks, an abandoned folder cannot be told from one in use
+        with tempfile.TemporaryDirectory(
+            prefix=UNLOCKED_PREFIX, ignore_cleanup_errors=True
+        ) as folder:
+            yield Path(folder)
+        return
+    for leftover in Path(tempfile.gettempdir()).glob(f"{LOCKED_PREFIX}*"):
+        with suppress(OSError):
+            os.close(lock(leftover))
+            shutil.rmtree(leftover, ignore_errors=True)
+    path = Path(tempfile.mkdtemp(prefix=UNLOCKED_PREFIX))
+    handle = lock(path)
+    path = path.rename(path.with_name(path.name.replace(UNLOCKED_PREFIX, LOCKED_PREFIX)))
+    try:
+        yield path
+    finally:
+        shutil.rmtree(path, ignore_errors=True)
+        os.close(handle)
+
+
+@contextmanager
+def exclusive(folder: Path) -> Iterator[None]:
+    """Create the folder and keep other runs out of it. Raises FileError if it is in use.
+
+    Without a lock the work goes ahead: some file systems have none, and a folder that cannot be
+    created is reported by the code that writes to it.
+    """
+    handle = None
+    try:
+        if fcntl is not None:
+            folder.mkdir(parents=True, exist_ok=True)
+            handle = lock_patiently(folder)
+    except BlockingIOError:
+        raise FileError(
+            f"{printable(str(folder))}: is in use by another run of roamcheck; wait for it to end,"
+            " or name another folder"
+        ) from None
+    except (OSError, ValueError):
+        pass
+    try:
+        yield
+    finally:
+        if handle is not None:
+            # Closing is not enough: the caller's program may have forked a copy of the descriptor.
+            fcntl.flock(handle, fcntl.LOCK_UN)
+            os.close(handle)
+
+
+def lock_patiently(folder: Path) -> int:
+    """As `lock`, but wait a moment: a killed sweep's job shares its lock, and dies just after."""
+    for _ in range(LOCK_RETRIES):
+        with suppress(BlockingIOError):
+            return lock(folder)
+        time.sleep(RETRY_SECONDS)
+    return lock(folder)
+
+
+def lock(folder: Path) -> int:
+    """Lock the folder and return a file descriptor; closing it releases the lock.
+
+    Raises OSError if another process holds the lock.
+    """
+    handle = os.open(folder, os.O_RDONLY)
+    try:
+        fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except OSError:
+        os.close(handle)
+        raise
+    return handle

@@ -1,0 +1,29 @@
+"""Why an execution on widened ticks cannot happen in real time."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from roamcheck.model.compiler.durations import format_microseconds
+from roamcheck.nodes.support.records import record
+
+
+class Duration(NamedTuple):
+    """The latency or a timer, with its exact bounds in microseconds."""
+
+    name: str
+    low: int
+    high: int
+
+    def __str__(self) -> str:
+        return f"{self.name} ({format_microseconds(self.low, self.high)})"
+
+
+@record(frozen=True)
+class Conflict:
+    """No real times fit the execution, because of these durations."""
+
+    durations: tuple[Duration, ...]
+
+    def __str__(self) -> str:
+        return f"no times satisfy {' and '.join(map(str, self.durations))}"

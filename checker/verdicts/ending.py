@@ -1,0 +1,128 @@
+"""`Ending`: the verdict of a run, its cause, its limits and the next step.
+
+A terminal shows the end of the output, so that is where the answer belongs. Each kind of result
+supplies this data, and `wording/closing.py` lays it out for commands, pytest and Python.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from enum import StrEnum
+from typing import Any, NamedTuple, Protocol
+
+from roamcheck.checker.support.text import shell_command
+
+from .exit_code import ExitCode
+
+
+class Word(StrEnum):
+    """The first word of a closing block, from the worst to the best."""
+
+    FAILED = "FAILED"
+    UNDECIDED = "UNDECIDED"
+    NOT_PASSED = "NOT PASSED"  # only for warnings that strict mode has refused
+    MEASURED = "MEASURED"  # nothing was judged
+    PASSED = "PASSED"
+
+    @classmethod
+    def of(cls, code: ExitCode, *, has_failed: bool = False, is_refused: bool = False) -> Word:
+        """Return the word for a run that judges. A confirmed failure stands even after Ctrl-C."""
+        if has_failed or code is ExitCode.VIOLATED:
+            return cls.FAILED
+        if code is ExitCode.HOLDS:
+            return cls.PASSED
+        return cls.NOT_PASSED if is_refused and code is ExitCode.UNDECIDED else cls.UNDECIDED
+
+    @property
+    def exit_code(self) -> ExitCode:
+        """The code that a reader would expect after this word."""
+        if self is Word.FAILED:
+            return ExitCode.VIOLATED
+        return ExitCode.HOLDS if self in (Word.PASSED, Word.MEASURED) else ExitCode.UNDECIDED
+
+
+class Command(NamedTuple):
+    """Something to run next. `purpose` reads as "to …", and is empty if the command says it."""
+
+    line: str
+    purpose: str = ""
+
+    @classmethod
+    def of(cls, *arguments: object, purpose: str = "") -> Command:
+        """Return the command `roamcheck ARGUMENTS`."""
+        return cls(shell_command("roamcheck", *arguments), purpose)
+
+
+class Citation(NamedTuple):
+    """A statement of the code under test, as it has run in one step."""
+
+    place: str  # "FILE:LINE", or a line of a paper
+    source: str
+    remark: str = ""  # the outcome of a test, and the values of the operands
+
+
+class Clue(NamedTuple):
+    """A fact about one step of a counterexample, which helps to find the mistake.
+
+    Attributes:
+        kind: "route", "fate", "write", "send" or "experiment".
+        step: The step's number in the trace. Step 0 is the start of the nodes.
+        lines: The statements concerned, in the order in which they have run.
+    """
+
+    kind: str
+    step: int
+    text: str
+    lines: tuple[Citation, ...] = ()
+
+    @property
+    def label(self) -> str:
+        return f"step {self.step}" if self.step else "at start"
+
+    def to_json(self) -> dict[str, Any]:
+        return self._asdict() | {"lines": [line._asdict() for line in self.lines]}
+
+
+class Counterexample(Protocol):
+    """The part of a `Trace` that an ending shows."""
+
+    @property
+    def clues(self) -> Sequence[Clue]: ...
+
+    def places(self) -> Sequence[str]: ...
+
+
+class Ending(NamedTuple):
+    """The data of a closing block.
+
+    Attributes:
+        headline: What follows the word, such as "lock: 2 hold; all 40 states explored".
+        cause: Why the run did not pass, in one sentence.
+        places: The lines of the user's code that the cause concerns, each as "FILE:LINE …".
+        facts: Each is a `Fact`, or a line that counts as a note.
+        commands: The next step first. The others need `-v`.
+        refused: The codes of the warnings that strict mode has refused.
+        exit_code: That of the command. It is pointed out if it differs from the word's.
+        exit_reason: Why it differs, unless the code itself says so, as 130 does.
+        clues: How the counterexample came about.
+        has_counterexample: Whether it fails by a trace, which no limit of the search qualifies.
+    """
+
+    word: Word
+    headline: str
+    cause: str = ""
+    places: Sequence[str] = ()
+    facts: Sequence[str] = ()
+    commands: Sequence[Command] = ()
+    refused: Sequence[str] = ()
+    exit_code: ExitCode | None = None
+    exit_reason: str = ""
+    clues: Sequence[Clue] = ()
+    has_counterexample: bool = False
+
+    def showing(self, trace: Counterexample) -> Ending:
+        """Return the ending with the places and the clues of its counterexample."""
+        return self._replace(places=trace.places(), clues=trace.clues, has_counterexample=True)
+
+    def adding(self, *facts: str, commands: Sequence[Command] = ()) -> Ending:
+        return self._replace(facts=(*self.facts, *facts), commands=(*self.commands, *commands))

@@ -1,0 +1,132 @@
+"""The counterexamples and witnesses of one check, which outlive the searches that found them.
+
+A check may consist of many searches: it hands over to another engine, tries a reduction, and starts
+again on a rebuilt model. A later search need not find an earlier one's path again, since a limit,
+an error or Ctrl-C may stop it first, and a reduction may postpone the path's steps.
+
+So every search calls `record` with what it finds, and no search passes paths on to the next. The
+check adds them to its result. A path counts only if it replays on the latest model, because a
+rebuild may have refuted an assumption that the path relied on.
+
+The user need not wait for the result, either. A search calls `publish` whenever it pauses between
+steps, and the check then reports what is new; see `checker/core/results/early.py`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import field, replace
+from time import process_time
+
+from roamcheck.model.interface import Model, PropertyKind
+from roamcheck.nodes.support.records import record
+from roamcheck.nodes.violation import Violation
+
+from .failures import NO_EXCEPTION, summarize
+from .verdict import LIVENESS_KINDS, Counterexample, Counts, StepFailed, Unconfirmed
+
+NO_COUNTS = Counts(states=0, transitions=0, depth=0, quiescent=0)
+
+
+@record(frozen=True, slots=True)
+class Finding:
+    """A path through `model` that violates the property `name`, or reaches that goal."""
+
+    name: str
+    path: Counterexample
+    model: Model
+    is_shortest: bool
+    states: int = 0  # how many the search had found by then, if it said so
+    is_provisional: bool = False  # a faster or slower machine might not have found it
+
+    @property
+    def is_witness(self) -> bool:
+        goals = (p.name for p in self.model.properties if p.kind is PropertyKind.REACHABILITY)
+        return self.name in goals
+
+    def moved_to(self, model: Model) -> Finding | None:
+        """Return the finding with the steps of the same names in `model`; None if one is gone."""
+        if model.steps is self.model.steps:
+            return self
+        indices = {(step.action, step.arguments): i for i, step in enumerate(model.steps)}
+        old_steps = (self.model.steps[i] for i in self.path.steps)
+        steps = tuple(indices.get((step.action, step.arguments), -1) for step in old_steps)
+        if -1 in steps or self.path.initial >= len(model.initial_states):
+            return None
+        # A rebuild that keeps the layout has only added steps, which were disabled so far. Any
+        # other may tell apart states that were merged, and so reveal a shorter path.
+        is_shortest = self.is_shortest and model.layout is self.model.layout
+        path = replace(self.path, steps=steps)
+        return replace(self, path=path, model=model, is_shortest=is_shortest)
+
+
+@record()
+class Findings:
+    """What the searches of a check have recorded."""
+
+    found: list[Finding] = field(default_factory=list)
+    counts: Counts = NO_COUNTS  # of the largest search so far
+    properties: tuple[str, ...] = ()  # the names of those that the latest search was to decide
+    # When the check began, in CPU seconds.
+    began: float = field(default_factory=process_time, compare=False, repr=False)
+    # Takes the `is_urgent` of `publish`.
+    listener: Callable[[bool], None] | None = field(default=None, repr=False)
+    # Learns of a failure as soon as it is seen, since to confirm it may take minutes.
+    on_unconfirmed: Callable[[list[Unconfirmed]], None] | None = field(default=None, repr=False)
+
+    @property
+    def is_awaited(self) -> bool:
+        """Whether anyone wants to know the paths before the search ends."""
+        return self.listener is not None
+
+    def record(
+        self,
+        model: Model,
+        paths: Mapping[str, Counterexample],
+        counts: Counts | None = None,
+        are_shortest: bool = False,
+        are_provisional: bool = False,
+    ) -> None:
+        """Keep the `paths` through `model`, which are by property name.
+
+        `counts` is the extent of the search so far. `are_shortest` says that it has explored all
+        shorter executions.
+        """
+        if counts is not None and counts.states > self.counts.states:
+            self.counts = counts
+        # The part of the graph that the search has not seen may have a shorter lasso.
+        liveness = {prop.name for prop in model.properties if prop.kind in LIVENESS_KINDS}
+        states = counts.states if counts else 0
+        for name, path in paths.items():
+            is_shortest = are_shortest and name not in liveness
+            self.found.append(Finding(name, path, model, is_shortest, states, are_provisional))
+
+    def record_failure(self, model: Model, failed: StepFailed | None) -> None:
+        """Keep the path to a step that raised, if that violates `no_exception`."""
+        if failed is not None and model.semantics.is_failure(failed.cause):
+            self.record(model, {NO_EXCEPTION: path_to_failure(failed)})
+
+    def publish(self, is_urgent: bool = False) -> None:
+        """Let the check report the violations that have been recorded so far.
+
+        It replays them, so no other thread may be running the model's code. `is_urgent` says that
+        the next call is a long time away. Raises ModelError, RebuildModel.
+        """
+        if self.listener is not None:
+            self.listener(is_urgent)
+
+
+class NoFindings(Findings):
+    """Keeps nothing, for a search whose own result is all that its caller wants."""
+
+    def record(self, *arguments: object, **keywords: object) -> None:
+        return
+
+
+NO_FINDINGS = NoFindings()
+
+
+def path_to_failure(failed: StepFailed) -> Counterexample:
+    """Return the steps that lead to the failing state, followed by the step that raised."""
+    violation = Violation(summarize(failed.cause))
+    return Counterexample(failed.initial, (*failed.steps, failed.index), None, violation)

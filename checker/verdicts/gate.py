@@ -1,0 +1,255 @@
+"""`Gate`: which warnings keep a result from passing.
+
+Every kind of result asks this module, and so does a sweep for its stored rows. The command, Python,
+pytest and a report only show the answer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+from typing import Any
+
+from roamcheck.checker.support.facts import Fact, labelled
+from roamcheck.checker.support.text import shell_command, wrap_words
+from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.notices import Code, Effect, Notice
+from roamcheck.nodes.support.records import record
+
+from .exit_code import ExitCode
+
+NOT_STRICT = "would fail --strict"
+OR_ACCEPT = "or accept"  # the label of that advice
+# Most warnings end in their remedy. Some of these codes only say what has happened.
+REMEDIES = {
+    Code.VACUOUS: "add the move, fault or node that puts the property to the test",
+    Code.UNMATCHED_PROPERTY: "correct the annotation, or add such a node",
+    Code.PROPERTY_PARAMETER: "correct the property's parameters",
+    Code.UNUSED_MOVE: "correct the links or the earlier moves, or remove the move",
+    Code.UNUSED_SETTING: "add what the setting needs, or remove it",
+    Code.TIGHT_BOUND: "raise the capacity, or loosen the constraint",
+    Code.NEVER_RESTS: "stop any endless exchange of messages",
+    Code.PROCESS_STATE: "pass the value to the node, and keep it there",
+    Code.PARTIAL_GRAPH: "build all nodes and links from `graph`",
+    Code.DIRECTED_GRAPH: "pass an undirected graph",
+    Code.UNFINISHED_RUN: "make the protocol stop, or raise the limit that is named",
+    Code.NEVER_JUDGED: "let some run do what the property needs",
+    Code.UNUSED_FUNCTION: "let some run call it, or remove it",
+    Code.MISSING_SOURCE: "put the model into a file",
+    Code.MISPLACED_SETTING: "move or remove the setting",
+    Code.NATIVE_CALL: "make that call from Python, or stub it",
+    Code.DROPPED_ROUTE: "keep the route, and mark it as stale",
+    Code.UNSAFE_REDUCTION: "change that code, or hunt instead",
+    Code.RETAINED_EVENT: "release or forget the event, or hunt instead",
+    Code.UNSTABLE_PROPERTY: "set a latency, or keep the property true after a timeout",
+    Code.FALSE_IN_CYCLE: "list the property in eventually_always",
+    Code.BEYOND_BOUND: "fix that failure",
+    Code.EXCLUDED_RUN: "fix the exception, or widen the bounds",
+    Code.UNUSED_ENTRY: "correct or remove the entry",
+    Code.MAY_RAISE: "test for that case in the handler, and return",
+}
+# These say that code does not run as its author meant, which can cause a violation. Most other
+# warnings say that a violation may have been missed.
+MODEL_MISTAKES = {
+    Code.UNUSED_HANDLER,
+    Code.RESERVED_NAME,
+    Code.DISCARDED_RESULT,
+    Code.MISPLACED_SETTING,
+    Code.HIDDEN_PARAMETER,
+    Code.MISTYPED_PARAMETER,
+    Code.COPIED_VALUE,
+    Code.REAL_TIME,
+    Code.UNUSED_STUB,
+    Code.SET_TYPE,
+    Code.UNDELIVERABLE_MESSAGE,
+}
+PROPERTY_MISTAKES = {Code.BLIND_PROPERTY, Code.PROPERTY_STATE}  # each explains only its subject
+MAX_WARNING_ROWS = 3
+WARNING_WIDTH = 67  # beside a label, on a screen of 80 columns
+
+
+@record(frozen=True)
+class Gate:
+    """The user's `--strict` and `--accept`.
+
+    Attributes:
+        accept: Each `CODE` or `CODE:SUBJECT` that strict mode lets pass.
+        is_hunt: Whether the warnings are those of a hunt, in which a few more of them count.
+    """
+
+    is_strict: bool = False
+    accept: tuple[str, ...] = ()
+    is_hunt: bool = False
+
+    @classmethod
+    def of(cls, strict: bool, accept: str | Iterable[str] | None, *, is_hunt: bool = False) -> Gate:
+        """Return the gate for the user's options. Raises UsageError."""
+        return cls(strict, accepted_labels(accept), is_hunt)
+
+    def strictly(self) -> Gate:
+        return replace(self, is_strict=True)
+
+    def is_serious(self, notice: Notice) -> bool:
+        """Return whether this warning fails strict mode, unless it is accepted."""
+        if notice.code.effect is Effect.FAILS_HUNTS:
+            return self.is_hunt
+        return notice.code.effect is not Effect.INFORMS
+
+    def accepts(self, notice: Notice) -> bool:
+        return any(covers(label, notice) for label in self.accept)
+
+    def objections(self, notices: Iterable[Notice]) -> list[Notice]:
+        """Return the warnings that fail strict mode, whether or not that mode is on."""
+        return [each for each in notices if self.is_serious(each) and not self.accepts(each)]
+
+    def objections_to(
+        self, name: str, notices: Iterable[Notice], *, is_goal: bool = False
+    ) -> list[Notice]:
+        """Return those that concern one property. `is_goal` says that a trace has reached it."""
+
+        def concerns(notice: Notice) -> bool:
+            if notice.code.effect is Effect.FAILS_SUBJECT:
+                return notice.subject in (name, None)
+            return not is_goal or notice.code.effect is Effect.FAILS_GOALS
+
+        return [*filter(concerns, self.objections(notices))]
+
+    def exit_code(self, code: ExitCode, notices: Iterable[Notice]) -> ExitCode:
+        """Return the exit code of a result that would have `code` without its warnings."""
+        if code is ExitCode.HOLDS and self.is_strict and self.objections(notices):
+            return ExitCode.UNDECIDED
+        return code
+
+    def accepted(self, notices: Iterable[Notice]) -> list[str]:
+        """Return the labels of the warnings that were accepted."""
+        return [*dict.fromkeys(each.label for each in notices if self.accepts(each))]
+
+    def unused(self, notices: Sequence[Notice]) -> list[str]:
+        """Return the entries of `accept` that match none of the warnings."""
+        return [label for label in self.accept if not any(covers(label, n) for n in notices)]
+
+    def to_json(self, notices: Sequence[Notice]) -> dict[str, Any]:
+        return {"accepted": self.accepted(notices), "unused_accepts": self.unused(notices)}
+
+    def assumptions(self, notices: Iterable[Notice]) -> list[str]:
+        """Return the line of a verdict's heading that lists what was accepted, if anything was."""
+        labels = self.accepted(notices)
+        return [Fact("accepted", ", ".join(labels))] if labels else []
+
+    def unused_notes(self, notices: Sequence[Notice]) -> Iterator[str]:
+        for label in self.unused(notices):
+            yield Fact("note", f"{label} is accepted, but there was no such warning")
+
+    def refused(self, notices: Iterable[Notice]) -> list[str]:
+        """Return the codes of the warnings that strict mode has refused, if it is on."""
+        return codes_of(self.objections(notices)) if self.is_strict else []
+
+    def facts(
+        self, notices: Sequence[Notice], has_passed: bool, is_command: bool = True
+    ) -> list[str]:
+        """Return the rows of a closing block on these warnings, whose texts stand above it.
+
+        `has_passed` says whether the run passes if its warnings are set aside. A search that has
+        failed or stopped may not have come to an accepted warning.
+        """
+        facts = [*self.assumptions(notices), *self.warning_facts(notices)]
+        if has_passed:
+            facts += [*self.unused_notes(notices), *self.advice(notices, is_command=is_command)]
+        return facts
+
+    def warning_facts(self, notices: Iterable[Notice], failed: str | None = None) -> list[str]:
+        """Return the rows on warnings. One that may explain why `failed` fails is spelled out."""
+        unaccepted = [each for each in notices if not self.accepts(each)]
+        suspects = [each for each in unaccepted if failed and may_explain(each, failed)]
+        facts: list[str] = []
+        if suspects:
+            facts.append(Fact("warning", short_warning(suspects[0])))
+            unaccepted = [each for each in unaccepted if each != suspects[0]]
+        if unaccepted:
+            facts.append(Fact("warnings", ", ".join(codes_of(unaccepted))))
+        return facts
+
+    def advice(self, notices: Iterable[Notice], *, is_command: bool = True) -> list[str]:
+        """Return how a run would pass in strict mode, if only these warnings prevent that."""
+        objections = self.objections(notices)
+        if objections and not self.is_strict:
+            return [labelled("strict", f"{NOT_STRICT} ({', '.join(codes_of(objections))})")]
+        if not objections or any(each.code.effect is Effect.BLOCKS for each in objections):
+            return []
+        labels = [*dict.fromkeys(each.label for each in objections)]
+        if is_command:
+            options = [f"--accept {shell_command(label)}" for label in labels]
+        else:
+            options = [f"accept={[*self.accept, *labels]!r}"]
+        codes = dict.fromkeys(each.code for each in objections)
+        remedies = (f"{code}: {REMEDIES.get(code, 'do as the warning says')}" for code in codes)
+        return [
+            *(Fact("to pass", remedy) for remedy in remedies),
+            Fact(OR_ACCEPT, "\n".join(["what you know to be harmless:", *options])),
+        ]
+
+
+def may_explain(notice: Notice, failed: str) -> bool:
+    """Return whether a warning is about a mistake that can make the property `failed` fail."""
+    if notice.code in PROPERTY_MISTAKES:
+        return notice.subject == failed
+    return notice.code in MODEL_MISTAKES
+
+
+def short_warning(notice: Notice) -> str:
+    """Return a warning in `MAX_WARNING_ROWS` rows. The remedy is at its end, so the middle goes."""
+    text = notice.shown.partition("\n")[0]
+    words = text.split(" ")
+    while len(wrap_words(text, WARNING_WIDTH)) > MAX_WARNING_ROWS:
+        del words[len(words) // 3]
+        text = " ".join([*words[: (len(words) + 1) // 3], "…", *words[(len(words) + 1) // 3 :]])
+    return text
+
+
+def codes_of(notices: Iterable[Notice]) -> list[str]:
+    return [*dict.fromkeys(str(each.code) for each in notices)]
+
+
+def covers(label: str, notice: Notice) -> bool:
+    return notice.code.effect is not Effect.BLOCKS and label in (notice.code, notice.label)
+
+
+def accepted_labels(accept: str | Iterable[str] | None) -> tuple[str, ...]:
+    """Return the entries of the option `accept`, each once. Raises UsageError."""
+    if accept is None:
+        return ()
+    entries = accept if isinstance(accept, Iterable) and not isinstance(accept, str) else [accept]
+    return tuple(dict.fromkeys(map(accepted_label, entries)))
+
+
+def accepted_label(entry: object) -> str:
+    if not isinstance(entry, str):
+        raise UsageError(f"accept takes the codes of warnings, as in 'unused-move'; got {entry!r}")
+    name, colon, subject = (part.strip() for part in entry.partition(":"))
+    if "," in name:
+        raise UsageError(f"cannot accept {entry!r}: give each code separately")
+    try:
+        code = Code(name)
+    except ValueError:
+        raise UsageError(f"unknown warning code {name!r}; the nearest is {nearest(name)}") from None
+    if code.effect is Effect.BLOCKS:
+        raise UsageError(f"cannot accept {code}: it means that there is no verdict to trust")
+    if colon and not subject:  # as from an unset variable of the shell, which must not accept all
+        raise UsageError(f"cannot accept {entry!r}: name a subject, or leave out the colon")
+    return f"{code}{colon}{subject}"
+
+
+def nearest(name: str) -> str:
+    from difflib import get_close_matches  # slow to import
+
+    choices = [code.value for code in Code if code.effect is not Effect.BLOCKS]
+    return get_close_matches(name.lower(), choices, n=1, cutoff=0)[0]
+
+
+def warnings_json(notices: Sequence[Notice]) -> dict[str, Any]:
+    """Return the warnings as three lists of one length, since releases have listed plain texts."""
+    return {
+        "warnings": [str(each) for each in notices],
+        "warning_codes": [str(each.code) for each in notices],
+        "warning_subjects": [each.subject for each in notices],
+    }

@@ -1,0 +1,218 @@
+"""`Stats`: how much of the state space a result covers."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import field
+from typing import TYPE_CHECKING, Any
+
+from roamcheck.checker.support.facts import Coverage, Fact, as_coverage, coverage_line, labelled
+from roamcheck.checker.support.options import SamplingOptions
+from roamcheck.checker.support.text import plural
+from roamcheck.nodes.support.records import record
+
+from .failures import NO_EXCEPTION
+from .verdict import COUNTERS, SYMMETRY, Exploration, Growth
+
+if TYPE_CHECKING:
+    from .diagnosis import Diagnosis
+    from .levels import Levels
+
+
+@record(frozen=True, slots=True)
+class Stats:
+    """How much a search has covered, and what stopped it.
+
+    Attributes:
+        states: The distinct states that were visited.
+        transitions: The steps between them. For sampling, the steps of all executions.
+        depth: The greatest distance from an initial state. For sampling, the longest execution.
+        quiescent: The states that no protocol step can change.
+        complete: Whether the search ran to its end.
+        interrupted: Whether Ctrl-C stopped it.
+        time_limit: The limit in seconds, if that stopped it.
+        stopped: Why it ended early, if the engine knows.
+        seconds: How long it took.
+        reductions: The names of the reductions that skipped states.
+        collision_bound: A bound on the probability that two states shared a fingerprint.
+        bounds: What pruned steps, if anything did, such as "constraint=small".
+        examples: The executions of a sampling search.
+        diagnosis: Why the state space is large, if a limit stopped the check of a network.
+        deviations: The limit of a check by deviations, which counts no states.
+    """
+
+    states: int = 0
+    transitions: int = 0
+    depth: int = 0
+    quiescent: int = 0
+    unfair_cycles: int = 0
+    complete: bool = True
+    interrupted: bool = False
+    stopped: str | None = None
+    seconds: float = 0.0
+    reductions: tuple[str, ...] = ()
+    collision_bound: float = 0.0
+    bounds: str | None = None
+    examples: int = 0
+    live_examples: int = 0  # those on live objects, of which `states` covers only a few
+    sampling: SamplingOptions | None = None  # None for an exhaustive search
+    transitions_by_action: Mapping[str, int] = field(default_factory=dict, repr=False)
+    unfired: tuple[int, ...] = field(default=(), repr=False)  # steps that were never enabled
+    growth: Growth | None = field(default=None, repr=False)
+    notes: tuple[str, ...] = field(default=(), repr=False)  # further lines of the summary
+    diagnosis: Diagnosis | None = field(default=None, repr=False)
+    deviations: int | None = None
+    levels: Levels | None = None  # of such a check, or of the part that deviations had in another
+    time_limit: float | None = None
+
+    @classmethod
+    def from_exploration(cls, exploration: Exploration, bounds: str) -> Stats:
+        """Return the statistics of an exhaustive search.
+
+        `bounds` describes the model's state constraints, and is kept only if they pruned something.
+        """
+        counts = exploration.counts
+        return cls(
+            states=counts.states,
+            transitions=counts.transitions,
+            depth=counts.depth,
+            quiescent=counts.quiescent,
+            unfair_cycles=counts.unfair_cycles,
+            complete=exploration.complete,
+            interrupted=exploration.interrupted,
+            stopped=exploration.stopped,
+            seconds=exploration.seconds,
+            reductions=exploration.reductions,
+            collision_bound=exploration.collision_bound,
+            transitions_by_action=exploration.steps_by_action,
+            bounds=bounds if exploration.bounded else None,
+            unfired=exploration.unfired,
+            growth=exploration.growth,
+            notes=exploration.notes,
+        )
+
+    @property
+    def bounded(self) -> bool:
+        """Whether a state constraint, such as `constraint` or `capacity`, pruned anything."""
+        return self.bounds is not None
+
+    @property
+    def constraint(self) -> str | None:
+        """The name of the `constraint` function, followed by any other bounds."""
+        return self.bounds and self.bounds.removeprefix("constraint=")
+
+    @property
+    def stop_reason(self) -> str:
+        """What `stopped`, whose text is public, says beyond that the search has stopped."""
+        return (self.stopped or "").removeprefix("the search did not finish").lstrip(": ")
+
+    def coverage(self) -> str:
+        """Return how much was searched, in a few words."""
+        if self.deviations is not None:
+            return f"{self.levels}" if self.complete else f"stopped after {self.levels}"
+        if self.sampling is not None:
+            return f"{plural(self.examples, 'run')} sampled"
+        states = plural(self.states, "state")
+        if not self.complete:
+            return f"stopped after {states}"
+        scope = " within the bounds" if self.bounded else ""
+        if self.reductions:
+            return f"reduced to {states}{scope}, all explored"
+        return f"{'' if self.states == 1 else 'all '}{states}{scope} explored"
+
+    def extent(self) -> str:
+        """Return the counts as a phrase."""
+        if self.deviations is not None:
+            steps = plural(self.transitions, "step")
+            return f"{self.coverage()}: {steps}, the longest execution {self.depth:,}"
+        if self.sampling is not None:
+            states = (
+                "on live objects" if self.live_examples else f"{plural(self.states, 'state')} seen"
+            )
+            if 0 < self.live_examples < self.examples:
+                states = f"{self.live_examples:,} of the runs {states}"
+            limit = " (the limit of --steps)" if self.depth == self.sampling.max_steps else ""
+            return (
+                f"{self.examples:,} run{'s' * (self.examples != 1)} {self.sampling}:"
+                f" {self.transitions:,} steps, the longest run {self.depth}{limit}, {states}"
+            )
+        scope = "stopped after" if not self.complete else "reduced to" if self.reductions else "all"
+        states = f"{scope} {plural(self.states, 'state')}"
+        if scope == "all" and self.states == 1:
+            states = "1 state"
+        transitions = plural(self.transitions, "transition")
+        return f"{states}, {transitions}, depth {self.depth}, {self.quiescent:,} quiescent"
+
+    def summary(self) -> list[str]:
+        """Return the counts, the collision odds and the reductions as facts."""
+        counts = f"{self.extent()}; {self.seconds:.2f} s"
+        # The length of sampled runs is a bound, and so is the depth at which a search has stopped.
+        is_bound = self.sampling is not None or not self.complete
+        lines: list[str] = [Coverage("searched", counts, counts, is_detail=not is_bound)]
+        if self.levels is not None and self.deviations is not None:
+            lines.append(self.bound_fact("executions beyond that were not explored", Coverage))
+            return [*lines, *self.notes, *map(as_coverage, self.levels.ending_lines())]
+        if self.levels is not None:
+            which = "among them" if self.sampling else "also explored"
+            lines.append(coverage_line("searched", f"{which}: {self.levels}"))
+        if self.sampling is not None:
+            return lines
+        lines += self.collision_facts()
+        if self.bounds == NO_EXCEPTION:
+            lines.append(self.bound_fact("an execution ends where a handler raises", Coverage))
+        elif self.bounded:
+            lines.append(self.bound_fact("states beyond it were not explored"))
+        if self.reductions not in ((), (COUNTERS,)):  # that one has a note
+            skipped = "states that cannot change a verdict; shorter traces may exist"
+            if self.reductions == (SYMMETRY,):
+                skipped = "renamings of explored states; the symmetry was verified"
+            line = f"{', '.join(self.reductions)} reduction skipped {skipped}"
+            lines.append(coverage_line("reduced", f"{line} (--no-reduction explores every state)"))
+        if self.diagnosis is not None:
+            lines += self.diagnosis.facts()
+        if self.unfair_cycles:
+            line = f"{self.unfair_cycles:,} unfair cycles were ignored: each starves a channel"
+            lines.append(coverage_line("fairness", line))
+        return [*lines, *self.notes]
+
+    def bound_fact(self, consequence: str, kind: type[Fact] = Fact) -> Fact:
+        line = f"bounded by {self.bounds}: {consequence}"
+        return kind("bounds", line, line)
+
+    def collision_facts(self) -> list[str]:
+        line = f"fingerprints collide with probability < {self.collision_bound:.0e}"
+        return [labelled("hashing", line)] if self.collision_bound else []
+
+    def to_json(self) -> dict[str, Any]:
+        common: dict[str, Any] = {
+            "complete": self.complete,
+            "states": self.states,
+            "seconds": round(self.seconds, 3),
+        }
+        if self.time_limit is not None:
+            common["time_limit"] = self.time_limit
+        if self.levels is not None:
+            common["deviations"] = {"limit": self.deviations, **self.levels.to_json()}
+        if self.sampling is not None:
+            return common | {
+                "complete": False,
+                "targets": self.sampling.strategy == "hypothesis" and self.sampling.targets,
+                "seed": self.sampling.seed,
+                "examples": self.examples,
+                "live_examples": self.live_examples,
+                "steps": self.transitions,
+                "longest": self.depth,
+            }
+        return common | {
+            "transitions": self.transitions,
+            "depth": self.depth,
+            "quiescent": self.quiescent,
+            "at_rest": self.quiescent,
+            "unfair_cycles": self.unfair_cycles,
+            "bounded": self.bounded,
+            "constraint": self.constraint,
+            "reductions": list(self.reductions),
+            "collision_bound": self.collision_bound,
+            "transitions_by_action": dict(self.transitions_by_action),
+            "diagnosis": self.diagnosis and self.diagnosis.to_json(),
+        }

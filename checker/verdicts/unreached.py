@@ -1,0 +1,113 @@
+"""What a complete search never reached, and the warnings that several tools share."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import TYPE_CHECKING, Literal, NamedTuple
+
+from roamcheck.checker.support.facts import Coverage
+from roamcheck.model.interface import Property
+from roamcheck.nodes.analysis.origins import short_path
+from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.support.records import record
+
+if TYPE_CHECKING:
+    from roamcheck.nodes.limits.reading import Limit
+
+MAX_SHOWN = 8  # JSON lists all
+
+
+def vacuity_warning(name: str, reason: str) -> Notice:
+    return Notice(Code.VACUOUS, f"{name} holds vacuously: {reason}", name)
+
+
+def unjudged_deadline_warnings(properties: Iterable[Property], tool: str) -> Iterator[Notice]:
+    """Yield a warning if one of the properties has a deadline, for a tool that ignores those."""
+    if any(prop.deadline is not None for prop in properties):
+        text = f"converges_within is not judged by {tool}; use a plain `check`"
+        yield Notice(Code.UNSUPPORTED_PROPERTY, text, "converges_within")
+
+
+@record(frozen=True, slots=True)
+class Unreached:
+    """Code that never ran or was always cut off, a fault without effect, or a far limit."""
+
+    kind: Literal["lines", "function", "cut-off", "fault", "limit"]
+    text: str
+    file: str | None = None
+    line: int | None = None
+    last_line: int | None = None
+
+    @property
+    def is_vacuous(self) -> bool:
+        """Whether a bound has removed a part of the protocol.
+
+        Correct code has dead lines. A crash or a disconnect matters even if no message is lost.
+        """
+        return self.kind == "cut-off"
+
+    def __str__(self) -> str:
+        if self.file is None:
+            return self.text
+        span = "" if self.last_line in (None, self.line) else f"-{self.last_line}"
+        return f"{short_path(self.file)}:{self.line}{span}: {self.text}"
+
+
+class PassableLimit(Unreached):
+    """A far limit that the bursts of a hunt would pass, if the model's bounds allowed them."""
+
+    __slots__ = ()
+
+
+def far_limit(limit: Limit) -> Unreached:
+    """Return the note on a limit, which claims only what was measured."""
+    if not limit.attributes:
+        text = f"the constant {limit.value:,} may be an untested limit"
+    elif limit.is_budget:
+        text = f"no state used half of the limit {limit.value:,}"
+    else:
+        text = f"nothing came near the limit {limit.value:,}"
+    if limit.is_beyond_bursts and limit.attributes and not limit.is_budget:
+        text += "; no hunt gets that far, so narrow it in the model"
+    else:
+        text += "; lower it in the model to test it"
+    kind = PassableLimit if limit.gets_bursts else Unreached
+    return kind("limit", text, limit.file, limit.line, limit.line)
+
+
+class MissedRange(NamedTuple):
+    """Consecutive statements of a function that never ran."""
+
+    file: str
+    first: int
+    last: int
+    function: str
+    is_whole: bool
+
+    def entry(self, doubt: str = "") -> Unreached:
+        part = "this line of " if self.first == self.last else "these lines of "
+        text = f"{'' if self.is_whole else part}{self.function} never ran{doubt}"
+        return Unreached("lines", text, self.file, self.first, self.last)
+
+
+def missed_by_both(ours: Sequence[MissedRange], theirs: Sequence[MissedRange]) -> list[MissedRange]:
+    """Return the overlaps. The inner range names each, since it may be in a nested function."""
+    return [
+        max(a, b, key=lambda each: (each.first, each.is_whole))._replace(last=min(a.last, b.last))
+        for a in ours
+        for b in theirs
+        if a.file == b.file and a.first <= b.last and b.first <= a.last
+    ]
+
+
+def unreached_lines(unreached: Sequence[Unreached]) -> Iterator[str]:
+    """Yield a short list for the report, with the most serious entries first."""
+    if not unreached:
+        return
+    yield Coverage("unreached", "", "unreached:")
+    ranked = sorted(unreached, key=lambda entry: (not entry.is_vacuous, entry.kind != "limit"))
+    for entry in ranked[:MAX_SHOWN]:
+        yield Coverage("unreached", str(entry), f"  {entry}")
+    if len(unreached) > MAX_SHOWN:
+        rest = f"and {len(unreached) - MAX_SHOWN} more; --json lists all"
+        yield Coverage("unreached", rest, f"  {rest}")

@@ -1,0 +1,344 @@
+"""What an engine returns: a verdict for each property, counterexamples and counts.
+
+`Verdict` is a closed union, so an unfinished search cannot look like a proof. A path consists of
+indices into the model's initial states and steps, so it is independent of the engine.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Container, Iterable, Mapping
+from typing import TYPE_CHECKING
+
+from roamcheck.model.interface import Model, Property, PropertyKind, Step
+from roamcheck.nodes.support.records import record
+from roamcheck.nodes.violation import Violation
+
+from .exit_code import ExitCode as ExitCode
+
+if TYPE_CHECKING:
+    from .conflict import Conflict
+    from .deviation import Deviation
+
+
+@record(frozen=True, slots=True)
+class Counterexample:
+    """An execution that violates a property in its last state.
+
+    It starts in `model.initial_states[initial]` and fires `model.steps[i]` for each i in `steps`.
+    If `loop` is set, it is a lasso with the stem `steps[:loop]` and the cycle `steps[loop:]`.
+    """
+
+    initial: int
+    steps: tuple[int, ...]
+    loop: int | None
+    violation: Violation
+    deviations: tuple[Deviation, ...] | None = None  # known only to a search by deviations
+
+    @property
+    def breach(self) -> Violation:
+        """The former name of `violation`, which the pytest fixture exposed."""
+        return self.violation
+
+    @property
+    def length(self) -> int:
+        """The number of steps; for a lasso, the stem plus one pass through the cycle."""
+        return len(self.steps)
+
+
+def nontermination(cycle: Iterable[Step]) -> Violation:
+    """Return the violation for an execution that repeats `cycle` forever. Traces store its text."""
+    return Violation(
+        "a run goes on for ever", (("turn", ", ".join(map(str, cycle))),), describes_failure=True
+    )
+
+
+@record(frozen=True, slots=True)
+class Holds:
+    """The property holds in the whole state space. If it holds vacuously, `but` says why."""
+
+    but: str | None = None
+
+
+@record(frozen=True, slots=True)
+class HoldsWithin:
+    """No violation exists in the part of the state space that `bound` describes."""
+
+    bound: str
+
+
+@record(frozen=True, slots=True)
+class Violated:
+    """The property is violated; this is the shortest counterexample that the search found."""
+
+    counterexample: Counterexample
+
+
+@record(frozen=True, slots=True)
+class Unknown:
+    """Neither proved nor refuted."""
+
+    why: str
+
+
+@record(frozen=True, slots=True)
+class Mistimed(Unknown):
+    """The only path found, of `length` steps through a widened model, has no real times."""
+
+    conflict: Conflict
+    length: int
+
+
+@record(frozen=True, slots=True)
+class Suspected(Unknown):
+    """A liveness property did not settle in a long calm phase, which has no known cycle or end.
+
+    `initial` and `steps` are the beginning of that run, as in a `Counterexample`. The phase begins
+    after `calm_start` of them.
+    """
+
+    initial: int
+    steps: tuple[int, ...]
+    calm_start: int
+    calm_steps: int
+    calm_seconds: float
+    deviations: tuple[Deviation, ...] | None = None
+
+
+@record(frozen=True, slots=True)
+class Unconfirmed(Unknown):
+    """The property `name` has failed in a run that the guards have not seen, so it has no trace.
+
+    `text` is the content of a file with that run, which `replay` confirms. `stem` begins its name.
+    """
+
+    name: str
+    stem: str
+    text: str
+
+
+@record(frozen=True, slots=True)
+class NotApplicable:
+    """The property is not defined for this model."""
+
+    why: str
+
+
+@record(frozen=True, slots=True)
+class Reachable:
+    """A `sometimes` goal is reachable; `run` is a path to it."""
+
+    run: Counterexample
+
+
+@record(frozen=True, slots=True)
+class Unreachable:
+    """No reachable state satisfies a `sometimes` goal."""
+
+
+Verdict = Holds | HoldsWithin | Violated | Unknown | NotApplicable | Reachable | Unreachable
+# Former names, which the pytest fixture exposed.
+Shown = Reachable
+Never = Unreachable
+# A result appends the names of the bounds to these two.
+NO_FAIR_EXECUTION = Unknown("every fair execution leaves the bounds")
+NO_INITIAL_STATE = Unknown("no initial state is inside the bounds")
+# `0.2 < age < 0.8` is never true with a tick of 1 s, so even a bounded `holds` would be false.
+SAMPLED_CLOCKS = Unknown(
+    "clocks were read only at whole ticks, up to time_limit, and from one uptime of at least"
+    " 1,000 s for each node; `hunt` tries other times, and nodes that have just booted"
+)
+# A simulation was cut off before quiescence. No trace can demonstrate this violation.
+NOT_QUIESCENT = Violation("it has not come to rest", describes_failure=True)
+
+
+def path_of(verdict: Verdict) -> Counterexample | None:
+    """Return the verdict's counterexample or witness, if it has one."""
+    match verdict:
+        case Violated(path) | Reachable(path):
+            return path
+    return None
+
+
+@record(frozen=True, slots=True)
+class Counts:
+    """The size of the explored state graph.
+
+    Cycles are counted as strongly connected components of protocol steps, and only in a complete
+    graph.
+    """
+
+    states: int  # distinct states, including the initial ones
+    # Enabled steps, summed over all states. Includes self-loops and parallel edges.
+    transitions: int
+    depth: int  # steps to the farthest state
+    quiescent: int  # states whose slots are all idle
+    # Cycles, after the budget is spent, in which some slot is always busy and never served.
+    unfair_cycles: int = 0
+    # Fair cycles with no environment step enabled: the remaining moves wait for quiescence forever.
+    waiting_cycles: int = 0
+
+
+SYMMETRY = "symmetry"  # in `Exploration.reductions`; it preserves the lengths of shortest traces
+COUNTERS = "counters"  # likewise
+RECURRENCE_KINDS = (PropertyKind.RECURRENT, PropertyKind.STABILIZATION)
+LIVENESS_KINDS = (
+    PropertyKind.RUN,
+    PropertyKind.EVENTUALLY_ALWAYS,
+    PropertyKind.TERMINATION,
+    PropertyKind.LEADS_TO,
+    *RECURRENCE_KINDS,
+)
+# The property kinds that every engine evaluates, and those of the enabled-steps semantics.
+BASIC_KINDS = frozenset((PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT, PropertyKind.RUN))
+NETWORK_KINDS = frozenset(PropertyKind).difference(RECURRENCE_KINDS)
+
+
+def decide_verdicts(
+    model: Model,
+    counterexamples: Mapping[str, Counterexample],
+    counts: Counts,
+    complete: bool,
+    failed: StepFailed | None,
+    reduced: bool = False,
+    supports: frozenset[PropertyKind] = BASIC_KINDS,
+    vacuous: Collection[str] = (),
+    has_fair_execution: bool = True,
+) -> dict[str, Verdict]:
+    """Return each property's verdict, given a search's counterexamples and extent.
+
+    A property whose kind is not in `supports` was never evaluated, so it is unknown.
+
+    `complete` says that every reachable state was explored, and `failed` is the exception that
+    ended the search, if any. `reduced` says that a reduction skipped states. `vacuous` names the
+    properties whose premise was never met. `has_fair_execution` is false if every fair execution
+    leaves the model's bounds. `model.bound` describes a limit built into the model, to which a
+    verdict is then restricted.
+    """
+
+    def verdict(prop: Property) -> Verdict:
+        if prop.kind not in supports:
+            return Unknown("this engine does not evaluate properties of this kind")
+        if prop.name in counterexamples:
+            return (Reachable if prop.kind is PropertyKind.REACHABILITY else Violated)(
+                counterexamples[prop.name]
+            )
+        # A network's property must not simply hold when there was nothing to check it on.
+        if complete and not model.semantics.declares_premises:
+            if not counts.states:
+                return NO_INITIAL_STATE
+            if prop.kind in LIVENESS_KINDS and not has_fair_execution:
+                return NO_FAIR_EXECUTION
+            if prop.kind is PropertyKind.QUIESCENT and not counts.quiescent:
+                return Unknown("not checked: no state is quiescent")
+            if prop.name in vacuous:
+                return Holds("its premise never holds")
+        if complete and prop.kind is PropertyKind.REACHABILITY:
+            return Unreachable()
+        if complete and prop.kind in RECURRENCE_KINDS and model.bound is not None:
+            return Unknown(f"recurrence cannot be decided within {model.bound}")
+        if complete:
+            return Holds() if model.bound is None else HoldsWithin(model.bound)
+        if failed is not None:
+            return Unknown(str(failed))
+        if prop.kind in LIVENESS_KINDS:
+            return Unknown("the search did not finish")
+        extent = (
+            f"the first {counts.states:,} states{' with reductions' if reduced else ''}, depth"
+            f" {counts.depth}"
+        )
+        if prop.kind is PropertyKind.REACHABILITY:
+            return Unknown(f"not reached in {extent}")
+        return HoldsWithin(extent)
+
+    return {prop.name: verdict(prop) for prop in model.properties}
+
+
+def count_by_action(model: Model, fired: Iterable[int]) -> dict[str, int]:
+    """Sum the per-step transition counts in `fired` by action name."""
+    totals = dict.fromkeys((step.action for step in model.steps), 0)
+    for step, count in zip(model.steps, fired, strict=True):
+        totals[step.action] += count
+    return totals
+
+
+@record(frozen=True, slots=True)
+class Exploration:
+    """The result of one exhaustive search, before its counterexamples are replayed."""
+
+    counts: Counts
+    verdicts: Mapping[str, Verdict]  # by the property's name, in the order of model.properties
+    complete: bool  # every reachable state was explored
+    interrupted: bool
+    seconds: float  # including property evaluation
+    # Transitions per action, in the order of model.steps; 0 if the action never fired.
+    steps_by_action: Mapping[str, int]
+    unfired: tuple[int, ...] = ()  # indices of the steps that never fired
+    failed: StepFailed | None = None  # the exception that ended the search
+    stopped: str | None = None  # any other reason for stopping early, such as a full disk
+    collision_bound: float = 0.0  # upper bound on the probability of a fingerprint collision
+    reductions: tuple[str, ...] = ()  # the state space reductions that were applied
+    # The properties whose counterexample is not guaranteed to be a shortest one.
+    not_shortest: frozenset[str] = frozenset()
+    growth: Growth | None = None  # None if the engine does not measure it
+    bounded: bool = False  # the model's state constraint pruned a step or an initial state
+    notes: tuple[str, ...] = ()  # lines for the summary, on how the options limited the search
+
+    @property
+    def paths(self) -> dict[str, Counterexample]:
+        """The counterexamples and witnesses, by the property's name."""
+        return {name: path for name, verdict in self.verdicts.items() if (path := path_of(verdict))}
+
+
+@record(frozen=True, slots=True)
+class Growth:
+    """Statistics that show which slots and steps make the state space large."""
+
+    values: Mapping[str, int]  # distinct values per slot
+    # Memo table misses per step.
+    evaluations: Mapping[str, int]
+    table_entries: int  # size of the memo table
+
+
+@record(frozen=True, slots=True)
+class Progress:
+    """A snapshot of a running search, as passed to the `progress` callback."""
+
+    states: int
+    transitions: int
+    frontier: int  # states found and not yet explored
+    depth: int  # of the states being explored
+    seconds: float
+    values: int = 0  # distinct slot values, if the engine interns them
+    answers: int = 0  # entries in the memo table
+    expected: int | None = None  # estimated total states, extrapolated from the BFS levels
+    compiled: int | None = None  # always None; callbacks written for 0.2.0 may read it
+    task: str | None = None  # what is going on, if that is not a search of states
+    share_done: float | None = None  # of the task, from 0 to 1, if there is an estimate
+
+
+class StepFailed(Exception):
+    """Firing `step` raised `cause`. Holds a shortest path to the state in which it did."""
+
+    def __init__(
+        self, step: Step, index: int, initial: int, steps: tuple[int, ...], cause: Exception
+    ) -> None:
+        """`initial` indexes the model's initial states; `index` and `steps` index its steps."""
+        super().__init__(f"{step} raised {type(cause).__name__} after {len(steps)} steps: {cause}")
+        self.step = step
+        self.index = index  # in model.steps
+        self.initial = initial
+        self.steps = steps  # from that initial state to the one in which it failed
+        self.cause = cause
+
+
+def is_outcome_decided(model: Model, traced: Container[str]) -> bool:
+    """Return whether traces for the named properties decide if the whole check passes.
+
+    One violation of a required property does. Witnesses of reachability do only when no required
+    property is left. In every engine, a search with `first` ends here.
+    """
+    required = [prop for prop in model.properties if prop.required]
+    kinds = [prop.kind for prop in required if prop.name in traced]
+    is_violated = any(kind is not PropertyKind.REACHABILITY for kind in kinds)
+    all_are_traced = bool(required) and len(kinds) == len(required)
+    return is_violated or all_are_traced

@@ -1,0 +1,188 @@
+"""Prove that a cycle repeats for ever although its numbers grow, so that no state recurs.
+
+Each int that one turn raises by d becomes a Number of level d. With slacks of d * k, that state is
+the start of turn k, for every k at once. If the turn then adds d to each again, and every answer on
+the way is certain, induction does the rest. The proof needs no `counter` in the model.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+from itertools import count
+from math import gcd
+from operator import is_
+from typing import Any
+
+from roamcheck.model.classes.packets import FrozenPacket
+from roamcheck.model.interface import Disabled, Model, PropertyKind, State, Step, fire, step_input
+from roamcheck.nodes.counters.ledger import Ledger, Resolution, Watched, counting
+from roamcheck.nodes.counters.number import number_at
+from roamcheck.nodes.counters.rewriting import Rewriter, parts_of
+from roamcheck.nodes.errors import RebuildModel
+from roamcheck.nodes.interface import unmarked
+from roamcheck.nodes.values.identity import ExactTuple, identity, is_same
+
+from .renumbering import SlotRewriter, numbers_in, packet_of, renumbered, rewritten_state, sorted_in
+
+PROOFS = count()  # each has its own family, since a memoized call would not tell its ledger
+JUDGED_ON_CYCLES = (PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.LEADS_TO)
+
+
+class ProofLedger(Ledger):
+    def new_number(self, family: str, start: int) -> Any:
+        return start  # the proof shares its memos with a model of ints
+
+
+def can_grow(model: Model, steps: Sequence[Step], first: State, last: State) -> bool:
+    """Return whether the steps from `first` to `last` can be repeated for ever, all turns alike."""
+    turn = partial(take_turn, model, steps, first)
+    return repeats_with_growth(first, last, turn, partial(with_sorted_channels, model))
+
+
+def repeats_with_growth(
+    first: State,
+    last: State,
+    turn: Callable[[State], State | None],
+    arranged: Callable[[State], State] = tuple,
+) -> bool:
+    """`turn` leads from `first` to `last`. `arranged` restores an order that depends on values."""
+    olds, news = ints_in(first), ints_in(last)
+    if len(olds) != len(news) or olds == news:
+        return False
+    family = f"<cycle {next(PROOFS)}>"
+    pairs = [*zip(olds, news, strict=True)]
+    modulus = gcd(*(new - old for old, new in pairs))
+    ledger = ProofLedger(Resolution(modulus=modulus, floor=0, watched=Watched.TABLES))
+    try:
+        with counting(ledger):
+            numbers = [in_every_turn(family, old, new) for old, new in pairs]
+            start = arranged(replacing(numbers).rewrite(tuple(first)))
+            end = ledger.run(turn, start)
+            raised = {(f, rate, n): (f, rate, n + rate) for f, rate, n in numbers_in(start)}
+            is_back = end is not None and is_same(tuple(end), arranged(renumbered(start, raised)))
+            return is_back and ledger.is_exact
+    except (RebuildModel, MemoryError):
+        raise
+    except Exception:  # some code accepts only real ints
+        return False
+
+
+def in_every_turn(family: str, old: int, new: int) -> Any:
+    if new < old:
+        return -number_at((family, old - new, -old))
+    return old if new == old else number_at((family, new - old, old))
+
+
+def in_first_turn(value: Any) -> Any:
+    return SlotRewriter(lambda number: number._formula.known).rewrite(value)
+
+
+def with_sorted_channels(model: Model, state: State) -> State:
+    return tuple(map(sorted_in, state, model.layout.slots))
+
+
+def take_turn(model: Model, steps: Sequence[Step], real: Any, state: State) -> State | None:
+    """Follow the real turn with Numbers. Whatever judges the cycle is evaluated too."""
+    judged = [
+        p for each in model.properties if each.kind in JUDGED_ON_CYCLES for p in each.predicates
+    ]
+    duties: set[tuple[str, str]] = set()
+    for step in steps:
+        for predicate in (*judged, *model.constraints):
+            predicate.fails(tuple(state[slot] for slot in predicate.reads))
+        pending = pending_duties(model, state)
+        if len(pending) != len(pending_duties(model, real)):
+            return None
+        duties.update((identity(duty), identity(in_first_turn(duty))) for duty in pending)
+        duty = duty_of(step, real)
+        real = successor(model, step, real)
+        # Outcomes and unordered messages are numbered by their values, so another step may fit.
+        for other in (step, *(each for each in model.steps if each.action == step.action)):
+            after = successor(model, other, state)
+            if isinstance(after, Disabled) or not is_same(
+                in_first_turn(duty_of(other, state)), duty
+            ):
+                continue
+            if real == with_sorted_channels(model, in_first_turn(after)):
+                state = after
+                break
+        else:
+            return None
+    # Fairness was judged on the first turn, where two duties might be equal by chance.
+    return state if len(duties) == len({first for _, first in duties}) else None
+
+
+def successor(model: Model, step: Step, state: State) -> State | Disabled:
+    """As `fire`, without the marks of step properties, which a cycle need not restore."""
+    after = fire(model, step, state)
+    return after if isinstance(after, Disabled) else ExactTuple(map(unmarked, after))
+
+
+def pending_duties(model: Model, state: State) -> list[Any]:
+    """Return the fairness class of each fair step that would change the state."""
+    fair = (step for step in model.steps if step.kind.is_fair)
+    successors = ((step, successor(model, step, state)) for step in fair)
+    return [
+        duty_of(step, state)
+        for step, after in successors
+        if not isinstance(after, Disabled) and after != state
+    ]
+
+
+def duty_of(step: Step, state: State) -> Any:
+    return step.fairness_class(step_input(step, state)) if step.fairness_class else str(step)
+
+
+class OrderedRewriter(Rewriter):
+    """Visits the ints of two states in the same order, if only the size of those ints differs."""
+
+    def rewrite(self, value: Any) -> Any:
+        if not self.in_place:
+            self.done.clear()  # whether equal values are one object is a matter of chance
+        return super().rewrite(value)
+
+    def rewrite_all(self, values: Iterable[Any], is_ordered: bool = True) -> list[Any] | None:
+        if is_ordered:
+            return super().rewrite_all(values)
+        new = [*values]
+        for position in sorted(range(len(new)), key=lambda k: rank(new[k])):
+            new[position] = self.rewrite(new[position])
+        return None if all(map(is_, new, values)) else new
+
+    def rewrite_frozen(self, value: Any) -> Any:
+        if type(value) is FrozenPacket:
+            message = self.rewrite(old := value.unpack())
+            return value if message is old else packet_of(message, value.references)
+        state = value.variants[0]
+        constants = state.definition.references.constants
+        ints = ints_in(
+            state.restore(), in_place=True, ignore=state.kind.ignore, constants=constants
+        )
+        if (numbers := self.rewrite_all(ints)) is None:
+            return value
+        merger = value.merger
+        return merger.snapshot(rewritten_state(merger.table, state, partial(replacing, numbers)))
+
+
+def rank(value: Any) -> list[tuple[bool, Any]]:
+    if type(value) is tuple:
+        return [part for item in value for part in rank(item)]
+    return [(type(part) is int, part) for part in parts_of(value) if type(part) in (int, str)]
+
+
+def ints_in(value: Any, **options: Any) -> list[int]:
+    found = []
+
+    def collect(number: int) -> int:
+        found.append(number)
+        return number
+
+    OrderedRewriter(collect, int, **options).rewrite(value)
+    return found
+
+
+def replacing(numbers: Iterable[Any], **options: Any) -> Rewriter:
+    """Return what replaces the `ints_in` a value, one by one."""
+    remaining = iter(numbers)
+    return OrderedRewriter(lambda _: next(remaining), int, **options)

@@ -1,0 +1,102 @@
+"""Give back their marks to the counters that were made before the check, as plain ints.
+
+A frozen node exists before its check does, and so does the default of a field. The source tells
+which field such a call of `counter` has filled. A wrong guess is safe either way: any int may be a
+Number, and a number without a mark only keeps the search from ending.
+"""
+
+from __future__ import annotations
+
+import ast
+import sys
+from dataclasses import replace
+from functools import lru_cache
+from types import CodeType
+from typing import Any
+
+from roamcheck.model.network import Network
+from roamcheck.nodes.analysis.set_usage import called_name, syntax_at
+from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.counters.ledger import Ledger, counting
+from roamcheck.nodes.counters.rewriting import Rewriter
+from roamcheck.nodes.counting import COUNTER_FIELDS, COUNTING, EARLY_CALLS, counter
+from roamcheck.nodes.support.inspection import is_dataclass_type
+from roamcheck.nodes.values.identity import attributes
+
+Families = dict[str | int, str]  # by the name or position of a constructor's argument
+
+
+def marked_network(network: Network) -> Network:
+    """Return the network with Numbers in its initial nodes, or itself if there is none to mark."""
+    nodes = Marking(lambda number: number).rewrite(network.nodes)
+    return network if nodes is network.nodes else replace(network, nodes=nodes)
+
+
+def has_early_counters(network: Network) -> bool:
+    with counting(Ledger()):
+        return marked_network(network) is not network
+
+
+class Marking(Rewriter):
+    def rewrite_object(self, value: Any) -> Any:
+        value = super().rewrite_object(value)
+        kind: Any = type(value)
+        if kind is Blueprint:
+            families = marked_arguments(value.kind)
+            args = dict(enumerate(value.args))
+            if marks(args | value.kwargs, families):
+                args |= marks(args, families)
+                keywords = value.kwargs | marks(value.kwargs, families)
+                return Blueprint(value.kind, (*args.values(),), keywords)
+        elif issubclass(kind, tuple) and hasattr(kind, "_fields"):
+            if changes := marks(value._asdict(), marked_fields(kind)):
+                return value._replace(**changes)
+        elif is_dataclass_type(kind):
+            stored = attributes(value)
+            if changes := marks(stored, marked_fields(kind)):
+                value = object.__new__(kind)
+                for name, part in (stored | changes).items():
+                    object.__setattr__(value, name, part)
+        return value
+
+
+def marks(values: dict[Any, Any], families: Families) -> dict[Any, Any]:
+    ledger = COUNTING.value
+    assert ledger is not None
+    keys = (key for key in families if type(values.get(key)) is int)
+    return {key: ledger.new_number(families[key], values[key]) for key in keys}
+
+
+def marked_fields(kind: type) -> Families:
+    families: Families = {}
+    for base in reversed(kind.__mro__):
+        families |= vars(base).get(COUNTER_FIELDS, {})
+    by_code = {code: family for (_, code, _), family in EARLY_CALLS.items()}
+    by_code[counter.__code__] = ""
+    for name, field in getattr(kind, "__dataclass_fields__", {}).items():
+        if (code := getattr(field.default_factory, "__code__", None)) in by_code:
+            families[name] = by_code[code]
+    names: dict[Any, str] = dict(enumerate(getattr(kind, "__match_args__", ())))
+    return families | {names.get(key, key): of for key, of in marked_arguments(kind).items()}
+
+
+def marked_arguments(kind: type) -> Families:
+    """Return the arguments for which a class's own file has passed `counter(...)` to it."""
+    own_file = getattr(sys.modules.get(kind.__module__), "__file__", None)
+    families: Families = {}
+    for (file, code, offset), family in EARLY_CALLS.items():
+        if file == own_file and (use := argument_at(code, offset)) and use[0] == kind.__name__:
+            families[use[1]] = family
+    return families
+
+
+@lru_cache(256)
+def argument_at(code: CodeType, offset: int) -> tuple[str, str | int] | None:
+    """Return the function that gets the result of a call, and as which argument."""
+    for node, parents in syntax_at(code, offset):
+        match parent := parents[node]:
+            case ast.keyword(str(name)):
+                return called_name(parents[parent]), name
+            case ast.Call(args=arguments) if isinstance(node, ast.expr) and node in arguments:
+                return called_name(parent), arguments.index(node)
+    return None

@@ -1,0 +1,1 @@
+"""Helpers that know no model: stable texts, format markers and former keywords."""

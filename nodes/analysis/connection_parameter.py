@@ -1,0 +1,114 @@
+"""Find out whether a handler asks for `connection`, and how the value can reach it.
+
+A decorator hides the parameter unless it uses `functools.wraps`. The parameter would then keep its
+default, and all connections would look alike. So the search goes on in what the wrapper holds.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from enum import Enum, auto
+from functools import partial
+from inspect import Parameter, signature
+from types import FunctionType, MethodType
+from typing import Any
+
+from roamcheck.nodes.support.class_caches import class_cache
+
+MAX_WRAPPERS = 8
+
+
+class Passing(Enum):
+    KEYWORD = auto()
+    POSITION = auto()  # a wrapper forwards only `*args`
+    BLOCKED = auto()  # a wrapper may not forward it, so the parameter keeps its default
+
+
+@class_cache
+def connection_passing(
+    function: Any, positional: int, event: str, depth: int = 0
+) -> Passing | None:
+    """Return how to pass `connection` after this many arguments, or None if it is not wanted."""
+    parameters = signature(function, follow_wrapped=False).parameters if has_code(function) else {}
+    if parameter := parameters.get("connection"):
+        if parameter.kind is Parameter.POSITIONAL_OR_KEYWORD:
+            return Passing.KEYWORD if [*parameters].index("connection") >= positional else None
+        return Passing.KEYWORD if parameter.kind is Parameter.KEYWORD_ONLY else None
+    kinds = {parameter.kind for parameter in parameters.values()}
+    is_handler = type(function) is FunctionType and function.__code__.co_name == event
+    if is_handler and kinds.isdisjoint((Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)):
+        return None
+    for inner, count in wrapped(function, positional, event) if depth < MAX_WRAPPERS else ():
+        if (passing := connection_passing(inner, count, event, depth + 1)) is None:
+            continue
+        is_declared = hasattr(function, "__wrapped__")
+        if names_connection(function) and not is_declared:  # it may supply a database's, say
+            return Passing.BLOCKED if has_default(inner) else None
+        if not has_code(function) or (
+            passing is Passing.KEYWORD and Parameter.VAR_KEYWORD in kinds
+        ):
+            return passing
+        may_forward = Parameter.VAR_POSITIONAL in kinds and passing is not Passing.BLOCKED
+        if may_forward and not is_keyword_only(inner):
+            return Passing.POSITION
+        return Passing.BLOCKED if has_default(inner) else None
+    return None
+
+
+def wrapped(function: Any, positional: int, event: str) -> Iterator[tuple[Any, int]]:
+    """Yield the functions to which a wrapper may pass its arguments, with the number of those."""
+    held: list[Any] = []
+    if hasattr(function, "__wrapped__"):
+        held = [function.__wrapped__]
+    elif isinstance(function, partial):
+        held = [function.func]
+        positional += len(function.args)
+    elif isinstance(function, MethodType):  # of a decorator that is a class
+        held = [function.__self__]
+    elif isinstance(function, FunctionType):
+        for name, cell in zip(
+            function.__code__.co_freevars, function.__closure__ or (), strict=True
+        ):
+            with suppress(ValueError, AttributeError):  # an empty cell, or no inherited handler
+                value = cell.cell_contents
+                # An override that calls `super()` is a wrapper too.
+                if name == "__class__":
+                    value = getattr(super(value, value), event)
+                held.append(value)
+    else:
+        held = [*getattr(function, "__dict__", {}).values()]
+    for value in held:
+        is_decorator = hasattr(type(value), "__get__") and not isinstance(value, type)
+        if callable(value) and (is_decorator or isinstance(value, MethodType | partial)):
+            # Another function that a wrapper holds, such as a logger, has a name of its own.
+            name = getattr(value, "__name__", event)
+            if len(held) == 1 or name == event or not any(is_named(v, event) for v in held):
+                yield value, positional
+
+
+def is_named(value: object, event: str) -> bool:
+    return isinstance(value, FunctionType) and value.__name__ == event
+
+
+def has_code(function: object) -> bool:
+    """Return whether a callable has a signature of its own, unlike a `functools.cache`."""
+    with suppress(TypeError, ValueError):
+        return signature(function, follow_wrapped=False) is not None  # type: ignore[arg-type]
+    return False
+
+
+def names_connection(function: object) -> bool:
+    constants = function.__code__.co_consts if isinstance(function, FunctionType) else ()
+    return any(c == "connection" or (type(c) is tuple and "connection" in c) for c in constants)
+
+
+def has_default(function: Any) -> bool:
+    """Return whether a call without `connection` would go unnoticed."""
+    parameter = signature(function).parameters.get("connection")
+    return parameter is None or parameter.default is not Parameter.empty
+
+
+def is_keyword_only(function: Any) -> bool:
+    parameter = signature(function).parameters.get("connection")
+    return parameter is not None and parameter.kind is Parameter.KEYWORD_ONLY

@@ -1,0 +1,1 @@
+"""Helpers that know no node: records, caches, and access to objects without their hooks."""

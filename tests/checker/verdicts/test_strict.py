@@ -1,0 +1,94 @@
+"""`--strict` withholds a `holds` that is vacuous, or subject to a known hole."""
+
+import pytest
+
+from roamcheck import LinkDown, LinkUp, Network, Node, Restart, RoamcheckWarning, Tell, check
+from roamcheck.checker.verdicts.exit_code import ExitCode
+
+
+class Counter(Node):
+    def __init__(self):
+        self.count = 0
+
+    def receive(self, sender, message):
+        if message == "reset":
+            self.count = 0
+        else:
+            self.count += 1
+
+
+def small(a):
+    return a.count < 2
+
+
+def zero(a):
+    return a.count == 0
+
+
+def never(a):
+    return a.count == 7
+
+
+def never_moves(a):
+    return "not now"
+
+
+def network(**keywords):
+    return Network({"a": Counter()}, **{"moves": [Tell("a", "add")], **keywords})
+
+
+def test_unreached_line_alone_passes():
+    assert check(network(always=[small]), strict=True).ok
+
+
+def test_vacuous_property_is_unknown_and_the_others_hold():
+    net = network(always=[small], leads_to=[(never, zero)])
+    assert check(net).ok
+    result = check(net, strict=True)
+    assert result.exit_code is ExitCode.UNDECIDED
+    assert [prop.status for prop in result.properties.values()] == ["holds", "unknown"]
+
+
+@pytest.mark.parametrize("always", [[], [small]], ids=["no properties", "an invariant"])
+def test_move_that_never_happens_withholds_every_holds(always):
+    net = network(always=always, moves=[never_moves])
+    assert check(net).ok
+    result = check(net, strict=True)
+    assert result.exit_code is ExitCode.UNDECIDED
+    assert "never happens" in result["no_exception"].reason
+
+
+@pytest.mark.parametrize(
+    ("may", "idle"),
+    [
+        ([LinkUp, LinkDown], []),
+        ([LinkDown, LinkDown], []),
+        ([LinkDown, Restart], ["Restart"]),
+        ([LinkDown("a", "c"), LinkDown], ["walk(who=a, leaves=c)"]),
+    ],
+)
+def test_one_move_of_a_bare_kind_is_enough(may, idle):
+    nodes = {name: Counter() for name in "abc"}
+    net = Network(nodes, [("a", "b"), ("b", "c")], may=may, at_most=1, always=[small])
+    result = check(net, strict=True)
+    expected = [f"the move {move} never happens: it is enabled in no state" for move in idle]
+    assert [text for text in result.warnings if "move=" not in text] == expected
+    assert result.ok == (not idle)
+
+
+def test_violation_is_reported_despite_a_caveat():
+    result = check(network(always=[small, zero], moves=[Tell("a", 1), never_moves]), strict=True)
+    assert result.exit_code is ExitCode.VIOLATED
+    assert result["small"].undecided
+
+
+def test_pytest_warns_at_the_line_of_the_test(roamcheck):
+    with pytest.warns(RoamcheckWarning, match="never happens") as caught:
+        roamcheck(network(always=[small], moves=[never_moves])).holds()
+    assert caught[0].filename == __file__
+
+
+@pytest.mark.filterwarnings("ignore::roamcheck.RoamcheckWarning")
+def test_pytest_fails_in_strict_mode(roamcheck):
+    with pytest.raises(pytest.fail.Exception, match=r"strict: .*never happens"):
+        roamcheck(network(always=[small], moves=[never_moves]), strict=True).holds()

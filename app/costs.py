@@ -27,7 +27,7 @@ from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.gate import warnings_json
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.simulator.radio.frames import message_size
 
 FORMAT = "roamcheck-costs/1"
@@ -155,9 +155,9 @@ def batches(pairing: Pairing, question: Costs, progress: Listener) -> Iterator[l
             )
 
 
-def warnings_of(pairing: Pairing, pairs: list[Pair]) -> Iterator[Notice]:
+def warnings_of(pairing: Pairing, pairs: list[Pair]) -> Iterator[CodedWarning]:
     if broken := sum(pair.dropout == "variant_fails" for pair in pairs):
-        yield Notice(
+        yield CodedWarning(
             Code.UNPAIRED_RUN,
             f"the variant fails before its base in {plural(broken, 'pair')}; to look for its"
             " bugs, use `roamcheck hunt --regressions`",

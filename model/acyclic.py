@@ -15,7 +15,7 @@ from inspect import signature
 from typing import Any
 
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 # Both get a node, and perhaps the name of a destination.
 NextHop = Callable[..., str | Iterable[str | None] | None]
@@ -98,8 +98,8 @@ def acyclic_parts(func: Any) -> tuple[NextHop, Rank | None] | None:
     return None if hasattr(func, "__wrapped__") else getattr(func, "acyclic_parts", None)
 
 
-def no_hop_warning(name: str) -> Notice:
-    return Notice(
+def no_hop_warning(name: str) -> CodedWarning:
+    return CodedWarning(
         Code.NO_HOP,
         f"{name} never returned a next hop, so it could not find a loop; see that routes form, and"
         " if a table is keyed by address, convert the destination, which is a node's name",

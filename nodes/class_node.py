@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
 from .errors import ModelError
 from .handlers import HANDLERS, MAY_BRANCH, QUERIES, fits_handler, has_method, stored_handler
 from .learned import Caveats
-from .notices import Code, Notice
+from .notices import Code, CodedWarning
 from .outcomes import LATER, HandlerCall, take_bounded
 from .recording import traced
 from .runtime import PLAIN_RUNTIME, Runtime
@@ -274,7 +274,7 @@ class Effects(ABC):
         else:
             self.sends.append(Send(to, self.pack(message), connection))
 
-    def warn(self, notice: Notice) -> None:  # noqa: B027
+    def warn(self, notice: CodedWarning) -> None:  # noqa: B027
         """Note something that may be a mistake. Only a search reports it."""
 
     def refuse(self, reason: str) -> NoReturn:
@@ -392,7 +392,7 @@ def initialize(
     lost = before.keys() - {"name", "durable", *kind.durable}
     if names_attributes(before.get("durable"), lost):
         effects.warn(
-            Notice(
+            CodedWarning(
                 Code.MISPLACED_SETTING,
                 f"self.durable has no effect; set durable in the body of {kind.__name__}",
                 subject=f"{kind.__name__}.durable",

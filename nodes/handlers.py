@@ -8,7 +8,7 @@ from types import FunctionType
 from typing import Any, Final
 
 from .errors import HandlerError, ModelError, RebuildModel, RoamcheckError
-from .notices import Code, Notice
+from .notices import Code, CodedWarning
 from .outcomes import HandlerCall
 from .runtime import RUNTIME_PACKAGES
 
@@ -54,10 +54,10 @@ def never_called(kind: type, event: str, description: str) -> str:
     )
 
 
-def stored_handler(kind: type, event: str) -> Notice:
+def stored_handler(kind: type, event: str) -> CodedWarning:
     """Return the warning for a handler that a node holds in a field."""
     text = never_called(kind, event, "a field")
-    return Notice(Code.RESERVED_NAME, text, subject=f"{kind.__name__}.{event}")
+    return CodedWarning(Code.RESERVED_NAME, text, subject=f"{kind.__name__}.{event}")
 
 
 def handler_header(event: str) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from .notices import Notice
+from .notices import CodedWarning
 from .support.per_thread import PerThread
 
 
@@ -21,13 +21,13 @@ class CodeGuards(Protocol):
     def add_input(self, encoding: str) -> bool: ...
     def compare(self, where: object) -> None: ...
     def should_repeat(self) -> bool: ...
-    def warn(self, notice: Notice) -> None: ...
+    def warn(self, notice: CodedWarning) -> None: ...
 
 
 ACTIVE = PerThread[CodeGuards]()
 
 
-def warn(notice: Notice) -> None:
+def warn(notice: CodedWarning) -> None:
     """Leave a warning about the running call, if it is a guarded one."""
     if (guards := ACTIVE.value) is not None:
         guards.warn(notice)

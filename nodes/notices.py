@@ -1,4 +1,4 @@
-"""`Notice`, a warning with a code, and the table of what each code does in strict mode.
+"""`CodedWarning`, a warning with a code, and the table of what each code does in strict mode.
 
 Users write these codes into their CI scripts, so none is ever renamed or removed. There is one for
 each remedy, not for each sentence. Each has a heading in docs/reference/warnings.md.
@@ -137,7 +137,7 @@ class Code(StrEnum):
     OLD_RESULT = "old-result", Effect.BLOCKS
 
 
-class Notice(str):
+class CodedWarning(str):
     """A warning. As a string it is its text, by which it also compares.
 
     Attributes:

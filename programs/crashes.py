@@ -23,7 +23,7 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import Any
 
 from roamcheck.nodes.class_node import Effects
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.sends import Cut
 
 from .runtime.discarded import COPIES
@@ -185,7 +185,7 @@ class LateSaves:
     def warn(self, save: str) -> None:
         """Add the warning to the verdict, once for each class. `save` says what came too late."""
         kind = type(self.program)
-        warning = Notice(
+        warning = CodedWarning(
             Code.SEND_BEFORE_SAVE,
             f"{self.effects.name} sends{self.sent_at} and then {save} in the same step, so no crash"
             f" between the two was tried; save first, or set {self.option}",

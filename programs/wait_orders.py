@@ -23,7 +23,7 @@ from roamcheck.nodes.analysis.set_usage import called_name, has_real_loggers, is
 from roamcheck.nodes.analysis.usage import Iteration
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.guards.sets.blind_uses import only_cancels
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.overriding import override
 
 from .entropy.draws import RUNNING
@@ -141,7 +141,7 @@ def chosen_order(members: list[Any], user: FrameType) -> tuple[Any, ...]:
     if draws.reason_not_to_choose(len(orders)):
         warning = ONE_ORDER.format(name=draws.effects.name, line=line_of(user))
         draws.effects.precision.warnings.setdefault(
-            "order of wait", Notice(Code.SET_ORDER, warning)
+            "order of wait", CodedWarning(Code.SET_ORDER, warning)
         )
         return tuple(members)
     by_text = {f"set order {' '.join(str(n + 1) for n in order)}": order for order in orders}

@@ -22,7 +22,7 @@ from typing import Any, Protocol
 from roamcheck.model.compiler.dialling import Request, enqueue
 from roamcheck.model.compiler.layout import ORIGIN, NodeLayout
 from roamcheck.model.network import Change, Crash, Restart
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.model.runtime.codec import MessageCodec
 from roamcheck.model.runtime.faults import latency_range
 from roamcheck.model.runtime.log import RAISED, NodeConfig
@@ -43,7 +43,7 @@ MIN_IDLE_SECONDS = 0.01
 def control_codec(layout: NodeLayout) -> MessageCodec:
     """Return the codec for the values in the driver's commands."""
     types = Change, Crash, Restart, Wish
-    if isinstance(layout, World):
+    if isinstance(layout, ScenarioLayout):
         return MessageCodec(types)
     return network_codec(layout, *types, Close)
 
@@ -53,7 +53,7 @@ def line_codec(config: NodeConfig) -> LineCodec:
 
     It refuses an event that the scenario lacks, which a broker could queue and fail on later.
     """
-    if not isinstance(config.layout, World):
+    if not isinstance(config.layout, ScenarioLayout):
         return LineCodec(config.codec.encode, config.codec.decode, identity)
     events = config.layout.rules.matching
 
@@ -448,7 +448,7 @@ class NodeLoop(ABC):
     def report_error(self, error: Exception) -> None:
         """Report an error as a handler's exception, or else as a failure of the command."""
         # A scenario's handlers are called directly, so their exceptions are not wrapped.
-        is_direct = isinstance(self.layout, World) and not isinstance(error, ModelError)
+        is_direct = isinstance(self.layout, ScenarioLayout) and not isinstance(error, ModelError)
         if isinstance(error, HandlerError) or is_direct:
             self.report_exception(self.config.format_error(error))
         else:

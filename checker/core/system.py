@@ -28,7 +28,7 @@ from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Measure, Model
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.learned import Learned
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.runtime import PLAIN_RUNTIME, Runtime
 from roamcheck.nodes.support.quoting import printable
 from roamcheck.nodes.support.records import record
@@ -98,7 +98,7 @@ class System(ABC):
         """Return the part of the heading that states the fault model."""
         return []
 
-    def symmetry_notes(self) -> list[Notice]:
+    def symmetry_notes(self) -> list[CodedWarning]:
         """Return the line that says why a declared symmetry is not used, if that is so."""
         return []
 
@@ -329,7 +329,9 @@ class Review(ABC):
         return dict(verdicts)
 
     @abstractmethod
-    def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[Notice]:
+    def warnings(
+        self, model: Model | None, exploration: Exploration | None
+    ) -> Iterator[CodedWarning]:
         """Yield the reasons why a verdict may mean less than it seems to."""
 
     def unreached(self, model: Model, exploration: Exploration) -> Iterator[Unreached]:
@@ -344,7 +346,7 @@ class Review(ABC):
         """Return the bounds that disable steps, so that no engine sees them prune anything."""
         return []
 
-    def doubts(self) -> Iterator[Notice]:
+    def runtime_warnings(self) -> Iterator[CodedWarning]:
         """Yield those `warnings` that any further call of the user's code may add to."""
         return iter(())
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from roamcheck.checker.core.results.result import Result
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -23,9 +23,9 @@ class ForwardReport:
     is_out_of_steps: bool
     reached: frozenset[str]
     unfired_timer: int  # the longest that the natural run has not outlasted, in microseconds
-    warnings: tuple[Notice, ...]
-    caveats: Mapping[str, Notice]  # by a key that is the same on every graph
-    hops: Mapping[Notice, bool]  # see `hop_claims`
+    warnings: tuple[CodedWarning, ...]
+    caveats: Mapping[str, CodedWarning]  # by a key that is the same on every graph
+    hops: Mapping[CodedWarning, bool]  # see `hop_claims`
 
 
 class ForwardRuns(Protocol):

@@ -17,7 +17,7 @@ from random import Random
 import networkx as nx
 
 from roamcheck.checker.support.text import plural
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 
 from .adjacency import Graph, dead_ends, editable, links_of
 
@@ -28,7 +28,7 @@ class Topology:
     was_directed: bool = False
     required: frozenset[str] = frozenset()  # the nodes that every part has
     is_fixed: bool = False  # the function builds it whatever it gets, so it is its only part
-    guess: Notice | None = None  # a warning that its file may mean another graph
+    guess: CodedWarning | None = None  # a warning that its file may mean another graph
 
     @cached_property
     def components(self) -> dict[str, int]:

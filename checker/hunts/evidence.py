@@ -1,7 +1,7 @@
 """Choose the warnings of a hunt from what its runs have shown.
 
 Many depend on all runs: one run that judges a property is enough. So each run states its
-`RunFacts`, and `Evidence` adds them up, in any order. `hunt` does that as it goes. A sweep stores
+`RunFacts`, and `HuntTotals` adds them up, in any order. `hunt` does that as it goes. A sweep stores
 the facts in its rows. They come with their wording, since a report must not load the model.
 """
 
@@ -17,7 +17,7 @@ from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.unreached import MissedRange, Unreached, far_limit, missed_by_both
 from roamcheck.model.compiler.durations import format_microseconds
 from roamcheck.nodes.limits.reading import Limit
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 # So many runs all miss what happens in every third with a chance below 1%.
 ENOUGH_SUPPORT = 12
@@ -72,15 +72,17 @@ class RunFacts:
     Sweeps store these fields by name.
     """
 
-    warnings: Mapping[str, Notice] = field(default_factory=dict)  # the first of each key is shown
-    searched: Sequence[Notice] = ()  # from a search of its graph; they may name its nodes
-    observed: Sequence[Notice] = ()  # of violations that may have been missed
+    warnings: Mapping[str, CodedWarning] = field(
+        default_factory=dict
+    )  # the first of each key is shown
+    searched: Sequence[CodedWarning] = ()  # from a search of its graph; they may name its nodes
+    observed: Sequence[CodedWarning] = ()  # of violations that may have been missed
     # The warnings that something never happens. A run can only support one, or refute it.
-    supported: Sequence[Notice] = ()
-    shortfalls: Sequence[Notice] = ()  # for which the support of a single run is enough
+    supported: Sequence[CodedWarning] = ()
+    shortfalls: Sequence[CodedWarning] = ()  # for which the support of a single run is enough
     refuted: Sequence[str] = ()
     # By each property that it has not judged, the warning in case no run does.
-    unjudged: Mapping[str, Notice] = field(default_factory=dict)
+    unjudged: Mapping[str, CodedWarning] = field(default_factory=dict)
     false_in_cycle: Sequence[str] = ()
     unreached_goals: Sequence[str] = ()
     is_cut_off: bool = False
@@ -91,7 +93,7 @@ class RunFacts:
     outlasts_timers: bool = False
     # Of the user's code. These count only as far as every run states them.
     missed_lines: Sequence[MissedRange] = ()
-    unused: Sequence[Notice] = ()
+    unused: Sequence[CodedWarning] = ()
     far_limits: Sequence[Limit] = ()
 
     def to_text(self) -> str:
@@ -111,7 +113,7 @@ class RunFacts:
 
 
 def encoded(value: object) -> object:
-    if isinstance(value, Notice):
+    if isinstance(value, CodedWarning):
         return {NOTICE_KEY: [value.label, value]}
     if isinstance(value, dict):
         return {key: encoded(each) for key, each in value.items()}
@@ -119,17 +121,17 @@ def encoded(value: object) -> object:
 
 
 def decoded(value: dict[str, Any]) -> object:
-    return Notice.stored(*value[NOTICE_KEY]) if NOTICE_KEY in value else value
+    return CodedWarning.stored(*value[NOTICE_KEY]) if NOTICE_KEY in value else value
 
 
-def identity(warning: Notice) -> str:
+def identity(warning: CodedWarning) -> str:
     """Return what all examples of a warning share. Without a subject, that is only its text."""
     return warning.label if warning.subject else str(warning)
 
 
-def distinct(warnings: Iterable[Notice]) -> list[Notice]:
+def distinct(warnings: Iterable[CodedWarning]) -> list[CodedWarning]:
     """Keep the first example of each warning."""
-    first: dict[str, Notice] = {}
+    first: dict[str, CodedWarning] = {}
     for each in warnings:
         first.setdefault(identity(each), each)
     return [*first.values()]
@@ -139,9 +141,9 @@ def distinct(warnings: Iterable[Notice]) -> list[Notice]:
 class Examples:
     """For each key, the warnings of the lowest seed that has any."""
 
-    lowest: dict[tuple[str, str], tuple[int, list[Notice]]] = field(default_factory=dict)
+    lowest: dict[tuple[str, str], tuple[int, list[CodedWarning]]] = field(default_factory=dict)
 
-    def add(self, seed: int, warnings: Iterable[tuple[str, Notice]]) -> None:
+    def add(self, seed: int, warnings: Iterable[tuple[str, CodedWarning]]) -> None:
         own = Examples()
         for key, each in warnings:  # with the label, so that to accept one cannot hide another
             own.lowest.setdefault((each.label, key), (seed, []))[1].append(each)
@@ -151,12 +153,12 @@ class Examples:
         for key, example in other.lowest.items():
             self.lowest[key] = min(example, self.lowest.get(key, example))
 
-    def __iter__(self) -> Iterator[Notice]:
+    def __iter__(self) -> Iterator[CodedWarning]:
         return (each for _, warnings in sorted(self.lowest.values()) for each in warnings)
 
 
 @dataclass
-class Evidence:
+class HuntTotals:
     """The sum of some `RunFacts`. Its counters count runs."""
 
     runs: int = 0
@@ -165,10 +167,10 @@ class Evidence:
     given: Examples = field(default_factory=Examples)
     searched: Examples = field(default_factory=Examples)
     observed: Examples = field(default_factory=Examples)
-    support: Counter[Notice] = field(default_factory=Counter)
+    support: Counter[CodedWarning] = field(default_factory=Counter)
     refuted: set[str] = field(default_factory=set)
     unjudged: Counter[str] = field(default_factory=Counter)
-    if_never_judged: dict[str, Notice] = field(default_factory=dict)
+    if_never_judged: dict[str, CodedWarning] = field(default_factory=dict)
     false_in_cycles: set[str] = field(default_factory=set)
     unreached: Counter[str] = field(default_factory=Counter)
     smallest: tuple[int, Unfinished] | None = None  # with its seed
@@ -176,7 +178,7 @@ class Evidence:
     held: int = 0
     outlasts_timers: bool = False
     missed_lines: Sequence[MissedRange] = ()
-    unused: Sequence[Notice] = ()
+    unused: Sequence[CodedWarning] = ()
     far_limits: Sequence[Limit] = ()
     peaks: Peaks | None = None
     size: RunSize | None = None
@@ -202,7 +204,7 @@ class Evidence:
             self.add_unfinished(seed, facts.unfinished)
         self.add_times(facts)
 
-    def merge(self, other: Evidence) -> None:
+    def merge(self, other: HuntTotals) -> None:
         if other.runs:
             self.add_unreached_code(other)
         self.add_peaks(other.peaks)
@@ -223,7 +225,7 @@ class Evidence:
             self.add_unfinished(*other.smallest)
         self.add_times(other)
 
-    def add_unreached_code(self, other: RunFacts | Evidence) -> None:
+    def add_unreached_code(self, other: RunFacts | HuntTotals) -> None:
         """Keep what the other runs have missed too. Call it before counting them."""
         if not self.runs:
             self.missed_lines = other.missed_lines
@@ -265,7 +267,7 @@ class Evidence:
         if self.smallest is None or (run.rank, seed) < (self.smallest[1].rank, self.smallest[0]):
             self.smallest = seed, run
 
-    def add_times(self, other: RunFacts | Evidence) -> None:
+    def add_times(self, other: RunFacts | HuntTotals) -> None:
         self.unfired_timer = max(self.unfired_timer, other.unfired_timer)
         self.held = max(self.held, other.held)
         self.outlasts_timers |= other.outlasts_timers
@@ -281,12 +283,12 @@ class Evidence:
 
     def warnings(
         self,
-        of_guards: Sequence[Notice] = (),
-        of_finding: Sequence[Notice] = (),
+        of_guards: Sequence[CodedWarning] = (),
+        of_finding: Sequence[CodedWarning] = (),
         *,
         excuses_unjudged: bool = False,
         have_all_failed: bool = False,
-    ) -> list[Notice]:
+    ) -> list[CodedWarning]:
         """Return the warnings of the hunt.
 
         `excuses_unjudged` says that a failure has left other properties and code no chance.
@@ -302,16 +304,16 @@ class Evidence:
             warnings += [*self.observed, *sorted(n for n in supported if n not in self.refuted)]
         return distinct(warnings)
 
-    def ending_warnings(self) -> Iterator[Notice]:
+    def ending_warnings(self) -> Iterator[CodedWarning]:
         """Warn of runs that ended too soon. One may be endless if no property needs an end."""
         if self.held < self.unfired_timer and not self.outlasts_timers:
-            yield Notice(
+            yield CodedWarning(
                 Code.DISTANT_TIMER,
                 f"every run ended before a timer of {format_microseconds(self.unfired_timer)} had"
                 " run out, so a later failure can hide; shorten that timer in the model",
             )
         if self.restless_runs:
-            yield Notice(
+            yield CodedWarning(
                 Code.NEVER_RESTS,
                 f"{plural(self.restless_runs, 'run')} never came to rest after the last move; stop"
                 " any endless exchange of messages, and name each endless timer in `background`"
@@ -319,7 +321,7 @@ class Evidence:
             )
         if self.smallest is not None:
             seed, run = self.smallest
-            yield Notice(
+            yield CodedWarning(
                 Code.UNFINISHED_RUN,
                 f"the protocol may never stop: {plural(self.cut_off_runs, 'run')}"
                 f" {run.what_happened}; the smallest is seed {seed} ({run.size})",

@@ -20,7 +20,7 @@ from roamcheck.checker.support.facts import Coverage, Fact
 from roamcheck.checker.support.text import wrap_lines
 from roamcheck.checker.support.winding_up import confirming
 from roamcheck.nodes.guards.purity import Guards
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.violation import Violation
 
@@ -217,7 +217,7 @@ class SeedHunter(ABC, Generic[R, F]):
         """Return the number of the run's brokers or nodes."""
 
     @abstractmethod
-    def warnings(self) -> Sequence[Notice]:
+    def warnings(self) -> Sequence[CodedWarning]:
         """Return what the guards have had to let pass so far."""
 
     @abstractmethod

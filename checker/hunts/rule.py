@@ -6,7 +6,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from roamcheck.checker.verdicts.gate import Gate
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -15,7 +15,7 @@ class HuntOutcome:
 
     runs: int
     restless_runs: int
-    warnings: Sequence[Notice]
+    warnings: Sequence[CodedWarning]
     # These name properties.
     failed: Collection[str]  # in some run
     suspected: Collection[str]

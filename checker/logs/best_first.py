@@ -21,7 +21,7 @@ from time import monotonic
 from roamcheck.checker.explorer.lazy_graph import StateNode
 from roamcheck.checker.verdicts.failures import summarize
 from roamcheck.model.interface import Disabled, State, StepKind, fire, state_after
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.model.support.text import ADDRESS
 from roamcheck.nodes.values.identity import ExactTuple
 
@@ -261,7 +261,9 @@ class LogSearch(StepSelector):
             if exact.gave_up and greedy.lines > exact.lines and not greedy.is_complete:
                 return replace(greedy, gave_up=True)
             return greedy if greedy.is_complete and greedy.rank >= exact.rank else exact
-        if greedy.gave_up or isinstance(self.layout, World):  # a scenario's local steps commute
+        if greedy.gave_up or isinstance(
+            self.layout, ScenarioLayout
+        ):  # a scenario's local steps commute
             return greedy
         # Otherwise the greedy pass decides, unless a short exact pass finds a better, complete
         # match. That pass may overwrite `divergence`, the furthest line with unexpected effects.
@@ -361,7 +363,7 @@ class LogSearch(StepSelector):
         if self.has_fault_model:
             return []
         logged = set(self.logs)
-        if not isinstance(self.layout, World):  # a crashed node drops messages silently
+        if not isinstance(self.layout, ScenarioLayout):  # a crashed node drops messages silently
             logged -= set(self.crash_steps.values())
         # Item 1 of a step's key is the node that takes it.
         return [

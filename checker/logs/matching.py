@@ -27,7 +27,7 @@ from roamcheck.model.interface import (
     evaluate_step,
     failed_constraint,
 )
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.model.runtime.codec import matches
 from roamcheck.model.runtime.log import RAISED, LogCodec, actor_of, log_line
 from roamcheck.nodes.errors import HandlerError
@@ -108,7 +108,7 @@ class Matcher:
     """Matches steps against the next log lines of all nodes that take part in them.
 
     A `cursor` is a position in every log, with the model's state there. `logs` is keyed by node,
-    and `codec` encodes values as logs record them. The layout is a `World` for a scenario of the
+    and `codec` encodes values as logs record them. The layout is a `ScenarioLayout` for a scenario of the
     published protocols.
     """
 
@@ -125,9 +125,9 @@ class Matcher:
         self.logs = logs
         self.readings: Mapping[str, LoggedReadings] = {}  # by node, if the model reads clocks
         # The values of a scenario have fixed types, so Python's faster equality is exact.
-        self.matches = eq if isinstance(layout, World) else matches
+        self.matches = eq if isinstance(layout, ScenarioLayout) else matches
         # Builds a key of `cache`. An `ExactTuple` tells apart values such as 1 and True.
-        self.make_key = tuple if isinstance(layout, World) else ExactTuple
+        self.make_key = tuple if isinstance(layout, ScenarioLayout) else ExactTuple
         # A timed model has a step that advances time, the tick. It is the last step.
         self.is_timed = model_tick(model) is not None
         self.tick = len(model.steps) - 1 if self.is_timed else None  # its step index
@@ -164,7 +164,9 @@ class Matcher:
 
     def is_unlogged_overlay_step(self, step: Step) -> bool:
         """Return whether the step belongs to the heartbeat overlay, which logs nothing."""
-        has_heartbeats = isinstance(self.layout, World) and self.layout.scenario.overlay is not None
+        has_heartbeats = (
+            isinstance(self.layout, ScenarioLayout) and self.layout.scenario.overlay is not None
+        )
         return has_heartbeats and step.serves == self.layout.slot[GROUND]
 
     def candidate_steps(self, node: str, line: LogLine) -> Iterable[int]:

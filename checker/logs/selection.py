@@ -17,7 +17,7 @@ from roamcheck.model.compiler.faults.tcp import Tcp
 from roamcheck.model.compiler.faults.time import Time
 from roamcheck.model.compiler.layout import GROUND, NodeLayout, SlotName
 from roamcheck.model.interface import Model, Step
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.model.runtime.log import LogCodec
 
 from .matching import Cursor, Match, Matcher, Mismatch, is_single_node_step
@@ -54,7 +54,7 @@ class StepSelector(Matcher):
         # Local steps of different nodes may depend on each other if a node has no log, has a
         # `noted` handler (which runs in other nodes' steps), or has a timer named after a peer
         # (which waits for an empty channel).
-        self.are_nodes_independent = not isinstance(layout, World) and all(
+        self.are_nodes_independent = not isinstance(layout, ScenarioLayout) and all(
             node in logs
             and not layout.has_handler(node, "noted")
             and not any(

@@ -15,7 +15,7 @@ from roamcheck.model.interface import Model
 from roamcheck.model.papers.bounds import has_ring
 from roamcheck.model.papers.build import build
 from roamcheck.model.papers.scenario import ASSUMPTIONS, WORLDS, Assumptions, Scenario, ScenarioMove
-from roamcheck.model.papers.world import World, effective_assumptions
+from roamcheck.model.papers.world import ScenarioLayout, effective_assumptions
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.properties import PROPERTIES, not_applicable
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY, Protocol
@@ -70,7 +70,7 @@ class ScenarioConfig:
         """Return why property `name` is not defined for the protocol, or None if it is."""
         return not_applicable(PROPERTIES[name], self.definition) if name in PROPERTIES else None
 
-    def world(self, algorithms: Mapping[str, ModuleType] | None = None) -> World:
+    def world(self, algorithms: Mapping[str, ModuleType] | None = None) -> ScenarioLayout:
         """Return the nodes and state layout. `algorithms` substitutes mutated or traced modules."""
         # Deprecated readings remove mechanisms of the repaired protocol by editing its source.
         if self.readings.removed:
@@ -79,7 +79,7 @@ class ScenarioConfig:
             algorithms = ablated(self.readings.removed, algorithms)
         if self.variant is not None:
             algorithms = self.variant.link(algorithms)
-        return World(
+        return ScenarioLayout(
             self.scenario,
             self.definition,
             self.readings,

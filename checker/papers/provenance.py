@@ -16,7 +16,7 @@ from roamcheck.checker.support.text import shell_command
 from roamcheck.checker.support.windows import relative_path
 from roamcheck.model.papers.scenario import Scenario
 from roamcheck.model.papers.scenario.tables import is_text_character
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 if TYPE_CHECKING:
     from .config import ScenarioConfig
@@ -56,7 +56,7 @@ def drawn_for(scenario: Scenario, config: ScenarioConfig) -> Scenario:
 
 def other_protocol(
     config: ScenarioConfig, file: str | None, *, names_protocol: bool, mutant: str | None = None
-) -> Notice | None:
+) -> CodedWarning | None:
     """Return a warning if the options omit what the scenario in `file` failed with.
 
     To name another protocol, such as the base or a repair, is deliberate. So is another mutant.
@@ -91,7 +91,7 @@ def other_protocol(
         checked = f"{config.protocol_name} without it"
     origin = f"{found['verb']} {' and '.join(omitted)}"
     text = f"this scenario was {origin}, but {checked} has been checked"
-    return Notice(Code.OTHER_PROTOCOL, f"{text}; {remedy}")
+    return CodedWarning(Code.OTHER_PROTOCOL, f"{text}; {remedy}")
 
 
 def locate(variant_file: str, scenario_file: str | None) -> str | None:

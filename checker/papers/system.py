@@ -33,12 +33,12 @@ from roamcheck.model.papers.initial import initial_state
 from roamcheck.model.papers.measures import measures
 from roamcheck.model.papers.scenario import as_data, to_toml
 from roamcheck.model.papers.scenario import warnings as scenario_warnings
-from roamcheck.model.papers.world import World, effective_assumptions
+from roamcheck.model.papers.world import ScenarioLayout, effective_assumptions
 from roamcheck.model.runtime.log import NodeConfig, log_codec
 from roamcheck.model.support.formats import SCENARIO_MANIFEST, VARIANT_COMMENT
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.guards.functions import FunctionGuards
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.recording import tracer_restored
 from roamcheck.spec.properties import is_required
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
@@ -74,7 +74,7 @@ class ScenarioSystem(System):
     mutant: str | None = None
     algorithms: Mapping[str, ModuleType] | None = None  # instrumented copies
     random_losses: frozenset[Channel] | None = None  # if set, these lose without a budget
-    other_protocol: Notice | None = None  # if the options omit what the scenario failed with
+    other_protocol: CodedWarning | None = None  # if the options omit what the scenario failed with
     reports_usage: bool = True  # whether a search says which functions of a variant never ran
 
     @property
@@ -208,7 +208,7 @@ class ScenarioSystem(System):
 
     # ---- roles -----------------------------------------------------------------------------------
 
-    def new_world(self) -> World:
+    def new_world(self) -> ScenarioLayout:
         """Build the scenario's nodes and state layout, with the mutant applied if there is one."""
         if self.mutant is None:
             return self.config.world(self.algorithms)
@@ -273,7 +273,7 @@ class ScenarioBuilder(ModelBuilder):
         self.usage: VariantUsage | None = None
 
     @cached_property
-    def compiled(self) -> tuple[Model, World]:
+    def compiled(self) -> tuple[Model, ScenarioLayout]:
         system = self.system
         system.require_applicable()
         if self.coverage is not None:
@@ -361,7 +361,7 @@ class ScenarioBuilder(ModelBuilder):
             self.coverage = GuardCoverage()
 
     @cached_property
-    def input_warnings(self) -> list[Notice]:
+    def input_warnings(self) -> list[CodedWarning]:
         """The warnings that need no search."""
         scenario = self.system.config.effective_scenario()
         if self.system.random_losses is not None:  # then a budget of 0 does not rule losses out
@@ -384,7 +384,7 @@ class ScenarioReview(Review):
     system: ScenarioSystem
     guards: FunctionGuards | None
     coverage: GuardCoverage | None
-    input_warnings: Sequence[Notice]
+    input_warnings: Sequence[CodedWarning]
     usage: VariantUsage | None
 
     @property
@@ -403,7 +403,9 @@ class ScenarioReview(Review):
             name: NotApplicable(why) if why else verdicts[name] for name, why in reasons.items()
         }
 
-    def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[Notice]:
+    def warnings(
+        self, model: Model | None, exploration: Exploration | None
+    ) -> Iterator[CodedWarning]:
         """Yield warnings about the scenario and, after a complete search, about scripted moves that
         never fire or may wait forever.
         """
@@ -421,13 +423,13 @@ class ScenarioReview(Review):
         for step in (model.steps[index] for index in exploration.unfired):
             move = dict(step.arguments).get("move")
             if step.kind is StepKind.ENVIRONMENT and move is not None:
-                yield Notice(
+                yield CodedWarning(
                     Code.UNUSED_MOVE,
                     f"move {move} ({step.action}) never fires: its guard is always false",
                     subject=str(move),
                 )
         if exploration.counts.waiting_cycles:
-            yield Notice(
+            yield CodedWarning(
                 Code.NEVER_RESTS,
                 "the protocol can run forever while the remaining moves wait for quiescence;"
                 " eventual-quiescence does not cover that execution",

@@ -29,7 +29,7 @@ from roamcheck.model.compiler.layout import Channel, NodeLayout
 from roamcheck.model.interface import Model, Property, PropertyKind
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.guards.barrier import as_callback
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 from .coins import keys_of, validate_loss
 from .deferrals import refuse_observable_deferrals
@@ -367,7 +367,7 @@ class AnalysisRun:
             bounds=search.model.describe_bounds() if search.pruned else None,
         )
 
-    def warnings(self) -> Iterator[Notice]:
+    def warnings(self) -> Iterator[CodedWarning]:
         """Yield what `check` would warn of if the properties held, and what only matters here."""
         search = self.search
         model = search.model
@@ -383,9 +383,9 @@ class AnalysisRun:
         yield from unjudged_deadline_warnings(self.properties.values(), "`probability`")
         if self.audit is not None and self.audit.disagreement is not None:
             lines = [f"{DISAGREES}, so nothing is known", *self.audit.lines()]
-            yield Notice(Code.FAILED_AUDIT, "\n".join(lines))
+            yield CodedWarning(Code.FAILED_AUDIT, "\n".join(lines))
         if search.exception is not None:
-            yield Notice(
+            yield CodedWarning(
                 Code.EXCLUDED_RUN,
                 f"a handler raises {summarize(search.exception)}; the other properties count such"
                 " an execution as unexplored, and `check` shows a trace",

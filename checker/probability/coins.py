@@ -9,7 +9,7 @@ from roamcheck.model.compiler.budget import key_label
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 from .rates import Key, Loss, rates_by_label
 
@@ -79,16 +79,18 @@ class Coins:
         self.deliveries = [delivering[toss] for toss in self.toss]  # those with the step's toss
         self.rates = [*zip(*coins, strict=True)]  # for each of `losses`, the rate of each coin
 
-    def idle_rates(self, tossed: Iterable[int]) -> Iterator[Notice]:
+    def idle_rates(self, tossed: Iterable[int]) -> Iterator[CodedWarning]:
         """Yield a warning for rates that have no effect if only these steps toss a coin."""
         channels = {self.channels[self.toss[step]] for step in tossed}
         if not channels:
             if any(any(rates_by_label(loss).values()) for loss in self.losses):
-                yield Notice(Code.UNUSED_SETTING, "no message could be lost", "loss")
+                yield CodedWarning(Code.UNUSED_SETTING, "no message could be lost", "loss")
             return
         covered = channels.union(*channels)
         for key in keys_of(self.losses):
             has_rate = any(isinstance(loss, Mapping) and loss.get(key) for loss in self.losses)
             if has_rate and key not in covered:
                 label = key_label("losses", key)
-                yield Notice(Code.UNUSED_SETTING, f"no message of {label} could be lost", label)
+                yield CodedWarning(
+                    Code.UNUSED_SETTING, f"no message of {label} could be lost", label
+                )

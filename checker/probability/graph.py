@@ -30,7 +30,7 @@ from roamcheck.checker.verdicts.unreached import vacuity_warning
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Predicate, Property, PropertyKind, StepContext, StepKind
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 from .coins import NO_TOSS
 from .mdp import Mdp, end_components
@@ -118,14 +118,14 @@ class LossGraph:
                 states = self.source[self.deferred[steps == index]].tolist()
                 yield (ends["from"], ends["to"]), [self.search.expanded[k] for k in states]
 
-    def warnings(self, properties: Iterable[Property]) -> Iterator[Notice]:
+    def warnings(self, properties: Iterable[Property]) -> Iterator[CodedWarning]:
         """Yield the reasons why a complete search may say less than it seems to."""
         tossed = self.step[self.process.edge[self.process.mdp.coin != 0]]
         yield from self.search.coins.idle_rates(distinct(tossed).tolist())
         for prop in properties:
             if prop.kind is PropertyKind.QUIESCENT and not self.quiescent.any():
                 text = f"{prop.name} was never evaluated: no state is quiescent"
-                yield Notice(Code.NEVER_JUDGED, text, prop.name)
+                yield CodedWarning(Code.NEVER_JUDGED, text, prop.name)
             elif prop.kind is PropertyKind.LEADS_TO:
                 if prop.predicates and not is_satisfiable(self.states, prop.predicates[::2]):
                     yield vacuity_warning(prop.name, "its premise never holds")

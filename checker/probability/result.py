@@ -30,7 +30,7 @@ from roamcheck.checker.verdicts.gate import NOT_STRICT, Gate, warnings_json
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.model.support.percentages import as_rate
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.support.quoting import printable
 
 from .interval import Interval, format_interval, is_tight
@@ -117,7 +117,7 @@ class ProbabilityResult:
     no_exception: PropertyProbability
     stats: Stats
     skipped: Mapping[str, str] = field(default_factory=dict)
-    warnings: tuple[Notice, ...] = ()
+    warnings: tuple[CodedWarning, ...] = ()
     audit: Audit | None = None
     needed_losses: Mapping[str, int] = field(default_factory=dict)  # the fewest for a violation
 
@@ -151,7 +151,7 @@ class ProbabilityResult:
         return self.exit_code(at_most) is ExitCode.HOLDS and not self.doubts
 
     @property
-    def doubts(self) -> list[Notice]:
+    def doubts(self) -> list[CodedWarning]:
         return Gate().objections(self.warnings)
 
     @property

@@ -7,7 +7,7 @@ from typing import Any
 from .ending import Counterexample
 
 
-class Evidence(tuple[Any, ...]):
+class AttachedTraces(tuple[Any, ...]):
     """The traces of an error. They cannot be pickled, but the error must stay picklable."""
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -19,5 +19,5 @@ def assertion_error(
 ) -> AssertionError:
     """Return an error with `traces`, which the pytest plugin saves if it fails a test."""
     error = kind(message)
-    error.roamcheck_traces = Evidence(traces)  # type: ignore[attr-defined]
+    error.roamcheck_traces = AttachedTraces(traces)  # type: ignore[attr-defined]
     return error

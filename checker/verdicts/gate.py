@@ -13,7 +13,7 @@ from typing import Any
 from roamcheck.checker.support.facts import Fact, labelled
 from roamcheck.checker.support.text import shell_command, wrap_words
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.notices import Code, Effect, Notice
+from roamcheck.nodes.notices import Code, CodedWarning, Effect
 from roamcheck.nodes.support.records import record
 
 from .exit_code import ExitCode
@@ -89,63 +89,63 @@ class Gate:
     def strictly(self) -> Gate:
         return replace(self, is_strict=True)
 
-    def is_serious(self, notice: Notice) -> bool:
+    def is_serious(self, notice: CodedWarning) -> bool:
         """Return whether this warning fails strict mode, unless it is accepted."""
         if notice.code.effect is Effect.FAILS_HUNTS:
             return self.is_hunt
         return notice.code.effect is not Effect.INFORMS
 
-    def accepts(self, notice: Notice) -> bool:
+    def accepts(self, notice: CodedWarning) -> bool:
         return any(covers(label, notice) for label in self.accept)
 
-    def objections(self, notices: Iterable[Notice]) -> list[Notice]:
+    def objections(self, notices: Iterable[CodedWarning]) -> list[CodedWarning]:
         """Return the warnings that fail strict mode, whether or not that mode is on."""
         return [each for each in notices if self.is_serious(each) and not self.accepts(each)]
 
     def objections_to(
-        self, name: str, notices: Iterable[Notice], *, is_goal: bool = False
-    ) -> list[Notice]:
+        self, name: str, notices: Iterable[CodedWarning], *, is_goal: bool = False
+    ) -> list[CodedWarning]:
         """Return those that concern one property. `is_goal` says that a trace has reached it."""
 
-        def concerns(notice: Notice) -> bool:
+        def concerns(notice: CodedWarning) -> bool:
             if notice.code.effect is Effect.FAILS_SUBJECT:
                 return notice.subject in (name, None)
             return not is_goal or notice.code.effect is Effect.FAILS_GOALS
 
         return [*filter(concerns, self.objections(notices))]
 
-    def exit_code(self, code: ExitCode, notices: Iterable[Notice]) -> ExitCode:
+    def exit_code(self, code: ExitCode, notices: Iterable[CodedWarning]) -> ExitCode:
         """Return the exit code of a result that would have `code` without its warnings."""
         if code is ExitCode.HOLDS and self.is_strict and self.objections(notices):
             return ExitCode.UNDECIDED
         return code
 
-    def accepted(self, notices: Iterable[Notice]) -> list[str]:
+    def accepted(self, notices: Iterable[CodedWarning]) -> list[str]:
         """Return the labels of the warnings that were accepted."""
         return [*dict.fromkeys(each.label for each in notices if self.accepts(each))]
 
-    def unused(self, notices: Sequence[Notice]) -> list[str]:
+    def unused(self, notices: Sequence[CodedWarning]) -> list[str]:
         """Return the entries of `accept` that match none of the warnings."""
         return [label for label in self.accept if not any(covers(label, n) for n in notices)]
 
-    def to_json(self, notices: Sequence[Notice]) -> dict[str, Any]:
+    def to_json(self, notices: Sequence[CodedWarning]) -> dict[str, Any]:
         return {"accepted": self.accepted(notices), "unused_accepts": self.unused(notices)}
 
-    def assumptions(self, notices: Iterable[Notice]) -> list[str]:
+    def assumptions(self, notices: Iterable[CodedWarning]) -> list[str]:
         """Return the line of a verdict's heading that lists what was accepted, if anything was."""
         labels = self.accepted(notices)
         return [Fact("accepted", ", ".join(labels))] if labels else []
 
-    def unused_notes(self, notices: Sequence[Notice]) -> Iterator[str]:
+    def unused_notes(self, notices: Sequence[CodedWarning]) -> Iterator[str]:
         for label in self.unused(notices):
             yield Fact("note", f"{label} is accepted, but there was no such warning")
 
-    def refused(self, notices: Iterable[Notice]) -> list[str]:
+    def refused(self, notices: Iterable[CodedWarning]) -> list[str]:
         """Return the codes of the warnings that strict mode has refused, if it is on."""
         return codes_of(self.objections(notices)) if self.is_strict else []
 
     def facts(
-        self, notices: Sequence[Notice], has_passed: bool, is_command: bool = True
+        self, notices: Sequence[CodedWarning], has_passed: bool, is_command: bool = True
     ) -> list[str]:
         """Return the rows of a closing block on these warnings, whose texts stand above it.
 
@@ -157,7 +157,9 @@ class Gate:
             facts += [*self.unused_notes(notices), *self.advice(notices, is_command=is_command)]
         return facts
 
-    def warning_facts(self, notices: Iterable[Notice], failed: str | None = None) -> list[str]:
+    def warning_facts(
+        self, notices: Iterable[CodedWarning], failed: str | None = None
+    ) -> list[str]:
         """Return the rows on warnings. One that may explain why `failed` fails is spelled out."""
         unaccepted = [each for each in notices if not self.accepts(each)]
         suspects = [each for each in unaccepted if failed and may_explain(each, failed)]
@@ -169,7 +171,7 @@ class Gate:
             facts.append(Fact("warnings", ", ".join(codes_of(unaccepted))))
         return facts
 
-    def advice(self, notices: Iterable[Notice], *, is_command: bool = True) -> list[str]:
+    def advice(self, notices: Iterable[CodedWarning], *, is_command: bool = True) -> list[str]:
         """Return how a run would pass in strict mode, if only these warnings prevent that."""
         objections = self.objections(notices)
         if objections and not self.is_strict:
@@ -189,14 +191,14 @@ class Gate:
         ]
 
 
-def may_explain(notice: Notice, failed: str) -> bool:
+def may_explain(notice: CodedWarning, failed: str) -> bool:
     """Return whether a warning is about a mistake that can make the property `failed` fail."""
     if notice.code in PROPERTY_MISTAKES:
         return notice.subject == failed
     return notice.code in MODEL_MISTAKES
 
 
-def short_warning(notice: Notice) -> str:
+def short_warning(notice: CodedWarning) -> str:
     """Return a warning in `MAX_WARNING_ROWS` rows. The remedy is at its end, so the middle goes."""
     text = notice.shown.partition("\n")[0]
     words = text.split(" ")
@@ -206,11 +208,11 @@ def short_warning(notice: Notice) -> str:
     return text
 
 
-def codes_of(notices: Iterable[Notice]) -> list[str]:
+def codes_of(notices: Iterable[CodedWarning]) -> list[str]:
     return [*dict.fromkeys(str(each.code) for each in notices)]
 
 
-def covers(label: str, notice: Notice) -> bool:
+def covers(label: str, notice: CodedWarning) -> bool:
     return notice.code.effect is not Effect.BLOCKS and label in (notice.code, notice.label)
 
 
@@ -246,7 +248,7 @@ def nearest(name: str) -> str:
     return get_close_matches(name.lower(), choices, n=1, cutoff=0)[0]
 
 
-def warnings_json(notices: Sequence[Notice]) -> dict[str, Any]:
+def warnings_json(notices: Sequence[CodedWarning]) -> dict[str, Any]:
     """Return the warnings as three lists of one length, since releases have listed plain texts."""
     return {
         "warnings": [str(each) for each in notices],

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Literal, NamedTuple
 from roamcheck.checker.support.facts import Coverage
 from roamcheck.model.interface import Property
 from roamcheck.nodes.analysis.origins import short_path
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.records import record
 
 if TYPE_CHECKING:
@@ -17,15 +17,15 @@ if TYPE_CHECKING:
 MAX_SHOWN = 8  # JSON lists all
 
 
-def vacuity_warning(name: str, reason: str) -> Notice:
-    return Notice(Code.VACUOUS, f"{name} holds vacuously: {reason}", name)
+def vacuity_warning(name: str, reason: str) -> CodedWarning:
+    return CodedWarning(Code.VACUOUS, f"{name} holds vacuously: {reason}", name)
 
 
-def unjudged_deadline_warnings(properties: Iterable[Property], tool: str) -> Iterator[Notice]:
+def unjudged_deadline_warnings(properties: Iterable[Property], tool: str) -> Iterator[CodedWarning]:
     """Yield a warning if one of the properties has a deadline, for a tool that ignores those."""
     if any(prop.deadline is not None for prop in properties):
         text = f"converges_within is not judged by {tool}; use a plain `check`"
-        yield Notice(Code.UNSUPPORTED_PROPERTY, text, "converges_within")
+        yield CodedWarning(Code.UNSUPPORTED_PROPERTY, text, "converges_within")
 
 
 @record(frozen=True, slots=True)

@@ -25,7 +25,7 @@ from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.guards.watches import Watch, touched
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 from .packets import is_immutable
 
@@ -114,7 +114,9 @@ class ArgumentGuard:
         self.arguments = arguments
         self.anywhere: Paths = {}
         self.has_restarted = False
-        self.lost_change: Notice | None = None  # the warning to give if the node ever restarts
+        self.lost_change: CodedWarning | None = (
+            None  # the warning to give if the node ever restarts
+        )
 
     @staticmethod
     def loses_changes(network: Network) -> bool:
@@ -185,13 +187,13 @@ class ArgumentGuard:
             if self.owner.shared.is_harmless(path):
                 continue
             text = warning.format(name, f"{name}{path} {change}" if path[0] == "." else change)
-            notice = Notice(Code.COPIED_VALUE, text)  # only an example, so without a subject
+            notice = CodedWarning(Code.COPIED_VALUE, text)  # only an example, so without a subject
             if warning is not RESET:
                 self.warn_once(warning, notice)
             elif re.split(r"[.[]", path)[1] not in self.kind.durable:
                 self.lost_change = self.lost_change or notice
 
-    def warn_once(self, kind: str, notice: Notice) -> None:
+    def warn_once(self, kind: str, notice: CodedWarning) -> None:
         if kind not in self.owner.warned:
             self.owner.warned.add(kind)
             self.owner.guards.warn(notice)

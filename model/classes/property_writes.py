@@ -13,7 +13,7 @@ from functools import cached_property
 from typing import Any
 
 from roamcheck.nodes.guards.functions import HISTORY_ADVICE
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.inspection import is_a, own_dict, stored_attribute
 
 from .table import LocalState, freeze_node
@@ -28,7 +28,7 @@ class PropertyWrites:
     With `is_sampled`, no property is known to change anything, and most calls are passed over.
     """
 
-    def __init__(self, warn: Callable[[Notice], None], is_sampled: bool) -> None:
+    def __init__(self, warn: Callable[[CodedWarning], None], is_sampled: bool) -> None:
         self.warn = warn
         self.is_sampled = is_sampled
         self.calls = 0
@@ -47,9 +47,9 @@ class PropertyWrites:
                 return
 
 
-def lost_write(function: Any, change: str | None) -> Notice:
+def lost_write(function: Any, change: str | None) -> CodedWarning:
     name = getattr(function, "func", function).__name__
-    return Notice(
+    return CodedWarning(
         Code.PROPERTY_STATE,
         f"{name} changes its argument ({change}), but that is a copy and the change is lost;"
         f" {HISTORY_ADVICE}",

@@ -10,7 +10,7 @@ from roamcheck.model.network import Network, kind_of, network_runtime, sealed_pa
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.nodes.guards.purity import Guards
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.runtime import Hooks
 from roamcheck.nodes.snapshot import is_snapshot
 
@@ -35,12 +35,14 @@ class NetworkGuards:
     def __init__(self, network: Network) -> None:
         self.network = network
         self.of_network = GuardHooks.of(network).own_guards()
-        self.notes: dict[Notice, None] = {}  # the warnings of earlier searches and other processes
+        self.notes: dict[
+            CodedWarning, None
+        ] = {}  # the warnings of earlier searches and other processes
         # By trigger, goal or constraint, a text that it returned. Also the fields of a `HoldsBut`.
         # Under its `hop_key`, an empty text marks each property that has seen a next hop.
         self.texts: dict[str, str] = {}
         self.outside: OutsideReads | None = None
-        self.library_holes: dict[int, list[Notice]] = {0: []}  # by how many causes were known
+        self.library_holes: dict[int, list[CodedWarning]] = {0: []}  # by how many causes were known
 
     @cached_property
     def steps(self) -> FunctionGuards:
@@ -84,13 +86,13 @@ class NetworkGuards:
         for guards in everyone:
             guards.verify(everyone)
 
-    def warnings(self) -> list[Notice]:
+    def warnings(self) -> list[CodedWarning]:
         found = [text for guards in self.in_use() for text in guards.warnings()]
         found += self.outside.warnings() if self.outside else ()
         found += self.library_warnings()
         return [*self.notes | dict.fromkeys(found)]
 
-    def library_warnings(self) -> list[Notice]:
+    def library_warnings(self) -> list[CodedWarning]:
         """Return the warnings about set orders, if a large library or a mere sample has run."""
         used = [entry for guards in self.in_use() for entry in guards.used_library_code()]
         used = network_runtime(self.network).with_open_set_orders(used)

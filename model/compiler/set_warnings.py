@@ -13,7 +13,7 @@ from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards.explored_sets import ExploredScope
 from roamcheck.nodes.guards.holes import FULL_SCOPE, Scope, Wording, find_order_holes
 from roamcheck.nodes.guards.reachability import Scan
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.values.all_orders import node_view
 from roamcheck.nodes.values.set_order import convert_sets
 from roamcheck.nodes.values.sets import CHOICE_SETS
@@ -31,7 +31,7 @@ def set_warnings(
     observed: Iterable[Compiled] = (),
     unsettled: Collection[str] | None = None,
     wording: Wording | None = None,
-) -> Iterator[Notice]:
+) -> Iterator[CodedWarning]:
     """Yield the warnings for all handlers, properties and function moves.
 
     `class_nodes` are the initial class nodes as their handlers get them, and `class_scan` has the

@@ -11,7 +11,7 @@ from roamcheck.model.compiler.steps import Arguments
 from roamcheck.model.network import Change
 from roamcheck.spec.messages import BrokerId
 
-from .world import World
+from .world import ScenarioLayout
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,7 +27,7 @@ class ScenarioAction:
     deferred_reason: str = ""  # the unmet condition if a receiver returns LATER
 
 
-def ends_to_await(world: World, b: BrokerId, *to: BrokerId) -> tuple[Channel, ...]:
+def ends_to_await(world: ScenarioLayout, b: BrokerId, *to: BrokerId) -> tuple[Channel, ...]:
     """Return the link ends that must have detected any disconnect before b moves or crashes.
 
     An end is (node, peer). They are broker b's end of each link that it can have, and the far end

@@ -39,12 +39,12 @@ from .overlay import Overlay
 from .own_properties import bind_own
 from .properties import bind_properties
 from .rounds import HeartbeatRounds, OverlayStep
-from .world import World
+from .world import ScenarioLayout
 
 # ---- steps -----------------------------------------------------------------------------------
 
 
-def steps(world: World) -> Iterator[Step]:
+def steps(world: ScenarioLayout) -> Iterator[Step]:
     """Yield all steps of the scenario, in a fixed order.
 
     `return_channels` queue undelivered messages for their sender. On `doubtful_channels` a sender
@@ -73,7 +73,7 @@ def steps(world: World) -> Iterator[Step]:
         yield from retransmit(world, channel, early=True)
 
 
-def overlay_steps(world: World) -> Iterator[OverlayStep]:
+def overlay_steps(world: ScenarioLayout) -> Iterator[OverlayStep]:
     """Yield the overlay's own steps: heartbeat rounds, or re-rooting after a merge."""
     if world.scenario.overlay is not None:
         yield from HeartbeatRounds(world).steps()
@@ -82,7 +82,7 @@ def overlay_steps(world: World) -> Iterator[OverlayStep]:
 
 
 def action_steps(
-    world: World,
+    world: ScenarioLayout,
     move: ScenarioAction,
     cost: Cost | None,
     when_quiescent: bool = False,
@@ -122,7 +122,11 @@ def action_steps(
 
 
 def overlay_only_step(
-    world: World, move: ScenarioAction, cost: Cost | None, when_quiescent: bool, kind: StepKind
+    world: ScenarioLayout,
+    move: ScenarioAction,
+    cost: Cost | None,
+    when_quiescent: bool,
+    kind: StepKind,
 ) -> Step:
     """Return an action's step in a model that has an overlay but no pub/sub nodes.
 
@@ -154,7 +158,7 @@ def overlay_only_step(
     )
 
 
-def acknowledge(world: World, channel: Channel) -> Iterator[Step]:
+def acknowledge(world: ScenarioLayout, channel: Channel) -> Iterator[Step]:
     """Yield the step in which a channel's sender learns that its last message was handled.
 
     It exists only under the assumption in-flight = doubtful.
@@ -169,7 +173,7 @@ def acknowledge(world: World, channel: Channel) -> Iterator[Step]:
     )
 
 
-def doubt(world: World, channel: Channel) -> Iterator[Step]:
+def doubt(world: ScenarioLayout, channel: Channel) -> Iterator[Step]:
     """Yield the step in which a sender treats an already handled message as undelivered.
 
     Under the assumption in-flight = doubtful, this happens if the link fails before the
@@ -199,7 +203,7 @@ def doubt(world: World, channel: Channel) -> Iterator[Step]:
     )
 
 
-def retransmit(world: World, channel: Channel, early: bool = False) -> Iterator[Step]:
+def retransmit(world: ScenarioLayout, channel: Channel, early: bool = False) -> Iterator[Step]:
     """Yield the step in which u resends the frames that v has not acknowledged.
 
     `timeout` needs a loss and an empty link. The `early` variant, `repeat`, is a premature timeout.
@@ -239,7 +243,7 @@ def retransmit(world: World, channel: Channel, early: bool = False) -> Iterator[
     )
 
 
-def lose(world: World, channel: Channel) -> Iterator[Step]:
+def lose(world: ScenarioLayout, channel: Channel) -> Iterator[Step]:
     """Yield the step that loses the head of a channel.
 
     Under radio = detected, a sending broker learns of the loss. On an acknowledged link, the loss
@@ -289,7 +293,7 @@ def lose(world: World, channel: Channel) -> Iterator[Step]:
 # ---- the model -----------------------------------------------------------------------------------
 
 
-def slot_label(world: World, name: SlotName) -> str:
+def slot_label(world: ScenarioLayout, name: SlotName) -> str:
     """Return a slot's name as traces store it.
 
     A name is a node, a channel (sender, receiver), a triple (tag, node, peer), GROUND for the
@@ -308,7 +312,7 @@ def slot_label(world: World, name: SlotName) -> str:
     return "(overlay)" if name == GROUND else "(environment)"
 
 
-def append_function(world: World, name: SlotName) -> Callable[..., Value]:
+def append_function(world: ScenarioLayout, name: SlotName) -> Callable[..., Value]:
     """Return the function that appends to a slot.
 
     Appending to a node, whose name is a string, calls its handlers. An "in doubt" slot keeps only
@@ -319,7 +323,7 @@ def append_function(world: World, name: SlotName) -> Callable[..., Value]:
     return partial(keep_latest_event, world) if name[0] == "in doubt" else extend
 
 
-def is_idle(world: World, slot: Slot, value: Value) -> bool:
+def is_idle(world: ScenarioLayout, slot: Slot, value: Value) -> bool:
     """Return whether a slot holds no pending work.
 
     A queue (tuple) must be empty, and a disconnect flag (bool) clear. A node is busy only if its
@@ -332,7 +336,7 @@ def is_idle(world: World, slot: Slot, value: Value) -> bool:
     return not (world.framed and world.names[slot] in world.nodes and has_armed_timer(value))
 
 
-def is_budget_spent(world: World, values: tuple[Value, ...]) -> bool:
+def is_budget_spent(world: ScenarioLayout, values: tuple[Value, ...]) -> bool:
     """Return whether every listed move has fired and every mandatory budget is used up."""
     (budget,) = values
     assert isinstance(budget, ScenarioBudget)
@@ -340,7 +344,7 @@ def is_budget_spent(world: World, values: tuple[Value, ...]) -> bool:
     return fired and budget.spent(world.rules.readings.losses_left)
 
 
-def build(world: World, properties: Collection[str] | None = None) -> Model:
+def build(world: ScenarioLayout, properties: Collection[str] | None = None) -> Model:
     """Return the transition system with the named properties (default: all that apply)."""
     all_steps = tuple(steps(world))
     own = (each.name for each in world.protocol.properties)
@@ -384,6 +388,6 @@ def has_armed_timer(value: Any) -> bool:
     return hasattr(value, "line") and value.line.due
 
 
-def keep_latest_event(world: World, value: Value, messages: tuple[Any, ...]) -> Value:
+def keep_latest_event(world: ScenarioLayout, value: Value, messages: tuple[Any, ...]) -> Value:
     """Return the message that awaits acknowledgement: the last one, if it carries an event."""
     return messages[-1:] if world.protocol.carries_event(messages[-1]) else ()

@@ -14,10 +14,10 @@ from roamcheck.model.interface import Slot, Step, StepKey
 from roamcheck.spec.messages import BrokerId, SubscriberId
 
 from .overlay import Overlay
-from .world import World
+from .world import ScenarioLayout
 
 
-def commute(world: World, slot: Slot, first: Step, second: Step) -> bool:
+def commute(world: ScenarioLayout, slot: Slot, first: Step, second: Step) -> bool:
     """Return whether two steps' updates of `slot` give the same result in either order.
 
     On the budget they do if their costs are independent. On a subscriber they do if both only
@@ -41,7 +41,7 @@ def only_appends(slot: Slot, step: Step) -> bool:
     return slot in footprint.appends and slot not in (*footprint.reads, footprint.takes)
 
 
-def appends_only_obligations(world: World, slot: Slot, step: Step) -> bool:
+def appends_only_obligations(world: ScenarioLayout, slot: Slot, step: Step) -> bool:
     """Return whether the step can append only delivery obligations to this subscriber's slot.
 
     An obligation is a ghost record that an event must arrive. Nothing else is appended if the step
@@ -64,7 +64,7 @@ def appends_only_obligations(world: World, slot: Slot, step: Step) -> bool:
 
 
 def append_bounds(
-    world: World, steps: tuple[Step, ...]
+    world: ScenarioLayout, steps: tuple[Step, ...]
 ) -> dict[StepKey, tuple[Slot, Callable[[Any], Any]]]:
     """Return, by step, the slots to which it can send; a hint for partial-order reduction.
 
@@ -89,7 +89,7 @@ def append_bounds(
     return bounds
 
 
-def reachable_slots(world: World, b: BrokerId, overlay: Overlay) -> frozenset[Slot]:
+def reachable_slots(world: ScenarioLayout, b: BrokerId, overlay: Overlay) -> frozenset[Slot]:
     """Return all slots except the channels from b to brokers that are not its neighbours."""
     neighbours = overlay.neighbours(b)
     cut_off = {world.channel[b, n] for n in world.linkable[b] if n not in neighbours}

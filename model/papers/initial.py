@@ -24,10 +24,10 @@ from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 from .budget import ScenarioBudget, free_budget
 from .overlay import Overlay
-from .world import World
+from .world import ScenarioLayout
 
 
-def initial_state(world: World) -> State:
+def initial_state(world: ScenarioLayout) -> State:
     """Return the scenario's only initial state.
 
     In a `settled` scenario, subscriptions have already reached every broker. Otherwise each
@@ -63,7 +63,7 @@ def initial_state(world: World) -> State:
 
 
 def initial_client(
-    world: World, name: str, at: str | None, filters: Iterable[str] = ()
+    world: ScenarioLayout, name: str, at: str | None, filters: Iterable[str] = ()
 ) -> Subscriber | Publisher:
     """Return a client that has received nothing. If it is `at` a broker, it has subscribed there.
 
@@ -82,7 +82,7 @@ def initial_client(
     )
 
 
-def initial_broker(world: World, overlay: Overlay, b: BrokerId) -> Broker:
+def initial_broker(world: ScenarioLayout, overlay: Overlay, b: BrokerId) -> Broker:
     """Return a broker with its initial neighbours and clients, and empty tables."""
     subscribers = tuple(
         sorted(SubscriberId(s.name) for s in world.scenario.subscribers if s.at == b)
@@ -100,7 +100,7 @@ def initial_broker(world: World, overlay: Overlay, b: BrokerId) -> Broker:
 
 
 def initial_brokers(
-    world: World, overlay: Overlay, clients: Sequence[Subscriber | Publisher]
+    world: ScenarioLayout, overlay: Overlay, clients: Sequence[Subscriber | Publisher]
 ) -> Iterator[Broker]:
     """Yield the brokers as they are once the subscriptions have reached their whole components."""
     clients = sorted(clients, key=lambda client: client.me)

@@ -12,10 +12,10 @@ from roamcheck.spec.properties import View
 from roamcheck.spec.state import Broker, Subscriber
 
 from .overlay import Overlay, OverlayView
-from .world import World
+from .world import ScenarioLayout
 
 
-def measures(world: World) -> tuple[Measure, ...]:
+def measures(world: ScenarioLayout) -> tuple[Measure, ...]:
     """Return the heuristics for guided search that apply to the protocol.
 
     Each needs something that not all protocols keep: routing entries that name their subscriber,
@@ -39,7 +39,7 @@ def measures(world: World) -> tuple[Measure, ...]:
 
 
 def _summed(
-    world: World, measure: Callable[[View, Subscriber], int]
+    world: ScenarioLayout, measure: Callable[[View, Subscriber], int]
 ) -> Callable[[tuple[Value, ...]], float]:
     """Return the sum over subscribers, as a function of (overlay, *brokers, *subscribers)."""
     names: tuple[BrokerId, ...] = tuple(world.broker)

@@ -21,10 +21,10 @@ from .bounds import may_attach, may_come_up, may_lose_link, may_merge, possible_
 from .budget import MoveCost
 from .overlay import Overlay
 from .rounds import HeartbeatRounds
-from .world import World
+from .world import ScenarioLayout
 
 
-def moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost, bool]]:
+def moves(world: ScenarioLayout) -> Iterator[tuple[ScenarioAction, MoveCost, bool]]:
     """Yield scripted, then unscripted environment actions: (action, cost, needs quiescence)."""
     for move in world.scenario.moves:
         # A listed attach also ends the subscriber's free client move, if it is on one.
@@ -37,7 +37,7 @@ def moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost, bool]]:
         yield action, cost, False
 
 
-def listed_action(world: World, move: ScenarioMove) -> ScenarioAction:
+def listed_action(world: ScenarioLayout, move: ScenarioMove) -> ScenarioAction:
     """Return the action of a move that the scenario lists."""
     client = move.subscriber or move.publisher
     broker = move.broker
@@ -69,7 +69,7 @@ def listed_action(world: World, move: ScenarioMove) -> ScenarioAction:
     return crash(world, BrokerId(str(broker)), volatile=move.state == "volatile")
 
 
-def free_moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost]]:
+def free_moves(world: ScenarioLayout) -> Iterator[tuple[ScenarioAction, MoveCost]]:
     """Yield each unscripted environment action that the `[free]` table allows, with its cost.
 
     Events that a listed move publishes are left out.
@@ -106,7 +106,7 @@ def free_moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost]]:
         )
 
 
-def free_subscriber_moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost]]:
+def free_subscriber_moves(world: ScenarioLayout) -> Iterator[tuple[ScenarioAction, MoveCost]]:
     """Yield the unscripted actions of subscribers, with their costs.
 
     A client move is charged when the subscriber detaches, and the attach that follows is free.
@@ -128,7 +128,7 @@ def free_subscriber_moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCo
 # ---- clients -------------------------------------------------------------------------------------
 
 
-def detached_reason(world: World, client: str) -> str:
+def detached_reason(world: ScenarioLayout, client: str) -> str:
     """Return the unmet condition of a move that needs the client to be attached.
 
     It is permanent if the client can never attach again.
@@ -137,7 +137,7 @@ def detached_reason(world: World, client: str) -> str:
     return reason if may_attach(world.scenario, client) else PermanentReason(reason)
 
 
-def publish(world: World, event: str, by: str | None = None) -> ScenarioAction:
+def publish(world: ScenarioLayout, event: str, by: str | None = None) -> ScenarioAction:
     """Return the action in which the event's publisher, or client `by`, hands it to its broker.
 
     `effect` receives the publisher's current links. `max_change` bounds all possible effects. The
@@ -173,7 +173,9 @@ def change_filter(do: str, s: str, f: str) -> ScenarioAction:
     )
 
 
-def attach(world: World, c: str, b: BrokerId, replay: bool | None = None) -> ScenarioAction:
+def attach(
+    world: ScenarioLayout, c: str, b: BrokerId, replay: bool | None = None
+) -> ScenarioAction:
     """Return the action in which client c connects to broker b and reacts, in one step.
 
     `replay` says whether a subscriber wants its missed events; None uses the configured default.
@@ -191,7 +193,7 @@ def attach(world: World, c: str, b: BrokerId, replay: bool | None = None) -> Sce
     )
 
 
-def detach(world: World, c: str) -> ScenarioAction:
+def detach(world: ScenarioLayout, c: str) -> ScenarioAction:
     """detach(c): the client's link goes down.
 
     `effect` receives the brokers to which the client is linked. `falls` lists the links that go
@@ -211,7 +213,7 @@ def detach(world: World, c: str) -> ScenarioAction:
 # ---- the overlay ---------------------------------------------------------------------------------
 
 
-def link_down(world: World, u: BrokerId, v: BrokerId) -> ScenarioAction:
+def link_down(world: ScenarioLayout, u: BrokerId, v: BrokerId) -> ScenarioAction:
     """Return the action in which the overlay link between brokers u and v fails.
 
     Either end may notice first. If the two can never be linked, `max_change` is None and the action
@@ -237,7 +239,7 @@ def link_down(world: World, u: BrokerId, v: BrokerId) -> ScenarioAction:
     )
 
 
-def migrate(world: World, b: BrokerId, to: BrokerId) -> ScenarioAction:
+def migrate(world: ScenarioLayout, b: BrokerId, to: BrokerId) -> ScenarioAction:
     """Return the action in which broker b leaves its parent, if linked, and joins `to`.
 
     b cannot join its own subtree ("branch"). Under the reading merges = wait, it also waits while
@@ -278,7 +280,7 @@ def migrate(world: World, b: BrokerId, to: BrokerId) -> ScenarioAction:
     )
 
 
-def merge(world: World, u: BrokerId, v: BrokerId) -> ScenarioAction:
+def merge(world: ScenarioLayout, u: BrokerId, v: BrokerId) -> ScenarioAction:
     """merge(u, v): a link joins two components.
 
     u, on the side whose leader yields, migrates to v. Later `turn` steps reverse the next hops on
@@ -316,7 +318,7 @@ def merge(world: World, u: BrokerId, v: BrokerId) -> ScenarioAction:
     )
 
 
-def crash(world: World, b: BrokerId, volatile: bool) -> ScenarioAction:
+def crash(world: ScenarioLayout, b: BrokerId, volatile: bool) -> ScenarioAction:
     """crash(b): all its links go down at once.
 
     A durable crash keeps its state. A volatile one clears it, along with its undelivered messages.
@@ -353,7 +355,7 @@ def crash(world: World, b: BrokerId, volatile: bool) -> ScenarioAction:
     )
 
 
-def turn(world: World, b: BrokerId) -> ScenarioAction:
+def turn(world: ScenarioLayout, b: BrokerId) -> ScenarioAction:
     """Return the action that points broker b's next hop at the new leader after two trees merge.
 
     Depending on the `reroot` option, b also runs the migration algorithm.

@@ -15,7 +15,7 @@ from roamcheck.nodes.violation import Violation
 from roamcheck.spec.own import Link, OwnProperty
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
-from .world import World
+from .world import ScenarioLayout
 
 Subject = str | Channel | None  # of a parameter: a node, a link, or the whole network
 NO_SUBJECT = "it matches no nodes"
@@ -63,7 +63,7 @@ def touching(ranges: list[list[Subject]], changed: Collection[Subject]) -> list[
 
 
 def arguments_of(
-    world: World,
+    world: ScenarioLayout,
     chosen: Sequence[Subject],
     value: Callable[[Any], Any],
     net: Callable[[], Net],
@@ -89,7 +89,7 @@ def arguments_of(
 
 
 def violation_of(
-    world: World, own: OwnProperty, chosen: Sequence[Subject], result: bool | str
+    world: ScenarioLayout, own: OwnProperty, chosen: Sequence[Subject], result: bool | str
 ) -> Violation:
     """Describe a call that has given False or a text."""
     values: dict[str, str] = {}
@@ -122,7 +122,7 @@ def make_net(
     return Net(by_name, frozenset(links), frozenset(), in_flight)
 
 
-def bind_own(world: World, names: Collection[str]) -> Iterator[Property]:
+def bind_own(world: ScenarioLayout, names: Collection[str]) -> Iterator[Property]:
     for own in world.protocol.properties:
         if own.name in names:
             links = ((u, v) for u, v in world.channel if u in world.broker and v in world.broker)
@@ -134,7 +134,7 @@ def bind_own(world: World, names: Collection[str]) -> Iterator[Property]:
             )
 
 
-def predicate(world: World, own: OwnProperty, chosen: tuple[Subject, ...]) -> Predicate:
+def predicate(world: ScenarioLayout, own: OwnProperty, chosen: tuple[Subject, ...]) -> Predicate:
     read: list[Any] = []
     for subject in chosen:
         if subject is None:
@@ -146,7 +146,7 @@ def predicate(world: World, own: OwnProperty, chosen: tuple[Subject, ...]) -> Pr
 
 
 def check(
-    world: World,
+    world: ScenarioLayout,
     own: OwnProperty,
     chosen: tuple[Subject, ...],
     names: Sequence[Any],

@@ -16,7 +16,7 @@ from roamcheck.spec.state import Broker, Subscriber
 
 from .heartbeats import HeartbeatOverlay
 from .overlay import Overlay, OverlayView
-from .world import World
+from .world import ScenarioLayout
 
 Values = tuple[Any, ...]
 SubscriberPredicate = Callable[[p.View, Subscriber], Violation | None]
@@ -46,7 +46,7 @@ OVERLAY_PREDICATES: dict[str, Callable[[HeartbeatOverlay], Violation | None]] = 
 }
 
 
-def bind_properties(world: World, names: tuple[str, ...]) -> Iterator[Property]:
+def bind_properties(world: ScenarioLayout, names: tuple[str, ...]) -> Iterator[Property]:
     """Yield the named properties that apply to the protocol, in the registry's order."""
     for info in p.PROPERTIES.values():
         if info.name in names and p.not_applicable(info, world.protocol) is None:
@@ -71,7 +71,7 @@ def bind_properties(world: World, names: tuple[str, ...]) -> Iterator[Property]:
             )
 
 
-def predicates(world: World, name: str) -> Iterator[Predicate]:
+def predicates(world: ScenarioLayout, name: str) -> Iterator[Predicate]:
     """Yield the predicates of the named property, each over as few slots as possible.
 
     `world.broker`, `subscriber`, `channel` and `returned` map names to slot indices. Each check
@@ -145,7 +145,7 @@ def predicates(world: World, name: str) -> Iterator[Predicate]:
                 )
 
 
-def subscriber_predicate(world: World, name: str) -> SubscriberPredicate:
+def subscriber_predicate(world: ScenarioLayout, name: str) -> SubscriberPredicate:
     """Return a property of quiescent states. It may have to ask a variant where events wait."""
     predicate: Any = SUBSCRIBER_PREDICATES[name]
     if world.protocol.holds_events_elsewhere and predicate in (p.delivered, p.no_stranded_event):
@@ -153,12 +153,12 @@ def subscriber_predicate(world: World, name: str) -> SubscriberPredicate:
     return SUBSCRIBER_PREDICATES[name]
 
 
-def _with_event_sources(world: World, subscriber: int) -> tuple[int, ...]:
+def _with_event_sources(world: ScenarioLayout, subscriber: int) -> tuple[int, ...]:
     """Return a subscriber's slot, then those of the other clients that publish."""
     return tuple(dict.fromkeys((subscriber, *world.event_source.values())))
 
 
-def universe_of(world: World) -> p.DeclaredNames:
+def universe_of(world: ScenarioLayout) -> p.DeclaredNames:
     """Return all names that the scenario declares."""
     return p.DeclaredNames(
         world.broker_names(),
@@ -199,13 +199,13 @@ def _no_replay(values: Values) -> Violation | None:
     return p.no_replay(values[0])
 
 
-def _same_matching(world: World, z: Any, values: Values) -> Violation | None:
+def _same_matching(world: ScenarioLayout, z: Any, values: Values) -> Violation | None:
     """Check `same_matching` on a broker and the first message of its channel from z."""
     i, messages = values
     return p.same_matching(i, z, messages[0], world.rules) if messages else None
 
 
-def _no_phantom(world: World, values: Values) -> Violation | None:
+def _no_phantom(world: ScenarioLayout, values: Values) -> Violation | None:
     """Check `no_phantom`. `values` holds a subscriber, then the other clients that publish."""
     return p.no_phantom(values[0], values, world.rules)
 
@@ -229,31 +229,31 @@ def _arrow(framed: bool, values: Values) -> Violation | None:
 
 
 def _broker_well_formed(
-    world: World, universe: p.DeclaredNames, values: Values
+    world: ScenarioLayout, universe: p.DeclaredNames, values: Values
 ) -> Violation | None:
     """Check the one broker in `values` against `universe`, the scenario's declared names."""
     return p.well_formed_broker(values[0], universe, world.rules)
 
 
 def _channel_well_formed(
-    world: World, universe: p.DeclaredNames, values: Values
+    world: ScenarioLayout, universe: p.DeclaredNames, values: Values
 ) -> Violation | None:
     """Check the one channel in `values` against `universe`, the scenario's declared names."""
     return p.well_formed_channel(values[0], universe, world.rules)
 
 
-def _view(world: World, overlay: Overlay, brokers: tuple[Broker, ...]) -> OverlayView:
+def _view(world: ScenarioLayout, overlay: Overlay, brokers: tuple[Broker, ...]) -> OverlayView:
     return OverlayView(overlay, dict(zip(world.broker, brokers, strict=True)))
 
 
 def _check_subscriber(
-    world: World, predicate: SubscriberPredicate, values: Values
+    world: ScenarioLayout, predicate: SubscriberPredicate, values: Values
 ) -> Violation | None:
     """Apply `predicate` to `values`, which is (subscriber, overlay, *brokers)."""
     return predicate(_view(world, values[1], values[2:]), values[0])
 
 
-def _static_converged(world: World, values: Values) -> Violation | None:
+def _static_converged(world: ScenarioLayout, values: Values) -> Violation | None:
     """Check that routing tables without subscriber names hold exactly the subscribed filters."""
     # `values` is (overlay, *brokers, *subscribers); this is where the brokers end.
     brokers = 1 + len(world.broker)

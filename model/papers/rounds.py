@@ -22,7 +22,7 @@ from .action import ScenarioAction, ends_to_await
 from .budget import PERIODS, MoveCost
 from .heartbeats import HeartbeatOverlay, RadioChannel
 from .overlay import link
-from .world import World
+from .world import ScenarioLayout
 
 
 class OverlayStep(NamedTuple):
@@ -37,7 +37,7 @@ class OverlayStep(NamedTuple):
 class HeartbeatRounds:
     """Builds the actions of a heartbeat overlay under a world's readings."""
 
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: ScenarioLayout) -> None:
         """Collect the brokers, their possible radio channels and the overlay's settings.
 
         `readings` are the chosen interpretations of the papers, and `rules` the scenario's overlay

@@ -58,7 +58,7 @@ def effective_assumptions(assume: Assumptions, protocol: Protocol) -> Assumption
     return replace(assume.with_world_defaults(), in_flight=in_flight)
 
 
-class World(NodeLayout):
+class ScenarioLayout(NodeLayout):
     """A scenario under a protocol, readings and assumptions.
 
     `algorithms` replaces the published ones by a changed copy. With `is_variant` it has a user's

@@ -27,7 +27,7 @@ from roamcheck.model.network import (
 )
 from roamcheck.model.papers.build import overlay_steps
 from roamcheck.model.papers.moves import moves
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.errors import ModelError
 
 from .faults import TIMEOUT, uses_tcp
@@ -68,7 +68,7 @@ def runtime_moves(layout: NodeLayout) -> list[RuntimeMove]:
     A network has repeating moves (`settles`), one-time moves (`moves`), optional moves (`may`),
     faults, and the application actions of its nodes.
     """
-    if isinstance(layout, World):
+    if isinstance(layout, ScenarioLayout):
         return [*scenario_runtime_moves(layout)]
     assert isinstance(layout, NetworkCompiler)
     convert = partial(network_runtime_move, layout)
@@ -100,7 +100,7 @@ def perform_action(_: object) -> object:
     return ACT
 
 
-def scenario_runtime_moves(world: World) -> Iterator[RuntimeMove]:
+def scenario_runtime_moves(world: ScenarioLayout) -> Iterator[RuntimeMove]:
     """Yield the scenario's moves and its overlay's own steps."""
     steps = [
         (move.action, move.kind, move.cost, move.only_when_quiescent)

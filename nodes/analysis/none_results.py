@@ -21,7 +21,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.mutation import warn
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 from .bytecode import CONSTANT_LOADS
 from .node_flow import ENDS_BLOCK
@@ -81,7 +81,7 @@ class OtherResults:
             )
         if not self.none_is_success(repeat):
             warn(
-                Notice(
+                CodedWarning(
                     Code.PROPERTY_RESULT,
                     f"{self.label} returned None, which counted as True, although it may lack"
                     " a `return False`; end it with `return True` or `return False`",

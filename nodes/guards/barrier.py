@@ -37,7 +37,7 @@ from roamcheck.nodes.analysis.origins import (
 )
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.errors import Interruption, ModelError
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.runtime import RUNTIME_PACKAGES
 from roamcheck.nodes.support.inspection import own_dict, stored_attribute
 
@@ -135,7 +135,7 @@ class Block:
         self.streams = (sys.stdout, sys.stderr)  # a command may redirect them, and still print here
         self.failure: str | None = None
         self.query: str | None = None  # the first read of a real file from C, which no guard sees
-        self.doubt: Notice | None = None  # a warning about C code that is beyond the barrier
+        self.doubt: CodedWarning | None = None  # a warning about C code that is beyond the barrier
         self.older_threads = running_threads()
 
     def allows(self, rule: Rule) -> bool:
@@ -367,7 +367,7 @@ def on_c_thread(function: str, library: str, is_new: bool) -> bool:
         return True
     text = f"a thread of {library or 'a C library'} calls {function}()"
     if not is_new:
-        block.doubt = block.doubt or Notice(
+        block.doubt = block.doubt or CodedWarning(
             Code.NATIVE_SOCKET,
             f"{text}, which was made to fail, so a step that uses the library may see an error that"
             " no real run has; connect in a function instead of at import, and stub that",
@@ -379,7 +379,7 @@ def on_c_thread(function: str, library: str, is_new: bool) -> bool:
     return False
 
 
-def doubts() -> Iterator[Notice]:
+def runtime_warnings() -> Iterator[CodedWarning]:
     """Yield the warnings about C code whose sockets may have a part in the verdict."""
     if (block := current_block()) is not None and block.doubt is not None:
         yield block.doubt
@@ -388,7 +388,7 @@ def doubts() -> Iterator[Notice]:
 
         modules = filter(is_foreign_extension, [*sys.modules.values()])
         if names := sorted({top_level(each.__name__) for each in modules if may_dial(each)}):
-            yield Notice(
+            yield CodedWarning(
                 Code.NATIVE_SOCKET,
                 f"the C code of {', '.join(names)} may use real sockets, which cannot be stopped on"
                 " this platform; stub each call that connects",

@@ -14,7 +14,7 @@ from roamcheck.nodes.guards.holes import OWN_SET, Scope
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.guards.set_slots import diverted_iterations
 from roamcheck.nodes.handlers import HANDLERS, QUERIES
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.set_order import SOME_ORDERS
 
@@ -44,7 +44,7 @@ class ExploredScope(Scope):
         self.executed = executed
 
     @override
-    def warning_for(self, use: SetUse) -> Notice | None:
+    def warning_for(self, use: SetUse) -> CodedWarning | None:
         warning = super().warning_for(use)
         code = use.function.code
         is_run = warning is OWN_SET or id(code) in self.executed

@@ -15,7 +15,7 @@ from types import BuiltinFunctionType, FrameType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.analysis.bytecode import argument_count
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.inspection import is_a
 
 from .reachability import GLOBAL_RANDOM
@@ -189,6 +189,6 @@ def is_seeding_from_system(frame: FrameType) -> bool:
     return frame.f_globals.get("__name__") != "copy"  # which overwrites the state at once
 
 
-NO_SOURCE = Notice(
+NO_SOURCE = CodedWarning(
     Code.MISSING_SOURCE, "the source of {} is not available, so uses of {} were not inspected"
 )

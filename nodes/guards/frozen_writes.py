@@ -6,7 +6,7 @@ from typing import Any
 
 from roamcheck.nodes.class_node import is_record
 from roamcheck.nodes.mutation import warn
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.snapshot import PropertyCall
 from roamcheck.nodes.values.identity import clear_cache, node_identity
 
@@ -35,5 +35,5 @@ class FrozenWrites:
         clear_cache()  # it assumes that frozen values never change
         if before != [*map(node_identity, nodes)]:
             text = f"{self.label} changes its argument, which is a frozen node; {HISTORY_ADVICE}"
-            warn(Notice(Code.PROPERTY_STATE, text, subject=self.label))
+            warn(CodedWarning(Code.PROPERTY_STATE, text, subject=self.label))
         return result

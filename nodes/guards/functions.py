@@ -26,7 +26,7 @@ from roamcheck.nodes.analysis.syntax_trees import Compiled
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.counting import COUNTING
 from roamcheck.nodes.mutation import ACTIVE
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.objects.class_layout import is_native
 from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.values.identity import MUTABLE, SERIAL, is_standard, referent
@@ -88,7 +88,9 @@ class FunctionGuards(Guards):
         self.sampled_sets: set[str] = set()  # the places at which set orders were left out
         self.deciding_sets: set[str] = set()  # where an order has changed a property's verdict
         self.unsettled_sets: set[str] = set()  # see `Reordered`
-        self.holes: dict[int, list[Notice]] = {}  # by how much code had run when they were sought
+        self.holes: dict[
+            int, list[CodedWarning]
+        ] = {}  # by how much code had run when they were sought
 
     @property
     def clock_advice(self) -> None:
@@ -218,7 +220,7 @@ class FunctionGuards(Guards):
         self.admit_all([*self.shared.frequent, *self.shared.inert])
         super().verify(others)
 
-    def warnings(self) -> Iterator[Notice]:
+    def warnings(self) -> Iterator[CodedWarning]:
         """Yield a warning for what is on trial, and for what the profile hook cannot see."""
         yield from self.observed_warnings()
         for place in sorted(self.sampled_sets):
@@ -240,7 +242,7 @@ class FunctionGuards(Guards):
         ran += [(code, space) for code, space in cached if code.co_name in names]
         return [(code, space) for code, space in ran if is_in_large_library(space)]
 
-    def hidden_uses(self) -> list[Notice]:
+    def hidden_uses(self) -> list[CodedWarning]:
         """Return the warnings about the environment, and about clocks that C code may call."""
         from .holes import ENVIRON, INDIRECT, find_holes  # slow to import
 

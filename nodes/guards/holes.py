@@ -22,7 +22,7 @@ from roamcheck.nodes.analysis.origins import (
     top_level,
 )
 from roamcheck.nodes.analysis.syntax_trees import Compiled, Function, callable_name, parse_functions
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.inspection import is_routine, stored_attribute
 
 from .external import CONVERSIONS, NO_SOURCE, external_name
@@ -32,62 +32,62 @@ from .sets.flow import OutOfWork, SetFlow, SetUse
 from .shared_state import SharedState
 
 ONE_ORDER = "a set may be iterated at {}, where only one of its orders is checked; "
-OWN_SET = Notice(
+OWN_SET = CodedWarning(
     Code.SET_ORDER,
     ONE_ORDER + "iterate over sorted(...) if the members can be compared, or keep them in a list",
 )
-LIBRARY_SET = Notice(
+LIBRARY_SET = CodedWarning(
     Code.LIBRARY_SET_ORDER, ONE_ORDER + "repeat the check with another PYTHONHASHSEED"
 )
-UNREAD = Notice(
+UNREAD = CodedWarning(
     Code.LIBRARY_SET_ORDER,
     "there is too much code behind {} to search it for sets, of which only one order is checked;"
     " repeat the check with another PYTHONHASHSEED",
 )
-ENVIRON = Notice(
+ENVIRON = CodedWarning(
     Code.PROCESS_STATE,
     "os.environ is used at {}; state kept there is not detected",
     subject="os.environ",
 )
-SETTING = Notice(
+SETTING = CodedWarning(
     Code.PROCESS_STATE,
     "a setting of the process is changed and read back ({}), but no state has it, so executions"
     " may be missed; keep the value in self",
 )
-FINALIZE = Notice(
+FINALIZE = CodedWarning(
     Code.FINALIZER,
     "weakref.finalize is used at {}; its callback is not checked, so call it yourself",
 )
-INDIRECT = Notice(
+INDIRECT = CodedWarning(
     Code.NATIVE_CALL, "a clock, randomness or I/O at {} may be called from C, which is not detected"
 )
-HASH = Notice(
+HASH = CodedWarning(
     Code.UNSTABLE_HASH,
     "hash() is used at {}; its result for a string differs between processes, and only one is"
     " checked; use zlib.crc32 or hashlib",
 )
-NUMPY_GENERATOR = Notice(
+NUMPY_GENERATOR = CodedWarning(
     Code.UNEXPLORED_RANDOM,
     "{} is a NumPy generator outside the nodes, whose numbers are not explored; use self.choose",
     subject="numpy.random",
 )
-EXACT_TYPE = Notice(
+EXACT_TYPE = CodedWarning(
     Code.SET_TYPE,
     "a type is compared with set or frozenset at {}, but during a check the sets of nodes and"
     " messages are of a subclass; use isinstance",
 )
 ORDER_NAMES = {"set", "frozenset", "hash"}
 EXTERNAL_NAMES = {"environ", "getenv", "putenv", "time", "random", "datetime"}
-Places = Mapping[Notice, Sequence[str]]  # by the template of their warning
+Places = Mapping[CodedWarning, Sequence[str]]  # by the template of their warning
 Unreadable = Mapping[CodeType, set[str]]  # the risky names in code that has no source
-Wording = Callable[[Places, Unreadable], Iterator[Notice]]
+Wording = Callable[[Places, Unreadable], Iterator[CodedWarning]]
 
 
 class Scope:
     """Decides which holes deserve a warning. A runtime that closes some of them narrows it."""
 
     @property
-    def closed(self) -> Container[Notice]:
+    def closed(self) -> Container[CodedWarning]:
         """The templates of the warnings that do not apply."""
         return ()
 
@@ -105,7 +105,7 @@ class Scope:
         """Return the functions to analyse for sets, and the places where the rest use `hash`."""
         return functions, []
 
-    def warning_for(self, use: SetUse) -> Notice | None:
+    def warning_for(self, use: SetUse) -> CodedWarning | None:
         """Return the template of the warning for a use of a set, if it deserves one."""
         return OWN_SET if origin_of(use.function.namespace) is Origin.USER else LIBRARY_SET
 
@@ -115,7 +115,7 @@ FULL_SCOPE = Scope()
 
 def find_holes(
     shared: SharedState, executed: Container[int], exempt: Container[str], scope: Scope = FULL_SCOPE
-) -> Iterator[Notice]:
+) -> Iterator[CodedWarning]:
     """Yield a warning for each kind of code whose behaviour the checker may miss.
 
     An example is state kept in `os.environ`; sets are left to `find_order_holes`. This
@@ -125,7 +125,7 @@ def find_holes(
     """
     relevant = relevant_code(shared.scan, executed)
     functions, unreadable = parse_functions(relevant)
-    places: dict[Notice, list[str]] = {  # source locations, by the template of their warning
+    places: dict[CodedWarning, list[str]] = {  # source locations, by the template of their warning
         ENVIRON: [],
         FINALIZE: [],
         INDIRECT: [],
@@ -168,7 +168,7 @@ def find_order_holes(
     observes_sends: bool,
     scope: Scope,
     wording: Wording | None = None,
-) -> Iterator[Notice]:
+) -> Iterator[CodedWarning]:
     """Yield warnings for uses of `hash` and `type`, and of sets that get only one order.
 
     Of the library code whose address is in `watched`, that in `executed` has run. Other library
@@ -180,7 +180,7 @@ def find_order_holes(
     roots, unreadable = parse_functions(relevant)
     unwatched = [entry for key, entry in scan.code.items() if key not in watched]
     named = library_callees(relevant, unwatched)
-    places: dict[Notice, list[str]] = {OWN_SET: [], LIBRARY_SET: [], HASH: [], UNREAD: []}
+    places: dict[CodedWarning, list[str]] = {OWN_SET: [], LIBRARY_SET: [], HASH: [], UNREAD: []}
     if scope.follows_libraries:
         large = [space for _, space in named if is_in_large_library(space)]
         places[UNREAD] += [top_level(space["__name__"]) for space in large]
@@ -231,7 +231,7 @@ def library_callees(callers: Iterable[Compiled], candidates: Iterable[Compiled])
     return found
 
 
-def describe(places: Places, unreadable: Unreadable) -> Iterator[Notice]:
+def describe(places: Places, unreadable: Unreadable) -> Iterator[CodedWarning]:
     """Yield the warnings, given the places by template, and the risky names in unreadable code."""
     for template, where in places.items():
         if where:
@@ -254,7 +254,7 @@ def order_names(code: CodeType) -> set[str]:
 
 def external_uses(
     function: Function, attributes: Mapping[str, object], stubbed: Container[str]
-) -> Iterator[tuple[Notice, int]]:
+) -> Iterator[tuple[CodedWarning, int]]:
     """Yield (warning, line) for each use of the outside world that a profile hook cannot see.
 
     These are uses of the environment, and clock, random or I/O functions that C code may call, as

@@ -19,7 +19,7 @@ from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.analysis.syntax_trees import (
     parse_functions,
 )
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.inspection import is_a
 
 from .external import declaration, reads_clock
@@ -39,10 +39,10 @@ class ImportTime:
         self.kinds = kinds
         self.flow = ImportFlow()
         self.progress: tuple[int, int] | None = None  # how much code `found` covers
-        self.found: dict[str, Notice] = {}  # by variable
+        self.found: dict[str, CodedWarning] = {}  # by variable
         self.places: set[str] = set()  # the lines that `found` names
 
-    def warnings(self, executed: dict[int, Any]) -> Iterable[Notice]:
+    def warnings(self, executed: dict[int, Any]) -> Iterable[CodedWarning]:
         """`executed` has the addresses of the code that is known to have run."""
         scan = self.shared.scan
         if (progress := (len(scan.code), len(executed))) == self.progress:
@@ -79,11 +79,11 @@ def clock_name(cause: str) -> str | None:
     return name if reads_clock(name) else None
 
 
-def warning(source: Source, advice: str) -> Notice:
+def warning(source: Source, advice: str) -> CodedWarning:
     text = (
         f"{source.variable or 'a value'} depends on {source.cause} at {source.place}, so it differs"
         f" between real processes, but here all nodes share one import; {advice}"
     )
     if source.variable:
         text += f", or if no result depends on it, add {declaration(source.variable)}"
-    return Notice(Code.IMPORT_TIME_VALUE, text, subject=source.variable or None)
+    return CodedWarning(Code.IMPORT_TIME_VALUE, text, subject=source.variable or None)

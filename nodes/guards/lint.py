@@ -41,7 +41,7 @@ from roamcheck.nodes.handlers import (
     never_called,
     stored_handler,
 )
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.outcomes import CONNECTION_EVENTS
 from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.support.class_caches import class_cache
@@ -61,13 +61,13 @@ class Finding(NamedTuple):
     subject: str | None = None
 
 
-def accepted_warnings(findings: Iterable[Finding]) -> list[Notice]:
+def accepted_warnings(findings: Iterable[Finding]) -> list[CodedWarning]:
     """Return the distinct warnings. Raises ModelError for the first error."""
-    warnings: dict[Notice, None] = {}
+    warnings: dict[CodedWarning, None] = {}
     for finding in findings:
         if finding.code is None:
             raise ModelError(finding.text)
-        warnings[Notice(finding.code, finding.text, finding.subject)] = None
+        warnings[CodedWarning(finding.code, finding.text, finding.subject)] = None
     return [*warnings]
 
 

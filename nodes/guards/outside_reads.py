@@ -17,7 +17,7 @@ from types import CellType, ModuleType
 
 from roamcheck.nodes.analysis.origins import module_origin, origin_of
 from roamcheck.nodes.analysis.tracing import started_frames
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.inspection import is_a
 
 from .functions import FunctionGuards
@@ -99,9 +99,9 @@ class OutsideReads:
                 self.scan.add_variable(watch.path, watch.target)
                 self.scan.finish()
         self.sinks = {id(sink) for sink in log_sinks()}
-        self.found: dict[object, Notice] = {}  # by property
+        self.found: dict[object, CodedWarning] = {}  # by property
 
-    def warnings(self) -> list[Notice]:
+    def warnings(self) -> list[CodedWarning]:
         for code, namespace in self.guards.used_library_code() if self.sinks else ():
             if id(code) not in self.scan.code:
                 self.scan.add_running(code, namespace)
@@ -112,7 +112,7 @@ class OutsideReads:
         for label in [label for label in calls if label not in self.found]:
             records = calls[label][:: 1 + len(calls[label]) // MAX_REPEATED]
             if (name := self.dependency(records, changed)) is not None:
-                self.found[label] = Notice(
+                self.found[label] = CodedWarning(
                     Code.PROPERTY_STATE,
                     f"{label} reads {short_name(name)}, which handlers may write to but is no part"
                     " of the state, so its verdict cannot be trusted; record that in a node or a"

@@ -16,7 +16,7 @@ from types import CellType, CodeType, FunctionType, MappingProxyType, ModuleType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.support.inspection import contents_of, is_a, is_routine
 
 from .determinism import Traits
@@ -126,7 +126,7 @@ class SharedState:
                     for result in cached_results(cache):
                         self.add_result(Cache(path, cache), result)
 
-    def warnings(self, executed: Iterable[CodeType]) -> Iterable[Notice]:
+    def warnings(self, executed: Iterable[CodeType]) -> Iterable[CodedWarning]:
         """Return a runtime's own warnings about the globals, given the code that has run."""
         return ()
 

@@ -14,7 +14,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.errors import RebuildModel
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 from .external import declaration
 from .watches import Watch
@@ -97,10 +97,10 @@ class Trial:
             if not record.is_repeatable():
                 yield record
 
-    def warnings(self) -> Iterator[Notice]:
+    def warnings(self) -> Iterator[CodedWarning]:
         for name, cause in self.causes.items():
             advice = self.advice.get(name, f"if none does, add {declaration(name)}")
-            yield Notice(
+            yield CodedWarning(
                 Code.REAL_TIME if name in self.advice else Code.SHARED_STATE,
                 f"{cause}, and only a sample of calls was tested for depending on that; {advice}",
                 subject=name,

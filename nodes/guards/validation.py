@@ -8,7 +8,7 @@ from inspect import isabstract
 
 from roamcheck.nodes.class_node import Node, names_attributes
 from roamcheck.nodes.handlers import HANDLERS, fits_method, has_method, has_user_method
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.values.identity import attributes
 
@@ -101,9 +101,9 @@ def idle_timeout(kind: type[Node], mentions: Mentions) -> Iterator[Finding]:
         )
 
 
-def timers_as_data(kind: type[Node]) -> Notice:
+def timers_as_data(kind: type[Node]) -> CodedWarning:
     subject = f"{kind.__name__}.timers"
-    return Notice(Code.UNUSED_HANDLER, f"{subject} is data, so {NO_TIMER}", subject)
+    return CodedWarning(Code.UNUSED_HANDLER, f"{subject} is data, so {NO_TIMER}", subject)
 
 
 def misspelled_settings(

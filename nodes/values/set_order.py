@@ -13,7 +13,7 @@ from roamcheck.nodes.analysis.origins import format_places
 from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.mutation import ACTIVE
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.class_caches import on_forget
 from roamcheck.nodes.support.inspection import is_a, is_dataclass_type
 
@@ -150,17 +150,17 @@ class Enumeration:
         return any(len(each.iterated) > len(each.orders) for each in self.schedules)
 
 
-class AgreeingOrders(Notice):
+class AgreeingOrders(CodedWarning):
     """A warning of untried set orders, for a property that had one verdict in all the others."""
 
 
-SOME_ORDERS = Notice(
+SOME_ORDERS = CodedWarning(
     Code.SET_ORDER,
     "a set is iterated at {}, and only some of its orders were tried; " + SORT_OR_LIST,
 )
 
 
-def sample_warning(places: Iterable[str]) -> Notice:
+def sample_warning(places: Iterable[str]) -> CodedWarning:
     return SOME_ORDERS.reworded(SOME_ORDERS.format(format_places(sorted(places))))
 
 

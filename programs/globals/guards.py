@@ -16,7 +16,7 @@ from typing import Any, NoReturn, TypeVar
 
 from roamcheck.nodes.guards.watches import Watch
 from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.kinds import is_program_class
@@ -157,13 +157,13 @@ class OwningGuards(ProgramGuards):
         self.properties.verify()
 
     @override
-    def observed_warnings(self) -> Iterator[Notice]:
+    def observed_warnings(self) -> Iterator[CodedWarning]:
         """Also warn of a property that names a global, but takes no program that changes it."""
         yield from super().observed_warnings()
         yield from self.properties.warnings()
         scan = self.shared.scan
         for name in sorted({*scan.sealed} - scan.sealed_met - ALWAYS_SEALED):
-            yield Notice(
+            yield CodedWarning(
                 Code.UNUSED_SETTING,
                 f"{name!r} in sealed had no effect, as no node uses an installed package so named",
                 subject=name,

@@ -49,7 +49,7 @@ from roamcheck.nodes.guards.watches import (
     native_base,
     touched,
 )
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.inspection import is_a, stored_attribute
 from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.kinds import is_program_class
@@ -332,13 +332,13 @@ class OwnGlobals(SharedState):
         self.own(loggers.label, loggers)
 
     @override
-    def warnings(self, executed: Iterable[CodeType]) -> Iterator[Notice]:
+    def warnings(self, executed: Iterable[CodeType]) -> Iterator[CodedWarning]:
         """Warn of globals like `STARTED = time.time()`, if a program also reads its own clock."""
         if self.is_clock_read:
             paths = real_times(self.scan.watches, {n for code in executed for n in code.co_names})
             for path in paths:
                 if not self.is_harmless(path):
-                    yield Notice(Code.REAL_TIME, WARNING.format(path), subject=path)
+                    yield CodedWarning(Code.REAL_TIME, WARNING.format(path), subject=path)
 
     @override
     def find_caches(self) -> None:

@@ -28,7 +28,7 @@ from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.guards.watches import ATOMS
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.snapshot import PropertyCall
 from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.support.overriding import override
@@ -356,12 +356,12 @@ class PropertyGlobals:
             if not given:
                 raise ambiguity(function, owned)
 
-    def warnings(self) -> Iterator[Notice]:
+    def warnings(self) -> Iterator[CodedWarning]:
         """Warn of a property that takes programs, but none that changes a global which it names."""
         for function, owned, given in self.unseen():
             if given:
                 changer = min(self.shared.changers[owned.label])
-                yield Notice(
+                yield CodedWarning(
                     Code.PROPERTY_PARAMETER,
                     f"{function_label(function)} does not see how {changer} changes"
                     f" {shown(owned)}, since each program has its own; let it take {changer}",

@@ -27,7 +27,7 @@ from roamcheck.model.network import Network
 from roamcheck.nodes.errors import ModelError, RebuildModel
 from roamcheck.nodes.guards.shared_state import SharedState
 from roamcheck.nodes.learned import COMMON_CLOCK, OBSERVED_CLOCKS, RebuildWith
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.programs.entropy.serving import with_observed_clocks
 from roamcheck.programs.runtime.time.decisions import watching_decisions
 from roamcheck.programs.runtime.time.margins import watching_margins
@@ -136,7 +136,7 @@ class PropertyClocks:
         elif key not in precision.warnings:
             for clocks, longest in unexplored_waits(seen):
                 if wait := self.first_change(seen, evaluate, answer, clocks, longest):
-                    precision.warnings[key] = Notice(
+                    precision.warnings[key] = CodedWarning(
                         Code.COARSE_CLOCK,
                         f"{start}, and would give another answer {round(wait / SECOND, 5):,.12g}"
                         " s later, at a time that the model skips; set tick in the class of"

@@ -25,7 +25,7 @@ from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.learned import Learned
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.globals.guards import OwningGuards
@@ -249,7 +249,7 @@ class ProgramNodes(ClassNodes):
         return state
 
     @override
-    def idle_settings(self) -> Iterator[Notice]:
+    def idle_settings(self) -> Iterator[CodedWarning]:
         """Warn of each name in `dormant_timers` that matched nothing: it is probably misspelt.
 
         That setting names functions whose timers never fire. `seen` has, for each name, the
@@ -265,7 +265,9 @@ class ProgramNodes(ClassNodes):
                         seen.setdefault(name, set()).update(functions)
         for name, functions in seen.items():
             if not is_any_named(functions, [name]):
-                yield Notice(Code.UNUSED_ENTRY, unmatched_warning(name, functions), subject=name)
+                yield CodedWarning(
+                    Code.UNUSED_ENTRY, unmatched_warning(name, functions), subject=name
+                )
 
 
 def precision_in(builder: NetworkBuilder) -> Precision:

@@ -14,7 +14,7 @@ import socket
 import weakref
 from typing import Any, Protocol
 
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 from .frames import place_in, suspended_frames
 from .jobs import JobLoop
@@ -109,5 +109,5 @@ def is_listening(sock: Socket) -> bool:
 
 def warn(loop: EndingLoop, kind: str, text: str) -> None:
     """Add a warning about this node to the verdict, unless it has one of this kind."""
-    warning = Notice(Code.EARLY_EXIT, f"{loop.clock.name} {text}")
+    warning = CodedWarning(Code.EARLY_EXIT, f"{loop.clock.name} {text}")
     loop.clock.precision.warnings.setdefault(f"end: {kind}", warning)

@@ -15,13 +15,13 @@ from roamcheck.nodes.analysis.usage import Iteration
 from roamcheck.nodes.guards import holes
 from roamcheck.nodes.guards.process_settings import LOGGERS
 from roamcheck.nodes.guards.sets.flow import SetUse
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.overriding import override
 
 from .set_watch import SetWatch, visible_iterations
 
-SORT_IT = Notice(Code.SET_ORDER, holes.ONE_ORDER + "iterate over sorted(...) instead")
-LIST_IT = Notice(
+SORT_IT = CodedWarning(Code.SET_ORDER, holes.ONE_ORDER + "iterate over sorted(...) instead")
+LIST_IT = CodedWarning(
     Code.SET_ORDER, holes.ONE_ORDER + "keep its members in a list, or as the keys of a dict"
 )
 
@@ -40,7 +40,7 @@ class MixedScope(holes.Scope):
         return False
 
     @override
-    def warning_for(self, use: SetUse) -> Notice | None:
+    def warning_for(self, use: SetUse) -> CodedWarning | None:
         """Warn of a use that the watch can see only if it has met a set with several orders."""
         warning = super().warning_for(use)
         if self.watch is None or warning is not holes.OWN_SET:
@@ -61,7 +61,7 @@ class ProgramScope(MixedScope):
 
     @property
     @override
-    def closed(self) -> Container[Notice]:
+    def closed(self) -> Container[CodedWarning]:
         return (holes.ENVIRON, holes.FINALIZE, holes.NUMPY_GENERATOR, holes.EXACT_TYPE)
 
     @property

@@ -23,7 +23,7 @@ from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of, top_level
 from roamcheck.nodes.learned import FATAL_LOGS
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 from .frames import is_program_code, is_users, module_of
 from .time.detection import names_stand_in
@@ -97,7 +97,7 @@ def note_crash(program: Any, error: Exception, reporter: FrameType) -> None:
         place = origin_line(error)
         is_library = origin_of(reporter.f_globals) is Origin.LIBRARY
         who = top_level(module_of(reporter)) if is_library else reporter.f_code.co_name
-        warning = Notice(
+        warning = CodedWarning(
             Code.LOGGED_EXCEPTION,
             f"{program.name} raises {kind} at {place}, which {who} only logs; if that is intended,"
             f" list {kind} in {type(program).__name__}.expected_exceptions",

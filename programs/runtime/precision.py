@@ -24,7 +24,7 @@ from roamcheck.nodes.learned import (
     Learned,
     SettingKey,
 )
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.overriding import override
 
 if TYPE_CHECKING:
@@ -79,7 +79,7 @@ class Precision(Caveats):
         self.kinds_read: dict[str, set[bool]] = {}  # by node; True stands for the wall clock
         self.clock_readers: set[str] = set()  # the nodes whose own code has read the clock
         # The warnings of exceptions that were only logged, by class and line; see `logged.py`.
-        self.logged: dict[tuple[str, str], Notice] = {}
+        self.logged: dict[tuple[str, str], CodedWarning] = {}
         self.endless: set[str] = set()  # the nodes whose absolute time never stops
         self.assumed: dict[str, set[str]] = {}  # the nodes that have relied on each assumption
         # Whether each first attempt to connect was refused. If one never is, the verdict says that
@@ -125,11 +125,11 @@ class Precision(Caveats):
             self.needed = needed | Learned(durations=frozenset({microseconds}))
 
     @override
-    def cost_notes(self) -> Iterator[Notice]:
+    def cost_notes(self) -> Iterator[CodedWarning]:
         """Yield advice for each node whose states never repeat, since they include the time."""
         for name in sorted(self.endless):
             place = f" at {self.reasons[name]}" if name in self.reasons else ""
-            yield Notice(
+            yield CodedWarning(
                 Code.LARGE_MODEL,
                 f"{name} uses a clock reading as a plain number{place}, so its absolute time is"
                 " part of the state; if the search does not end, set clock_limit",

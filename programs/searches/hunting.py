@@ -37,7 +37,7 @@ from roamcheck.model.compiler.faults.common_clock import LONGEST_SECONDS
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Model, Property, PropertyKind, Value
 from roamcheck.nodes.errors import HandlerError
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.live.confirmation.confirmer import Confirmer
 from roamcheck.programs.live.confirmation.leads import Lead, Leads
@@ -50,7 +50,7 @@ from roamcheck.programs.model.nodes import precision_in
 from .deviations.driver import ENGINE, found_verdicts, use_common_clock
 from .deviations.outcomes import NEVER_QUIESCENT
 from .deviations.runner import failing, lead_of
-from .deviations.scrutiny import Evidence, ThoroughObserver
+from .deviations.scrutiny import SearchCoverage, ThoroughObserver
 from .random_deviations import LateFaultPrompter, RandomPrompter
 
 SEEDS_PER_SPOT_CHECK = 16  # a few steps on the guarded model cost as much as a whole run
@@ -109,7 +109,7 @@ class ProgramHunt:
         use_common_clock(self.builder)
         self.is_uniform = strategy == "random"
         self.max_steps = max_steps
-        self.evidence = Evidence()
+        self.evidence = SearchCoverage()
         self.habits = Habits()
         self.steps = 0
         # Of the run that has failed.
@@ -245,7 +245,7 @@ class ProgramHunt:
 
     def caveats(
         self, model: Model, *executions: ImprovisedExecution
-    ) -> Iterator[tuple[str, Notice]]:
+    ) -> Iterator[tuple[str, CodedWarning]]:
         for key, text in precision_in(self.builder).logged.items():
             yield str(key), text
         for text in unjudged_deadline_warnings(model.properties, "a hunt of programs"):
@@ -253,7 +253,7 @@ class ProgramHunt:
         for execution in filter(is_calm, executions):
             for name in execution.failing_when_calm:
                 failure = f"{self.builder.system.label(name)}: {NEVER_QUIESCENT}"
-                yield name, Notice(Code.FALSE_IN_CYCLE, failure, subject=name)
+                yield name, CodedWarning(Code.FALSE_IN_CYCLE, failure, subject=name)
 
     # ---- confirming ------------------------------------------------------------------------------
 

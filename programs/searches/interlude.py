@@ -29,7 +29,7 @@ from roamcheck.model.effects import BranchLimitExceeded
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.learned import NOTHING_LEARNED
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.programs.model.facts import ProgramFacts
 from roamcheck.programs.model.nodes import ProgramNodes, precision_in
 from roamcheck.programs.runtime.time.readings import ABSOLUTE
@@ -106,7 +106,7 @@ class Interlude:
             obstacle = driver.obstacle
         if obstacle is None:
             return result
-        warning = Notice(
+        warning = CodedWarning(
             Code.COARSE_CLOCK,
             f"a program reads its clock, but no delay could be tried: {obstacle}; set tick to let"
             " time pass between timers",

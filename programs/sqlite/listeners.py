@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.nodes.class_node import CURRENT, handler_effects
 from roamcheck.nodes.guards.reachability import is_declaration
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.globals.variables import Global, Store
 from roamcheck.programs.runtime.fidelity import is_faithful
@@ -133,7 +133,7 @@ def remove(node: Any, key: Any) -> None:
     elif not handler_effects("remove").unguarded(own_listeners().remove, key):
         text = SHARED_REMOVAL.format(name=node.name, line=line_of(caller))
         node._loop.clock.precision.warnings.setdefault(
-            "listener", Notice(Code.SHARED_LISTENER, text)
+            "listener", CodedWarning(Code.SHARED_LISTENER, text)
         )
 
 

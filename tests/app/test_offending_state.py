@@ -7,7 +7,7 @@ import pytest
 from roamcheck import Inject, Network, Node, Walk, check
 from roamcheck.checker.core.wording.shortening import abridged, format_change
 from roamcheck.checker.verdicts.gate import Gate
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 
 @pytest.fixture(autouse=True)
@@ -182,11 +182,11 @@ def test_a_warning_that_may_explain_the_failure_is_in_the_block():
 @pytest.mark.parametrize(
     ("notice", "gate", "failed", "labels"),
     [
-        (Notice(Code.UNUSED_HANDLER, "x"), Gate(), None, ["warnings"]),
-        (Notice(Code.UNUSED_HANDLER, "x"), Gate(accept=("unused-handler",)), "p", []),
-        (Notice(Code.SET_ORDER, "x"), Gate(), "p", ["warnings"]),
-        (Notice(Code.BLIND_PROPERTY, "x", "q"), Gate(), "p", ["warnings"]),
-        (Notice(Code.BLIND_PROPERTY, "x", "p"), Gate(), "p", ["warning"]),
+        (CodedWarning(Code.UNUSED_HANDLER, "x"), Gate(), None, ["warnings"]),
+        (CodedWarning(Code.UNUSED_HANDLER, "x"), Gate(accept=("unused-handler",)), "p", []),
+        (CodedWarning(Code.SET_ORDER, "x"), Gate(), "p", ["warnings"]),
+        (CodedWarning(Code.BLIND_PROPERTY, "x", "q"), Gate(), "p", ["warnings"]),
+        (CodedWarning(Code.BLIND_PROPERTY, "x", "p"), Gate(), "p", ["warning"]),
     ],
 )
 def test_other_warnings_are_only_named(notice, gate, failed, labels):
@@ -194,7 +194,7 @@ def test_other_warnings_are_only_named(notice, gate, failed, labels):
 
 
 def test_a_long_warning_keeps_its_subject_and_remedy():
-    notice = Notice(Code.COPIED_VALUE, f"Hub.peers {'is long ' * 60}; store a copy")
+    notice = CodedWarning(Code.COPIED_VALUE, f"Hub.peers {'is long ' * 60}; store a copy")
     (fact,) = Gate().warning_facts([notice], "p")
     assert fact.text.startswith("Hub.peers")
     assert fact.text.endswith("store a copy [copied-value]")

@@ -28,7 +28,7 @@ from roamcheck.checker.logs.writer import LogWriter
 from roamcheck.checker.support.storage.filenames import log_file_name
 from roamcheck.checker.support.storage.files import FileError, require_writable_folder
 from roamcheck.checker.support.windows import refuse_on_windows
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.model.runtime.live import stub_names
 from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.nodes.errors import ModelError, RoamcheckError, UsageError
@@ -191,8 +191,8 @@ class RequiredLog:
     def __init__(self, node: SocketNode, path: Path) -> None:
         """Open the log at `path` for the entries of `node`. Raises FileError."""
         self.node = node
-        # `World` is the layout of a publish/subscribe scenario, as opposed to a user's network.
-        is_scenario = isinstance(node.layout, World)
+        # `ScenarioLayout` is the layout of a publish/subscribe scenario, as opposed to a user's network.
+        is_scenario = isinstance(node.layout, ScenarioLayout)
         # The line that separates this process's entries from those of an earlier one.
         restart = {"do": "crash", "memory": "volatile"} if is_scenario else {"do": "restart"}
         try:

@@ -22,7 +22,7 @@ from roamcheck.nodes.counters.forms import normal_forms
 from roamcheck.nodes.counters.ledger import Ledger, counting
 from roamcheck.nodes.counters.number import Point
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 
 
 class Inexact(Exception):
@@ -103,7 +103,9 @@ class Twin(Review):
         if not self.ledger.is_exact:
             raise Inexact
 
-    def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[Notice]:
+    def warnings(
+        self, model: Model | None, exploration: Exploration | None
+    ) -> Iterator[CodedWarning]:
         with counting(self.ledger):
             return iter([*self.builder.review().warnings(model and self.model, exploration)])
 
@@ -117,8 +119,8 @@ class Twin(Review):
     def has_skipped_orders(self) -> bool:
         return self.original.own_review().has_skipped_orders()
 
-    def doubts(self) -> Iterator[Notice]:
-        return self.original.own_review().doubts()
+    def runtime_warnings(self) -> Iterator[CodedWarning]:
+        return self.original.own_review().runtime_warnings()
 
     def other_meanings(self) -> Iterator[OtherMeaning]:
         return self.original.own_review().other_meanings()

@@ -9,7 +9,7 @@ from inspect import signature
 from typing import Any, NamedTuple
 
 from roamcheck.checker.support.text import shell_command
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 from .annotations import SEQUENCES, Annotation, MisfitError, choices_of, is_same_kind
 from .factories import GRAPH, ParamText, convert, expected_types, function_of, param_texts
@@ -18,7 +18,7 @@ from .factories import GRAPH, ParamText, convert, expected_types, function_of, p
 class Argument(NamedTuple):
     value: object
     typed_text: str | None = None  # its text, if only the annotation makes that mean `value`
-    warning: Notice | None = None
+    warning: CodedWarning | None = None
 
 
 def argument(name: str, factory: Any, key: str, given: object) -> Argument:
@@ -68,7 +68,7 @@ def argument(name: str, factory: Any, key: str, given: object) -> Argument:
                 f"parameter {key} gets the {type(value).__name__} {value!r}, which does not fit its"
                 f" annotation; pass {meant}, or change the annotation"
             )
-            return Argument(value, warning=Notice(Code.MISTYPED_PARAMETER, warning, key))
+            return Argument(value, warning=CodedWarning(Code.MISTYPED_PARAMETER, warning, key))
         # As in `names: Sequence[str] = "abc"`, where the default shows that letters are meant.
         has_choices = any(map(choices_of, annotation.hints))
         if type(value) is type(default) in (str, float) and not has_choices:
@@ -81,7 +81,7 @@ def argument(name: str, factory: Any, key: str, given: object) -> Argument:
     elif not isinstance(default, Enum):
         remedy = f"annotate {key} as {type(value).__name__}, and make the object in {name}"
     warning = f"parameter {key} gets the {type(value).__name__} {value!r}, {problem}; {remedy}"
-    return Argument(value, warning=Notice(Code.MISTYPED_PARAMETER, warning, key))
+    return Argument(value, warning=CodedWarning(Code.MISTYPED_PARAMETER, warning, key))
 
 
 def has_named_nodes(graph: object) -> bool:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from roamcheck.checker.core.system import ONLY_CHECK, System
 from roamcheck.model.compiler.network_layout import Pairing
 from roamcheck.model.network import Network, network_runtime
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.runtime import Runtime
 from roamcheck.nodes.support.records import record
 
@@ -34,7 +34,7 @@ class BuildableNetwork(System):
     # Whether a hunt or a scope chose its graph. Those warn of a user's graph themselves.
     has_drawn_graph: bool = field(default=False, kw_only=True)
     # About the values that the model's function was called with.
-    param_warnings: tuple[Notice, ...] = field(default=(), kw_only=True)
+    param_warnings: tuple[CodedWarning, ...] = field(default=(), kw_only=True)
     # Builds `network` again. It is set only if that calls `counter`, whose ints bear no mark.
     remake: Callable[[], Network] | None = field(default=None, kw_only=True, compare=False)
 

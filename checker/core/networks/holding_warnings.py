@@ -28,7 +28,7 @@ from roamcheck.model.network import DefaultTransport, Network
 from roamcheck.nodes.analysis.annotations import resolved_parameters
 from roamcheck.nodes.analysis.field_reads import node_reads
 from roamcheck.nodes.class_node import Node
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.snapshot import node_class
 
 from .lost_conditions import lost_conditions
@@ -37,15 +37,15 @@ if TYPE_CHECKING:
     from roamcheck.model.classes.lowering import Lowering
 
 
-def idle_stubs(lowering: Lowering) -> Iterator[Notice]:
+def idle_stubs(lowering: Lowering) -> Iterator[CodedWarning]:
     """A misnamed stub leaves the real function in place, so its outcomes were never tried."""
     declared = {path for kind in lowering.nodes.stubs for path in kind.stubs}
     for path in sorted(declared - lowering.nodes.called_stubs()):
         yield idle_stub_warning(path)
 
 
-def idle_stub_warning(path: str) -> Notice:
-    return Notice(
+def idle_stub_warning(path: str) -> CodedWarning:
+    return CodedWarning(
         Code.UNUSED_STUB,
         f"the stub {path!r} had no effect, as no step called it; name the function as its"
         " caller finds it, or remove the stub",
@@ -55,7 +55,7 @@ def idle_stub_warning(path: str) -> Notice:
 
 def holding_warnings(
     model: Model | None, compiler: NetworkCompiler, holding: set[str]
-) -> Iterator[Notice]:
+) -> Iterator[CodedWarning]:
     yield from property_mistakes(compiler, holding)
     if model is not None:
         yield from idle_histories(model, compiler, holding)
@@ -65,29 +65,31 @@ def holding_warnings(
         yield deferred_timer_warning(node, peer)
 
 
-def property_mistakes(compiler: NetworkCompiler, holding: set[str]) -> Iterator[Notice]:
+def property_mistakes(compiler: NetworkCompiler, holding: set[str]) -> Iterator[CodedWarning]:
     """Yield the warnings that the source of these properties gives."""
     for name, scope in partially_applied_properties(compiler):
         if name in holding:
             text = f"{name} was {scope}: a parameter named after a node is that node"
-            yield Notice(Code.PROPERTY_PARAMETER, text, name)
+            yield CodedWarning(Code.PROPERTY_PARAMETER, text, name)
     for name, scope in unseen_inputs(compiler):
         if name in holding:
-            yield Notice(Code.PROPERTY_PARAMETER, f"{name} was {scope}", name)
+            yield CodedWarning(Code.PROPERTY_PARAMETER, f"{name} was {scope}", name)
     for name, (_, funcs) in declared_properties(compiler.net):
         for func in funcs if name in holding else ():
             for problem in lost_conditions(compiler, func):
-                yield Notice(Code.PROPERTY_RESULT, f"{name} may hold by mistake: {problem}", name)
+                yield CodedWarning(
+                    Code.PROPERTY_RESULT, f"{name} may hold by mistake: {problem}", name
+                )
 
 
-def unexplored_reconnects(compiler: NetworkCompiler) -> Iterator[Notice]:
+def unexplored_reconnects(compiler: NetworkCompiler) -> Iterator[CodedWarning]:
     has_waited = any(event == WAITING_RECONNECT for _, event in compiler.events_seen)
     if has_waited and isinstance(compiler.net.transport, DefaultTransport):
         yield reconnect_warning(compiler.net)
 
 
-def deferred_timer_warning(node: str, peer: str) -> Notice:
-    return Notice(
+def deferred_timer_warning(node: str, peer: str) -> CodedWarning:
+    return CodedWarning(
         Code.UNTRIED_TIMEOUT,
         f"the timer of {node} for {peer} fired only while no message was in flight"
         " between them; Network(early_timeouts=N) allows N premature timeouts, and an"
@@ -95,21 +97,23 @@ def deferred_timer_warning(node: str, peer: str) -> Notice:
     )
 
 
-def reconnect_warning(net: Network) -> Notice:
+def reconnect_warning(net: Network) -> CodedWarning:
     """Advise tcp only if the network's other options allow it."""
     gap = "overlapping reconnects were not explored"
     acceptance = 'an explicit transport="link" accepts that there are none, as on a radio'
     if any(combination_errors(replace(net, transport="tcp"))):
-        return Notice(
+        return CodedWarning(
             Code.TRANSPORT,
             f"{gap}: a link came up again only after both ends had detected that it was down;"
             f" {acceptance}",
         )
     text = f'{gap}; use transport="tcp" to explore them; {acceptance}'
-    return Notice(Code.TRANSPORT, text)
+    return CodedWarning(Code.TRANSPORT, text)
 
 
-def idle_histories(model: Model, compiler: NetworkCompiler, holding: set[str]) -> Iterator[Notice]:
+def idle_histories(
+    model: Model, compiler: NetworkCompiler, holding: set[str]
+) -> Iterator[CodedWarning]:
     """Yield a warning for each property that holds for a `History` in which no call returns."""
     for name, node in compiler.nodes.items():
         if not is_history(node) or (name, NOTED_RETURN) in compiler.events_seen:
@@ -121,8 +125,8 @@ def idle_histories(model: Model, compiler: NetworkCompiler, holding: set[str]) -
                 yield idle_history_warning(prop.name, name, missing)
 
 
-def idle_history_warning(prop: str, name: str, missing: str) -> Notice:
-    return Notice(
+def idle_history_warning(prop: str, name: str, missing: str) -> CodedWarning:
+    return CodedWarning(
         Code.EMPTY_HISTORY,
         f"{prop} holds vacuously: {name} saw no {missing}; in the clients, use"
         f" self.note({name!r}, {missing}(self.name, ...))",

@@ -32,7 +32,7 @@ from roamcheck.nodes.analysis.none_results import is_numpy_bool
 from roamcheck.nodes.analysis.origins import origin_of
 from roamcheck.nodes.analysis.tracing import started_frames
 from roamcheck.nodes.guards.barrier import contained
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.lowering import Lowering
@@ -51,7 +51,7 @@ def idle_properties(
     verdicts: Mapping[str, Verdict],
     compiler: NetworkCompiler,
     lowering: Lowering | None,
-) -> Iterator[Notice]:
+) -> Iterator[CodedWarning]:
     """Yield a warning for each property that may have passed for the wrong reason."""
     if compiler.net.constraint is not None:
         yield from ignored_text(compiler, compiler.net.constraint)
@@ -74,7 +74,7 @@ def idle_properties(
         absent = [s for s in selectors if not any(issubclass(each, s) for each in classes)]
         if absent and isinstance(verdict, Holds):
             text = f"{name} holds vacuously: no node ever is a {class_name(absent[0])}"
-            yield Notice(Code.UNMATCHED_PROPERTY, text, name)
+            yield CodedWarning(Code.UNMATCHED_PROPERTY, text, name)
         # If states record the globals of a function, it can read the state without a parameter.
         if absent or not runtime.outside_state(funcs):
             continue
@@ -94,14 +94,14 @@ def idle_properties(
             yield blind_warning(name)
 
 
-def blind_warning(name: str) -> Notice:
-    return Notice(Code.BLIND_PROPERTY, f"{name} {NO_STATE}", name)
+def blind_warning(name: str) -> CodedWarning:
+    return CodedWarning(Code.BLIND_PROPERTY, f"{name} {NO_STATE}", name)
 
 
-def ignored_text(compiler: NetworkCompiler, func: PropertyFunction) -> Iterator[Notice]:
+def ignored_text(compiler: NetworkCompiler, func: PropertyFunction) -> Iterator[CodedWarning]:
     label = function_label(func)
     if (text := compiler.guards.texts.get(label)) is not None:
-        yield Notice(
+        yield CodedWarning(
             Code.PROPERTY_RESULT,
             f"{label} returned the text {text!r}, which counted as False; in a trigger, a goal or"
             " a constraint, return True or False, as with bool(...)",

@@ -22,7 +22,7 @@ from roamcheck.nodes.analysis.field_reads import node_reads
 from roamcheck.nodes.analysis.origins import is_user_code
 from roamcheck.nodes.class_node import is_record
 from roamcheck.nodes.guards.trial import Record
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.values.identity import identity
 
 from .idle_properties import constant_result
@@ -30,7 +30,7 @@ from .idle_properties import constant_result
 MAX_REPEATED = 200  # calls of each property
 
 
-def initial_reads(compiler: NetworkCompiler) -> Iterator[Notice]:
+def initial_reads(compiler: NetworkCompiler) -> Iterator[CodedWarning]:
     """Yield a warning for each property that takes a node's first value for its current one."""
     initial = [entry for nodes in compiler.initial_nodes for entry in nodes.items()]
     records = compiler.guards.properties.trial.records
@@ -47,7 +47,7 @@ def initial_reads(compiler: NetworkCompiler) -> Iterator[Notice]:
             for name, node in hidden.items():
                 fields = (field for address, field in reads if address == id(node))
                 if field := next((f for f in fields if changes(compiler, name, node, f)), None):
-                    yield Notice(
+                    yield CodedWarning(
                         Code.BLIND_PROPERTY,
                         f"{label} reads {name}.{field} as it was passed to Network, and never sees"
                         f" it change; take `{name}` as a parameter, or read net.nodes",

@@ -38,7 +38,7 @@ from roamcheck.nodes.guards.external import SERVED_CLOCKS, declaration, is_clock
 from roamcheck.nodes.guards.import_reads import Reader, node_code
 from roamcheck.nodes.guards.import_time import clock_name
 from roamcheck.nodes.guards.reachability import Scan, has_watchable_state
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.inspection import (
     CONTAINERS,
     contents_of,
@@ -52,7 +52,7 @@ STAMPER = re.compile(r"\w\.(<lambda>|__post_init__)$")
 TIME_IN_TEXT = re.compile(r"\d{4}-\d\d-\d\d|\d\d:\d\d:\d\d|\d{9}|\d\.\d{3}")
 
 
-def machine_stamps(network: Network, classes: ClassNodes, is_read: bool) -> list[Notice]:
+def machine_stamps(network: Network, classes: ClassNodes, is_read: bool) -> list[CodedWarning]:
     """Return a warning for each stamp. `is_read`: a run has already read a clock."""
     guards = classes.guards
     is_harmless = guards.shared.is_harmless
@@ -95,7 +95,7 @@ def machine_stamps(network: Network, classes: ClassNodes, is_read: bool) -> list
     return [warning(by_place[place]) for place in sorted(by_place)]
 
 
-def warning(source: Source) -> Notice:
+def warning(source: Source) -> CodedWarning:
     text = (
         f"{source.cause} at {source.place} gives the machine's time, but nodes read the model's"
         " clock, so the age of that stamp is wrong, and it may never expire; take the stamp in a"
@@ -103,7 +103,7 @@ def warning(source: Source) -> Notice:
     )
     if source.variable:
         text += f", or if no result depends on it, add {declaration(source.variable)}"
-    return Notice(Code.REAL_TIME, text)
+    return CodedWarning(Code.REAL_TIME, text)
 
 
 class StampFlow(ImportFlow):

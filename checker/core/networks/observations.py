@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 from roamcheck.checker.core.system import ModelBuilder
 from roamcheck.model.compiler.budget import Call
 from roamcheck.model.interface import Model
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.recording import recorded
 
 from .builder import NetworkBuilder
@@ -79,9 +79,9 @@ class Observations:
                 case "bound", name, place:
                     self.model.exceeded_bounds.setdefault(name, set()).add(place)
                 case "doubt", label, text:
-                    builder.guards.notes[Notice.stored(label, text)] = None
+                    builder.guards.notes[CodedWarning.stored(label, text)] = None
                 case "warning", label, text if builder.lowering:
-                    builder.lowering.nodes.findings.add_warnings([Notice.stored(label, text)])
+                    builder.lowering.nodes.findings.add_warnings([CodedWarning.stored(label, text)])
                 case "stub", path if builder.lowering:
                     for stubs in builder.lowering.nodes.stubs.values():
                         stubs.called.add(path)

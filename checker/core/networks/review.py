@@ -21,7 +21,7 @@ from roamcheck.model.interface import Model
 from roamcheck.model.network import ALL
 from roamcheck.nodes.class_node import NO_EXCEPTION
 from roamcheck.nodes.handler_code import HandlerFunction
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.recording import Recorder
 from roamcheck.nodes.support.records import record
 
@@ -49,7 +49,9 @@ class NetworkReview(Review):
     handler_functions: Sequence[HandlerFunction]
     verify: Callable[[], None]
 
-    def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[Notice]:
+    def warnings(
+        self, model: Model | None, exploration: Exploration | None
+    ) -> Iterator[CodedWarning]:
         yield from self.system.param_warnings
         yield from self.system.symmetry_notes()
         if not self.system.has_drawn_graph:
@@ -66,11 +68,11 @@ class NetworkReview(Review):
         most = self.system.network.concurrent_moves
         return cuts if most == ALL else [f"concurrent_moves={most}", *cuts]
 
-    def doubts(self) -> Iterator[Notice]:
+    def runtime_warnings(self) -> Iterator[CodedWarning]:
         self.verify()
         class_guards = [] if self.lowering is None else [self.lowering.nodes.guards]
         for guards in (*class_guards, *self.guards.in_use()):
-            yield from guards.doubts()
+            yield from guards.runtime_warnings()
 
     def other_meanings(self) -> Iterator[OtherMeaning]:
         for name, old, new in ambiguous_pairs(self.compiler) if self.compiler else ():

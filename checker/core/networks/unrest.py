@@ -32,7 +32,7 @@ from roamcheck.checker.verdicts.verdict import (
 from roamcheck.model.compiler.predicates.properties import declared_properties
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import RoamcheckError
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 from .buildable import BuildableNetwork
 
@@ -45,8 +45,8 @@ UNSEEN, ON_PATH, DONE = range(3)  # a state in a depth-first search
 Search = Callable[[System, EngineOptions], Result]
 
 
-def unrest_warning(system: System, name: str) -> Notice:
-    return Notice(
+def unrest_warning(system: System, name: str) -> CodedWarning:
+    return CodedWarning(
         Code.FALSE_IN_CYCLE,
         f"{system.label(name)} is false in a cycle that never comes to rest, where when_quiescent"
         " does not judge it; list it in eventually_always, or, if the nodes are right to keep"
@@ -77,7 +77,7 @@ def with_unrest_warnings(result: Result, options: EngineOptions, search: Search)
         return stopped_by(result, cause)
     except (MemoryError, RoamcheckError) as cause:
         text = f"the search for cycles that never come to rest failed: {cause!r}"
-        warning = Notice(Code.UNFINISHED_SEARCH, text)
+        warning = CodedWarning(Code.UNFINISHED_SEARCH, text)
         return replace(result, warnings=(*result.warnings, warning))
     if is_likely and not is_complete and not found:
         note = f"cycles that never come to rest were sought in {limits.max_states:,} states only"

@@ -29,7 +29,7 @@ from roamcheck.checker.verdicts.verdict import (
 )
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ReplayMismatch
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 from .result import PropertyResult, Result
 
@@ -131,7 +131,9 @@ def make_result(
         unreached = tuple(review.unreached(model, exploration))
     elif stats.sampling is not None:
         unreached = tuple(review.unsampled())
-    vacuous = [Notice(Code.TIGHT_BOUND, str(entry)) for entry in unreached if entry.is_vacuous]
+    vacuous = [
+        CodedWarning(Code.TIGHT_BOUND, str(entry)) for entry in unreached if entry.is_vacuous
+    ]
     return Result(
         system,
         engine,
@@ -190,7 +192,7 @@ def stopped_by(result: Result, cause: BaseException) -> Result:
         return replace(result, stats=replace(result.stats, interrupted=True))
     search = "the search beyond the exception" if result.failure else "the rest of the search"
     text = f"{search} failed: {str(cause) or type(cause).__name__}"
-    warning = Notice(Code.UNFINISHED_SEARCH, text)
+    warning = CodedWarning(Code.UNFINISHED_SEARCH, text)
     return replace(result, warnings=(*result.warnings, warning))
 
 

@@ -73,7 +73,7 @@ def aborted_search(findings: Findings, model: Model) -> Exploration:
     )
 
 
-def casts_doubt(cause: BaseException) -> bool:
+def invalidates_paths(cause: BaseException) -> bool:
     """Return whether the cause of an abort may also have produced the paths found before.
 
     A model that breaks a rule, say by changing a global, may have corrupted the memoized steps, and

@@ -19,7 +19,7 @@ import networkx as nx
 from roamcheck.checker.graphs.adjacency import MAX_GIVEN_NODES, named
 from roamcheck.checker.graphs.topology import Topology
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.quoting import printable, show
 
 from .edge_lists import parse_edge_list
@@ -54,7 +54,7 @@ def read_topology(source: object) -> Topology:
         else:
             graph = as_networkx(source)
         guess = with_times(guess, keys_in([data for *_, data in graph.edges(data=True)]))
-        warning = Notice(Code.AMBIGUOUS_GRAPH, f"{where}: {guess}") if guess else None
+        warning = CodedWarning(Code.AMBIGUOUS_GRAPH, f"{where}: {guess}") if guess else None
         return replace(topology_of(graph), guess=warning)
     except OSError as error:
         raise UsageError(f"{where}: cannot be read: {error.strerror}") from None

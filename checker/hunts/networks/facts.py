@@ -10,7 +10,7 @@ from roamcheck.checker.hunts.evidence import AT_STEP_LIMIT, RunFacts, Unfinished
 from roamcheck.checker.support.text import plural
 from roamcheck.model.compiler.predicates.properties import declared_properties
 from roamcheck.model.interface import PropertyKind
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 from .coverage.exercise import count_moves
 from .runs import PASSING, FastRun, Shortfall
@@ -80,7 +80,7 @@ class RunReview:
         rank = [isinstance(run, SearchedRun), len(run.graph)]  # only the fast path gives a trace
         return Unfinished(rank, size, run.unchecked, text)
 
-    def never_judged_warning(self, name: str) -> Notice:
+    def never_judged_warning(self, name: str) -> CodedWarning:
         kind = self.kinds[name]
         label = self.system.label(name)
         text = f"{label} was never judged: it needs a run that {NEEDS.get(kind, 'takes a step')}"
@@ -88,4 +88,4 @@ class RunReview:
             text += " within the constraint"
         if kind is not PropertyKind.TERMINATION:
             text += ", and nodes that match its parameters"
-        return Notice(Code.NEVER_JUDGED, text, label)
+        return CodedWarning(Code.NEVER_JUDGED, text, label)

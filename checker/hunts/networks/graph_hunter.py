@@ -23,7 +23,7 @@ from roamcheck.model.network import BARE_MOVES, Network, is_bare
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.limits.gauge import Gauge
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.support.class_caches import forget_classes
 
 from .burst_settings import Burst, BurstSettings
@@ -87,7 +87,9 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
             self.long_bursts = LongBurstHunter(self.fast, system.bursts, self.launched)
         self.crowd_notes: dict[str, str] = {}  # see `why_no_crowd`
         self.runs = 0
-        self.set_warnings: dict[frozenset[int], list[Notice]] = {}  # by how much code was scanned
+        self.set_warnings: dict[
+            frozenset[int], list[CodedWarning]
+        ] = {}  # by how much code was scanned
 
     def guarded(self) -> AbstractContextManager[None]:
         """Each run and each search verifies the guards by itself."""
@@ -108,7 +110,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
     def size(self, run: GraphRun) -> int:
         return len(run.graph)
 
-    def warnings(self) -> list[Notice]:
+    def warnings(self) -> list[CodedWarning]:
         doubts = (text for each in self.guards() for text in (*each.trial.warnings(), *each.notes))
         scanned = frozenset(len(each.shared.scan.code) for each in self.guards())
         if scanned not in self.set_warnings:  # a sweep asks after each seed

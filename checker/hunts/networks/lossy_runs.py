@@ -9,7 +9,7 @@ from typing import Any
 from roamcheck.checker.delivery import DeliveryCounts, ModelWorkload, Script, Workload
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.nodes.errors import RoamcheckError
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 
 from .execution.actions import Key
 from .execution.launcher import Launcher
@@ -24,7 +24,7 @@ class ModelRun(Script):
     """Executes the script on a user's network. `NetworkHooks.lossy_run` names the subclass."""
 
     running: RunningNetwork
-    warnings: Sequence[Notice] = ()
+    warnings: Sequence[CodedWarning] = ()
 
     def __init__(self, workload: ModelWorkload, seed: int, rate: float) -> None:
         super().__init__(workload, seed, rate)

@@ -15,7 +15,7 @@ from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.hunts.evidence import RunSize
 from roamcheck.checker.hunts.interface import HuntRun
 from roamcheck.nodes.limits.reading import Limit
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 from .long_runs import USUAL_ROUNDS
 from .settings import Refusal
@@ -136,26 +136,26 @@ INCOMPLETE = frozenset({Ending.STEP_LIMIT, Ending.CONSTRAINT, Ending.UNFAIR_CYCL
 class Shortfall:
     """What leaves a pass nearly empty if all runs lack it, however few they are."""
 
-    NO_STEP = Notice(
+    NO_STEP = CodedWarning(
         Code.IDLE_NETWORK,
         "no run took a step, so only the start was checked; see that a node sends or sets a timer",
     )
-    SILENT_GROUP = Notice(
+    SILENT_GROUP = CodedWarning(
         Code.IDLE_NETWORK,
         "no node of the graph's largest group ever got a message; if the protocol has a root, name"
         " one in that group",
     )
-    EXPIRY = Notice(
+    EXPIRY = CodedWarning(
         Code.TOO_FEW_STEPS,
         "no run had the steps to wait for time_limit before a move, so a late expiry can hide;"
         " raise --steps, or shorten the expiry and time_limit",
     )
-    END = Notice(
+    END = CodedWarning(
         Code.TOO_FEW_STEPS,
         "no run had the steps to wait for time_limit at its end, so a late expiry can hide;"
         " raise --steps, or shorten the expiry and time_limit",
     )
-    FLOOD = Notice(
+    FLOOD = CodedWarning(
         Code.TOO_FEW_STEPS,
         "no run had the steps to let its first flood of messages end before a move, so a bug in"
         " full tables can hide; raise --steps, or hunt fewer nodes",
@@ -171,10 +171,10 @@ class Exercise:
     faults: Mapping[str, int]
     budgets: Mapping[str, float]  # of the faults that its network declares
     handlers: Mapping[str, int]
-    warnings: tuple[Notice, ...]
-    supported: frozenset[Notice]  # warnings that something never happens
-    refuted: frozenset[Notice]  # likewise
-    hops: Mapping[Notice, bool]  # see `hop_claims`
+    warnings: tuple[CodedWarning, ...]
+    supported: frozenset[CodedWarning]  # warnings that something never happens
+    refuted: frozenset[CodedWarning]  # likewise
+    hops: Mapping[CodedWarning, bool]  # see `hop_claims`
     size: RunSize
     far_limits: Sequence[Limit]  # in all runs of this process so far
     notes: tuple[str, ...] = ()
@@ -216,7 +216,9 @@ class FastRun(HuntRun):
     guarded_because: str | None = None  # why its handlers have not run on live nodes
     longest_pause: int = 0  # before a move: in microseconds on a clock, or else in rounds of timers
     pause_was_truncated: bool = False  # whether `--steps` has cut a long pause short
-    waits: Mapping[Notice, bool] = field(default_factory=dict)  # whether it avoids each `Shortfall`
+    waits: Mapping[CodedWarning, bool] = field(
+        default_factory=dict
+    )  # whether it avoids each `Shortfall`
     clock_seed: int = 0  # see `nodes/clock.py`; 0 if the run has read no clock
     refusals: tuple[Refusal, ...] = ()  # as in `DrawnNetwork`
     burst_bounds: Mapping[str, int] | None = None  # if it has bursts, the parameters that it sets

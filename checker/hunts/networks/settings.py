@@ -21,7 +21,7 @@ from roamcheck.checker.verdicts.failures import summarize
 from roamcheck.model.network import Network
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of, top_level
 from roamcheck.nodes.errors import ModelError, RoamcheckError
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 GRAPH = "graph"  # the parameter
 # A least size up to this is what the protocol needs, as for a quorum, and shrinking keeps it.
@@ -36,7 +36,7 @@ class Refusal(NamedTuple):
     """Why the function has built no network for a graph."""
 
     reason: str
-    warning: Notice | None  # unless that was deliberate
+    warning: CodedWarning | None  # unless that was deliberate
 
 
 class DrawnNetwork(NamedTuple):
@@ -106,7 +106,7 @@ class NetworkHunt:
         graph = self.sample(self.nodes[0])  # the hunt was loaded with it
         return DrawnNetwork(graph, self.network(graph), tuple(refusals))
 
-    def skip_warning(self, error: RoamcheckError) -> Notice | None:
+    def skip_warning(self, error: RoamcheckError) -> CodedWarning | None:
         """Return the warning for a graph that `error` leaves out, or None if that is deliberate.
 
         Only the user's own `raise` or `assert` is. Python raises ValueError too, as for
@@ -128,7 +128,7 @@ class NetworkHunt:
                     return None
                 place = location(code, entry.tb_lineno)
             entry = entry.tb_next
-        return Notice(
+        return CodedWarning(
             Code.SKIPPED_GRAPH,
             f"some graphs were not checked, because {place or self.factory.name} fails on them"
             f" ({summarize(cause)}); fix that, or leave them out with your own `raise ValueError`",

@@ -30,7 +30,7 @@ from roamcheck.checker.support.winding_up import shrinking
 from roamcheck.checker.verdicts.verdict import Reachable, Violated
 from roamcheck.model.network import ALL
 from roamcheck.nodes.errors import ModelError, ReplayMismatch, UsageError
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.values.set_order import AgreeingOrders
 from roamcheck.nodes.violation import Violation
 
@@ -66,7 +66,7 @@ class SearchedRun(HuntRun):
     origin: SearchOrigin
     # Returns the verdicts, given the leading property. None once the run has been pickled.
     confirm: Callable[[str], Result] | None
-    warnings: tuple[Notice, ...]
+    warnings: tuple[CodedWarning, ...]
     transitions: int
     # These are as in `FastRun`.
     judged: frozenset[str]
@@ -83,8 +83,8 @@ class SearchedRun(HuntRun):
     # These are as in `ForwardReport`.
     is_natural: bool = False
     unfired_timer: int = 0
-    caveats: Mapping[str, Notice] = field(default_factory=dict)
-    hops: Mapping[Notice, bool] = field(default_factory=dict)
+    caveats: Mapping[str, CodedWarning] = field(default_factory=dict)
+    hops: Mapping[CodedWarning, bool] = field(default_factory=dict)
 
     def __getstate__(self) -> dict[str, object]:
         return vars(self) | {"confirm": None}  # which holds the user's code

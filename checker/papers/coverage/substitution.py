@@ -15,7 +15,7 @@ from typing import Any
 
 from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.spec.protocols import MODULES
 
 Function = tuple[str, str]  # (module name, function name)
@@ -90,11 +90,11 @@ def assigned_functions() -> Iterator[str]:
                 yield f"{name}.{key}"
 
 
-def assignment_problem() -> Notice | None:
+def assignment_problem() -> CodedWarning | None:
     """Return why the overwritten functions make results unreliable, or None if there are none."""
     if not (names := ", ".join(assigned_functions())):
         return None
-    return Notice(
+    return CodedWarning(
         Code.PATCHED_MODULE,
         f"{names} was assigned to, which sweeps, executors and traces do not see; use"
         " roamcheck.variant(base, replace={...}) instead",

@@ -22,7 +22,7 @@ from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.verdicts.verdict import ExitCode, Violated
 from roamcheck.model.papers.scenario import Scenario
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.spec.properties import is_required
 
 CHUNK_SIZE = 32  # scenarios per job sent to a worker
@@ -51,7 +51,7 @@ class ScenarioResult:
     # property, verdict, length of the counterexample
     verdicts: tuple[tuple[str, str, int | None], ...]
     causes: tuple[tuple[Cause, int], ...]  # cause and length of each counterexample
-    warnings: tuple[Notice, ...]
+    warnings: tuple[CodedWarning, ...]
     failed: str | None = None  # the error, if a step raised or a trace did not replay
     fails_only_strict: bool = False
 

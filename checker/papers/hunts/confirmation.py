@@ -26,7 +26,7 @@ from roamcheck.checker.verdicts.verdict import (
 )
 from roamcheck.model.interface import Disabled, Model, State, fire, state_after
 from roamcheck.model.papers.scenario import Scenario
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.errors import RoamcheckError
 
 from .runs import BrokerRun
@@ -43,7 +43,7 @@ MAX_CALM_STEPS = 500  # in each of them
 BaseOutcome = Literal["holds", "lacks", "survives", "fails", "undecided"]
 
 
-def verdict_of(model: Model, world: World, run: BrokerRun, failure: Failure) -> Verdict:
+def verdict_of(model: Model, world: ScenarioLayout, run: BrokerRun, failure: Failure) -> Verdict:
     """Return a run's failure as a path of the model, yet to be replayed. Raises ReplayMismatch.
 
     A run that did not come to rest is a violation only if the model has a fair cycle.

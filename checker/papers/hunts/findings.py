@@ -25,7 +25,7 @@ from roamcheck.model.interface import Model
 from roamcheck.model.papers.scenario import Scenario, to_toml
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.guards.purity import Guards
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 from .blame import BLAMES, Blame, blame_keeper, judge_base, own_failures, recorded_run, run_outcome
 from .causes import cause_by_moves, cause_of
@@ -120,14 +120,14 @@ class SeedFinding(Finding):
         }
 
 
-def never_judged_warning(name: str) -> Notice:
+def never_judged_warning(name: str) -> CodedWarning:
     text = f"no run came to rest, so none has judged {name}; raise --steps or --examples"
     if name in NEED_OWED_EVENT:  # one text for both reasons, since runs may differ in theirs
         text = (
             f"no run came to rest with an event owed to an attached subscriber, so none has judged"
             f" {name}; raise --examples, --moves or --steps"
         )
-    return Notice(Code.NEVER_JUDGED, text, name)
+    return CodedWarning(Code.NEVER_JUDGED, text, name)
 
 
 class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
@@ -190,7 +190,7 @@ class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
     def size(self, run: BrokerRun) -> int:
         return len(run.setup.parents)
 
-    def warnings(self) -> list[Notice]:
+    def warnings(self) -> list[CodedWarning]:
         guards = self.hunter.guards
         return [] if guards is None else [*guards.warnings()]
 

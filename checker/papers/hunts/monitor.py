@@ -29,7 +29,7 @@ from roamcheck.model.papers.properties import (
     subscriber_predicate,
     universe_of,
 )
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec import properties as p
 from roamcheck.spec.copying import replace
@@ -52,7 +52,7 @@ NEVER_AT_REST = ("eventual-quiescence", "eventual-delivery")
 class Checks:
     """The properties of a hunt, and what all its runs need to evaluate them."""
 
-    def __init__(self, world: World, names: Collection[str]) -> None:
+    def __init__(self, world: ScenarioLayout, names: Collection[str]) -> None:
         self.names = frozenset(names)
         self.at_rest = {
             name: subscriber_predicate(world, name) for name in AT_REST if name in names

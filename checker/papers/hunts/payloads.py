@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import fields
 from typing import Any
 
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.interface import Note
 from roamcheck.spec.messages import EVENT_MESSAGES, unwrapped
 from roamcheck.spec.own import own_fields, strings_in
@@ -22,7 +22,7 @@ MessageField = tuple[type, str]
 
 
 class Payloads:
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: ScenarioLayout) -> None:
         self.events = world.rules.matching
         self.carriers = {(cls, "event") for cls in (*EVENT_MESSAGES, *world.protocol.returns)}
         self.learned_from: dict[tuple[str, str], MessageField] = {}  # by node and event

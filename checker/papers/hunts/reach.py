@@ -22,7 +22,7 @@ from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.origins import short_path
 from roamcheck.nodes.handler_code import handler_functions
 from roamcheck.nodes.limits.gauge import executed_lines
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.recording import Recorder, recorded, traced, tracer_restored
 from roamcheck.spec.own import OWN
 from roamcheck.spec.protocols import MODULES
@@ -123,7 +123,7 @@ class VariantReach:
         """Trace within the guards, which take longer than most handlers."""
         return LinkedVariant.call(self.variant, where, partial(traced, function), arguments)
 
-    def warnings(self) -> Iterator[Notice]:
+    def warnings(self) -> Iterator[CodedWarning]:
         """Yield one for each function that has yet to run. It may serve under several names."""
         replacements = self.variant.replacements
         for module, name in sorted(self.uncalled):
@@ -143,7 +143,7 @@ class VariantReach:
                 f"{what} never ran, so it is untested; choose --kinds, --brokers and readings that"
                 " call it, raise --examples, or remove it"
             )
-            yield Notice(Code.UNUSED_FUNCTION, text, subject)
+            yield CodedWarning(Code.UNUSED_FUNCTION, text, subject)
 
 
 def instructions(function: object) -> object:

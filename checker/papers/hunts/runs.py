@@ -12,7 +12,7 @@ from roamcheck.checker.hunts.long_bursts import is_long
 from roamcheck.checker.verdicts.unreached import MissedRange
 from roamcheck.model.papers.scenario.data import MOVES
 from roamcheck.nodes.limits.reading import Limit
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 
 # (action, subject, object), where the action is that of the model's step:
 #
@@ -87,7 +87,7 @@ class BrokerRun(HuntRun):
     # These also depend on the earlier runs of the process; see `reach.py`.
     missed_lines: Sequence[MissedRange] = field(default=(), compare=False)
     far_limits: Sequence[Limit] = field(default=(), compare=False)
-    unused: Sequence[Notice] = field(default=(), compare=False)
+    unused: Sequence[CodedWarning] = field(default=(), compare=False)
 
     @property
     def length(self) -> int:

@@ -18,7 +18,7 @@ from roamcheck.model.interface import Disabled, Step, StepContext, evaluate_step
 from roamcheck.model.papers import build, moves
 from roamcheck.model.papers.action import ScenarioAction
 from roamcheck.model.papers.initial import initial_client
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.interface import Note
 from roamcheck.spec.state import Send
 
@@ -26,7 +26,7 @@ from .runs import RunStep
 
 Slots = dict[Any, Any]  # by name. Nodes are wrapped; an empty queue or a clear flag may be missing.
 CACHED_STEPS = 1 << 13  # about all that 32 brokers have
-COMPILED: dict[str, Callable[[World, Channel], Iterator[Step]]] = {
+COMPILED: dict[str, Callable[[ScenarioLayout, Channel], Iterator[Step]]] = {
     "lose": build.lose,
     "acknowledge": build.acknowledge,
     "doubt": build.doubt,
@@ -38,7 +38,7 @@ COMPILED: dict[str, Callable[[World, Channel], Iterator[Step]]] = {
 class StepRules:
     """The definitions of a world's steps, which all runs share."""
 
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: ScenarioLayout) -> None:
         self.world = world
         self.move = lru_cache(CACHED_STEPS)(partial(define_move, world))
         self.compiled = lru_cache(CACHED_STEPS)(partial(compile_step, world))
@@ -48,7 +48,7 @@ class StepRules:
         }
 
 
-def define_move(world: World, step: tuple[str, Any, Any]) -> ScenarioAction:
+def define_move(world: ScenarioLayout, step: tuple[str, Any, Any]) -> ScenarioAction:
     action, subject, target = step
     match action:
         case "publish":
@@ -70,7 +70,7 @@ def define_move(world: World, step: tuple[str, Any, Any]) -> ScenarioAction:
     return moves.turn(world, subject)
 
 
-def compile_step(world: World, step: RunStep) -> Step | None:
+def compile_step(world: ScenarioLayout, step: RunStep) -> Step | None:
     """Return the model's step, or None if the world has no such step."""
     action = step[0]
     channel = step[1:]

@@ -1,4 +1,4 @@
-"""`RecordingWorld`: runs each distinct handler call once, and keeps it for the premises' tests."""
+"""`RecordingLayout`: runs each distinct handler call once, and keeps it for the premises' tests."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.layout import Inputs, SlotName
 from roamcheck.model.counters.marking import Marking
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.counters.ledger import Ledger, counting
 from roamcheck.nodes.interface import Note
 from roamcheck.nodes.recording import Recorder, recorded, traced
@@ -32,7 +32,7 @@ class Reaction(NamedTuple):
     sends: tuple[tuple[str, Any], ...] = ()
 
 
-class DoubtedPremise(str):
+class PremiseWarning(str):
     """A problem with a premise that leaves a pass standing, with a warning.
 
     Release 0.6.0 passed such handlers, and may have been right.
@@ -82,11 +82,11 @@ class SharedValues:
         return self.identities[id(call.own)] + self.identities[id(call.arguments)]
 
 
-class RecordingWorld(World):
+class RecordingLayout(ScenarioLayout):
     lines: Recorder | None = None  # of a variant
     ledger: Ledger | None = None  # if its counters are Numbers
 
-    def __init__(self, plain: World) -> None:
+    def __init__(self, plain: ScenarioLayout) -> None:
         super().__init__(
             plain.scenario,
             plain.protocol,

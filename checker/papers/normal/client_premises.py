@@ -7,14 +7,14 @@ from roamcheck.spec.copying import replace
 from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.state import Broker
 
-from .calls import Call, DoubtedPremise, Reaction, RecordingWorld
+from .calls import Call, PremiseWarning, Reaction, RecordingLayout
 from .form import SOME_BROKER
 from .names import Renaming
 
 READS_FORMER = "depends on a subscriber's former broker"
 
 
-def reacts_so(world: RecordingWorld, call: Call, expected: Reaction) -> bool:
+def reacts_so(world: RecordingLayout, call: Call, expected: Reaction) -> bool:
     """Make a call that a real run could make in place of one of the search.
 
     It is recorded, so the other premises are tested on it too. They would otherwise miss the second
@@ -31,7 +31,7 @@ def reacts_so(world: RecordingWorld, call: Call, expected: Reaction) -> bool:
 class FormerBrokerTest:
     """Repeats a call with each broker in place of the forgotten one."""
 
-    def __init__(self, world: RecordingWorld) -> None:
+    def __init__(self, world: RecordingLayout) -> None:
         self.world = world
         self.choices = [Renaming({SOME_BROKER: b}) for b in world.broker]
 
@@ -52,7 +52,7 @@ class FormerBrokerTest:
 class VisitTest:
     """Expects that the publisher's coming, presence and going change only a broker's links."""
 
-    def __init__(self, world: RecordingWorld) -> None:
+    def __init__(self, world: RecordingLayout) -> None:
         self.world = world
         self.visited: set[int] = set()  # the brokers' states, by address
 
@@ -63,9 +63,9 @@ class VisitTest:
         if not own.publishers and call.event != "restart" and not self.is_about_publisher(call):
             present = Reaction(self.with_publisher(expected.own), expected.sends)
             if not reacts_so(self.world, call._replace(own=self.with_publisher(own)), present):
-                return DoubtedPremise("depends on whether the publisher is attached")
+                return PremiseWarning("depends on whether the publisher is attached")
         if not all(map(self.ignores_visit, (own, expected.own))):
-            return DoubtedPremise("has a state that the publisher's arrival or departure changes")
+            return PremiseWarning("has a state that the publisher's arrival or departure changes")
         return None
 
     def is_about_publisher(self, call: Call) -> bool:

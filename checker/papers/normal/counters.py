@@ -10,7 +10,7 @@ from __future__ import annotations
 from roamcheck.checker.engines.normal_form import Renumbering
 from roamcheck.model.counters.marking import marked_fields
 from roamcheck.model.counters.renumbering import numbers_in, renumbered
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.counters.forms import normal_forms
 from roamcheck.nodes.counters.ledger import Ledger, Resolution
 from roamcheck.nodes.counting import counter
@@ -18,7 +18,7 @@ from roamcheck.nodes.counting import counter
 COARSEST = Resolution(floor=0)
 
 
-def may_count(world: World) -> bool:
+def may_count(world: ScenarioLayout) -> bool:
     """Return whether a variant reaches `counter`. A missed one stays an int, which is safe."""
     if (guards := getattr(world.algorithms, "guards", None)) is None:
         return False

@@ -15,10 +15,10 @@ from roamcheck.checker.engines.normal_form import NormalForm
 from roamcheck.model.counters.growing_cycles import can_grow
 from roamcheck.model.interface import Model, State, Step, fire
 from roamcheck.model.papers.build import build
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.counters.rewriting import Rewriter
 
-from .calls import RecordingWorld
+from .calls import RecordingLayout
 from .counters import may_count
 from .form import Marks, NumberRules, Reduction
 from .premises import Premises
@@ -26,12 +26,12 @@ from .premises import Premises
 NUMBERS = (Reduction.RANKS, Reduction.FRAMES)
 
 
-def with_least_numbers(world: World, state: State) -> State:
+def with_least_numbers(world: ScenarioLayout, state: State) -> State:
     numbers = NumberRules(world, NUMBERS, Marks())
     return NormalForm(rules=[*numbers.rules()], marks=numbers.marks).of(state)
 
 
-def cycle_keys(world: World) -> Iterator[Callable[[State], State]]:
+def cycle_keys(world: ScenarioLayout) -> Iterator[Callable[[State], State]]:
     """Yield the functions that may give the two ends of such a cycle the same value."""
     yield partial(with_least_numbers, world)
     if may_count(world):
@@ -44,10 +44,10 @@ def same_steps(model: Model, steps: Sequence[Step]) -> list[Step]:
 
 
 def can_repeat(
-    new_world: Callable[[], World], steps: Sequence[Step], first: State, last: State
+    new_world: Callable[[], ScenarioLayout], steps: Sequence[Step], first: State, last: State
 ) -> bool:
     """Return whether `steps`, which lead from `first` to `last`, can be taken for ever."""
-    world = RecordingWorld(new_world())
+    world = RecordingLayout(new_world())
     # What holds for the least gaps holds for all, but not the reverse.
     least = with_least_numbers(world, first)
     if least != with_least_numbers(world, last):

@@ -8,13 +8,13 @@ from functools import partial
 from itertools import permutations
 from typing import Any
 
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.values.identity import SET, identity
 from roamcheck.spec.copying import replace
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
-from .calls import Call, DoubtedPremise, React, Reaction
+from .calls import Call, PremiseWarning, React, Reaction
 from .form import event_records, record_fields, without_events
 from .lookups import listed, values_at_hand
 from .names import Renaming
@@ -34,7 +34,7 @@ class EventTest:
 
     def __init__(
         self,
-        world: World,
+        world: ScenarioLayout,
         react: React,
         aliases: Mapping[str, str],
         finished: Sequence[str],
@@ -63,7 +63,7 @@ class EventTest:
             inputs=(own, call.arguments),
         )
         if problem is not None:
-            return problem if self.has_witness(call, expected) else DoubtedPremise(problem)
+            return problem if self.has_witness(call, expected) else PremiseWarning(problem)
         if isinstance(own, Publisher) and not own.attached and expected.own is not None:
             for b in self.world.broker:
                 if self.react(call._replace(own=replace(own, broker=b))) != expected:

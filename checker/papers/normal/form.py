@@ -10,7 +10,7 @@ from typing import Any
 
 from roamcheck.checker.engines.normal_form import NOT_LOADED, Rule
 from roamcheck.model.interface import Slot
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.nodes.values.identity import identity
 from roamcheck.spec.copying import replace
@@ -57,7 +57,9 @@ class NumberRules:
     0 and 1 stay, because they are also constants: "unknown", and the number of a first message.
     """
 
-    def __init__(self, world: World, reductions: Collection[Reduction], mark: Marks) -> None:
+    def __init__(
+        self, world: ScenarioLayout, reductions: Collection[Reduction], mark: Marks
+    ) -> None:
         self.world = world
         self.mark = mark
         self.subscribers = [*world.subscriber] if Reduction.RANKS in reductions else []
@@ -103,7 +105,7 @@ class NumberRules:
         return renumbered(value, change, subscriber_at(self.world, end), end)
 
 
-def subscriber_at(world: World, end: Sequence[str]) -> str:
+def subscriber_at(world: ScenarioLayout, end: Sequence[str]) -> str:
     """Return the subscriber whose numbers a message on this link has, unless it names another."""
     return next((node for node in end if node in world.subscriber), "")
 
@@ -143,7 +145,7 @@ class EventRules:
     """
 
     def __init__(
-        self, world: World, events: Sequence[str], mark: Marks, properties: Collection[str]
+        self, world: ScenarioLayout, events: Sequence[str], mark: Marks, properties: Collection[str]
     ) -> None:
         self.world = world
         self.events = events

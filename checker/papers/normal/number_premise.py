@@ -13,7 +13,7 @@ from functools import partial
 from typing import Any, get_args
 
 from roamcheck.model.interface import State
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.analysis.origins import is_roamcheck
 from roamcheck.nodes.counters.ledger import Ledger, Resolution, Watched
 from roamcheck.nodes.counters.number import Number, number_at
@@ -25,7 +25,7 @@ from roamcheck.spec.pubsub import party
 from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.state import Subscriber
 
-from .calls import Call, DoubtedPremise, React, Reaction
+from .calls import Call, PremiseWarning, React, Reaction
 from .form import subscriber_at, with_all_lines
 from .numbers import NOWHERE, Change, End, Owner, declarations, renumbered
 
@@ -83,7 +83,7 @@ class NumberTest:
     noun: str
     floor: int | None
 
-    def __init__(self, world: World, react: React) -> None:
+    def __init__(self, world: ScenarioLayout, react: React) -> None:
         self.react = react
         self.world = world
         self.ledger = FixedLedger(Resolution(floor=self.floor))
@@ -128,7 +128,7 @@ class NumberTest:
         problem = self.refusal(self.watching)
         if problem is None or self.has_sets or self.watching.is_in_hash:  # no release passed those
             return problem
-        return DoubtedPremise(problem)
+        return PremiseWarning(problem)
 
     def __call__(self, call: Call, expected: Reaction) -> str | None:
         own, event, arguments = call
@@ -207,7 +207,7 @@ def declared_numbers(value: Any, subscriber: str = "") -> list[tuple[Owner, int]
     return numbers
 
 
-def early_number(world: World, starts: Iterable[State]) -> str | None:
+def early_number(world: ScenarioLayout, starts: Iterable[State]) -> str | None:
     """Say if a first state has a sequence number that its subscriber has yet to reach.
 
     The gap below that number would be closed, and the subscriber would reach it too soon.

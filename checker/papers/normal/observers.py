@@ -15,13 +15,13 @@ from typing import Any, NoReturn
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.model.network import Net
 from roamcheck.model.papers.own_properties import make_net
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.errors import ModelError
 from roamcheck.spec.messages import Pub
 from roamcheck.spec.own import Link
 from roamcheck.spec.state import Broker, Publisher
 
-from .calls import DoubtedPremise, Observation, RecordingWorld
+from .calls import Observation, PremiseWarning, RecordingLayout
 from .event_premise import EventTest
 from .form import Reduction, event_records
 from .names import Renaming
@@ -58,8 +58,8 @@ class ObserverTests:
 
     def __init__(
         self,
-        recorded: RecordingWorld,
-        world: World,
+        recorded: RecordingLayout,
+        world: ScenarioLayout,
         renamings: Sequence[Renaming],
         events: EventTest,
         ranks: NumberTest,
@@ -76,7 +76,7 @@ class ObserverTests:
             Reduction.NAMES: self.test_names,
         }  # no property sees the leaders
         self.passed = dict.fromkeys(self.tests, 0)  # how many of the calls
-        self.doubts: dict[Reduction, DoubtedPremise] = {}
+        self.doubts: dict[Reduction, PremiseWarning] = {}
 
     def failure(self, reduction: Reduction, properties: Collection[str]) -> str | None:
         """Return why one of these properties does not allow the reduction. They may only shrink."""
@@ -86,9 +86,9 @@ class ObserverTests:
             check_interrupt()
             if call.own.name in properties and (problem := self.tests[reduction](call)):
                 text = f"the property {call.own.name} {problem}"
-                if not isinstance(problem, DoubtedPremise):
+                if not isinstance(problem, PremiseWarning):
                     return text
-                self.doubts.setdefault(reduction, DoubtedPremise(text))
+                self.doubts.setdefault(reduction, PremiseWarning(text))
             self.passed[reduction] += 1
         return self.doubts.get(reduction)
 
@@ -136,7 +136,7 @@ class ObserverTests:
             return f"reads `{reads[0]}`" if reads else "depends on events that are finished"
         if not all(self.agrees(call, arguments) for arguments in self.while_publishing(call)):
             return "depends on the publisher, whose visit is a single step here"
-        return None if problem is None else DoubtedPremise(problem)
+        return None if problem is None else PremiseWarning(problem)
 
     def while_publishing(self, call: Observation) -> Iterator[list[Any]]:
         """Yield the arguments as they are within a publication, which a scope takes at once."""

@@ -15,12 +15,12 @@ from typing import Any
 from roamcheck.checker.support.forks import ForkedFunction
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.model.interface import SCENARIO_SEMANTICS
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.spec.messages import kind
 from roamcheck.spec.pubsub import party
 from roamcheck.spec.state import Broker
 
-from .calls import Call, CallKey, DoubtedPremise, Reaction, RecordingWorld, plain
+from .calls import Call, CallKey, PremiseWarning, Reaction, RecordingLayout, plain
 from .client_premises import READS_FORMER, FormerBrokerTest, VisitTest
 from .event_premise import EventTest
 from .form import SOME_BROKER, Reduction
@@ -44,8 +44,8 @@ class Premises:
 
     def __init__(
         self,
-        recorded: RecordingWorld,
-        world: World,
+        recorded: RecordingLayout,
+        world: ScenarioLayout,
         renamings: Sequence[Renaming] = (),
         aliases: Mapping[str, str] | None = None,
         finished: Sequence[str] = (),
@@ -67,7 +67,7 @@ class Premises:
             Reduction.LEADERS: self.test_leaders,
         }
         self.passed = dict.fromkeys(Reduction, 0)  # how many of the calls
-        self.doubts: dict[Reduction, DoubtedPremise] = {}  # their calls count as passed
+        self.doubts: dict[Reduction, PremiseWarning] = {}  # their calls count as passed
         self.renamed_calls: set[CallKey] = set()  # those whose orbit has passed
 
     def failures(
@@ -101,8 +101,8 @@ class Premises:
             if index >= end or (problem := test(*calls[index])) is None:
                 continue
             text = f"{describe(calls[index][0])}, it {problem}"
-            if isinstance(problem, DoubtedPremise):
-                self.doubts.setdefault(reduction, DoubtedPremise(text))
+            if isinstance(problem, PremiseWarning):
+                self.doubts.setdefault(reduction, PremiseWarning(text))
             else:
                 end = index
                 failure = text

@@ -16,7 +16,7 @@ from types import ModuleType
 from typing import Any, NamedTuple, cast
 
 from roamcheck.checker.papers.solver import Undecided
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec.messages import (
     LOST,
@@ -400,7 +400,7 @@ def _format_channel(in_flight: str) -> str:
     return ", ".join(names[code] for code in in_flight) or "nothing"
 
 
-def cases(world: World) -> Iterator[ProofCase]:
+def cases(world: ScenarioLayout) -> Iterator[ProofCase]:
     """Yield a proof obligation for every transition of every abstract broker state.
 
     A state fixes the broker's role on each link (None: not yet greeted), its next hop for
@@ -460,7 +460,7 @@ def positive_symbol(name: str, oracle: Oracle) -> Any:
     return number
 
 
-def _cases_for(world: World, shape: BrokerShape) -> Iterator[ProofCase]:
+def _cases_for(world: ScenarioLayout, shape: BrokerShape) -> Iterator[ProofCase]:
     """Yield a proof obligation for each transition of a broker in state `shape` and each link to
     check.
 
@@ -558,7 +558,7 @@ def make_message(kind: str, oracle: Oracle | None) -> Message:
     return builders[kind]()
 
 
-def _deliver(world: World, z: Interface, kind: str) -> React:
+def _deliver(world: ScenarioLayout, z: Interface, kind: str) -> React:
     """Return the transition in which a broker handles a symbolic `kind` message from sender `z`."""
 
     def react(i: ArrowBroker, oracle: Oracle) -> tuple[Reaction, Message | None]:
@@ -575,12 +575,12 @@ def _deliver(world: World, z: Interface, kind: str) -> React:
     return react
 
 
-def _link_down(world: World, z: BrokerId | SubscriberId) -> React:
+def _link_down(world: ScenarioLayout, z: BrokerId | SubscriberId) -> React:
     """Return the transition in which a broker loses its link to neighbour `z`."""
     return lambda i, oracle: (Reaction(BrokerNode(i, world.family).dropped(z)), None)
 
 
-def _toggle_attachment(world: World) -> React:
+def _toggle_attachment(world: ScenarioLayout) -> React:
     """Return the transition in which subscriber s1 attaches to or detaches from a broker."""
 
     def react(i: ArrowBroker, oracle: Oracle) -> tuple[Reaction, None]:
@@ -592,7 +592,7 @@ def _toggle_attachment(world: World) -> React:
     return react
 
 
-def _open_link(world: World, old: BrokerId | None) -> React:
+def _open_link(world: ScenarioLayout, old: BrokerId | None) -> React:
     """Return the transition in which a broker links to a new parent; `old` is its former one."""
     assert world.acts.migrate is not None
     migrate = world.acts.migrate
@@ -600,7 +600,7 @@ def _open_link(world: World, old: BrokerId | None) -> React:
     return lambda i, oracle: (migrate(i.linked(new), old, new, world.rules), None)
 
 
-def _migrate(world: World, old: BrokerId) -> React:
+def _migrate(world: ScenarioLayout, old: BrokerId) -> React:
     """Return the transition in which a broker drops its parent `old` and links to a new one."""
     opened = _open_link(world, old)
     return lambda i, oracle: opened(
@@ -608,7 +608,7 @@ def _migrate(world: World, old: BrokerId) -> React:
     )
 
 
-def _reroot(world: World, z: BrokerId) -> React:
+def _reroot(world: ScenarioLayout, z: BrokerId) -> React:
     """Return the transition in which a broker makes its existing neighbour `z` its parent, by
     running the migration handler.
     """

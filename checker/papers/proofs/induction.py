@@ -18,7 +18,7 @@ from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Disabled, Model, Slot, State, Step, StepContext, fire
 from roamcheck.model.papers.overlay import Overlay
 from roamcheck.model.papers.properties import predicates
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec import properties as p
 from roamcheck.spec.messages import (
@@ -266,7 +266,9 @@ def subscriber_violations(
         )
 
 
-def misrouted_message(m: Message, channel: Channel | None, world: World) -> Violation | None:
+def misrouted_message(
+    m: Message, channel: Channel | None, world: ScenarioLayout
+) -> Violation | None:
     """Return a violation if message `m` is not allowed on `channel`, a (sender, receiver) pair.
 
     `channel` is None for a message that a failed link returns to its sender. The check is an
@@ -412,7 +414,7 @@ def execute_step(
     return frame, list(step_violations(effect, properties))
 
 
-def transition_label(step: Step, head: Message | None, world: World) -> str:
+def transition_label(step: Step, head: Message | None, world: ScenarioLayout) -> str:
     """Name the kind of transition, such as "SUB from a broker" or "crash volatile".
 
     `head` is the message that the step consumes, if any.

@@ -24,7 +24,7 @@ from roamcheck.model.papers.initial import initial_broker
 from roamcheck.model.papers.overlay import Overlay
 from roamcheck.model.papers.properties import universe_of
 from roamcheck.model.papers.scenario import from_data
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.spec.messages import (
     NOBODY,
     Bmig,
@@ -188,7 +188,7 @@ class LocalStep:
 class SlotMap:
     """A world with its valid identifiers, channel slots and slots for returned messages."""
 
-    world: World
+    world: ScenarioLayout
     declared: DeclaredNames
     channels: Mapping[Slot, Channel]
     returned: frozenset[Slot]
@@ -222,7 +222,7 @@ class Universe:
     algorithms: Mapping[str, ModuleType] | None = None
     bounded: bool = False
     model: Model = field(init=False)
-    world: World = field(init=False)
+    world: ScenarioLayout = field(init=False)
     used_readings: TrackedReadings = field(init=False)
     # Caches a broker's possible routing tables, by its possible neighbours.
     _tables: dict[tuple[BrokerId, ...], tuple[tuple[Entry, ...], ...]] = field(

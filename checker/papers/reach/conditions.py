@@ -30,7 +30,7 @@ from roamcheck.model.interface import (
 )
 from roamcheck.model.papers.overlay import Overlay, link
 from roamcheck.model.papers.scenario import MESSAGE_KINDS
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec.messages import (
@@ -101,7 +101,7 @@ class InFlight:
     on_failing_link: bool  # the message's link must go down in that step
     when: StepPattern
 
-    def channels(self, world: World) -> tuple[Channel, ...]:
+    def channels(self, world: ScenarioLayout) -> tuple[Channel, ...]:
         """Return the channels on which the message may be in flight."""
         # A channel is (sender, receiver). Only a link between two brokers counts as failing.
         candidates = (
@@ -123,7 +123,7 @@ class InFlight:
         """Return None: this monitor needs no history."""
         return None
 
-    def observed_slots(self, world: World, step: Step) -> tuple[Slot, ...] | None:
+    def observed_slots(self, world: ScenarioLayout, step: Step) -> tuple[Slot, ...] | None:
         """Return the slots that the monitor reads in this step, or None if it ignores the step."""
         return (
             (world.overlay, *(world.channel[channel] for channel in self.channels(world)))
@@ -133,7 +133,7 @@ class InFlight:
 
     def advance(
         self,
-        world: World,
+        world: ScenarioLayout,
         memory: MonitorState,
         step: Step,
         head: SlotItem | None,
@@ -188,7 +188,7 @@ class SameTimestamp:
         """Return the empty set of (broker, message kind, sequence number) deliveries."""
         return frozenset()
 
-    def observed_slots(self, world: World, step: Step) -> tuple[Slot, ...] | None:
+    def observed_slots(self, world: ScenarioLayout, step: Step) -> tuple[Slot, ...] | None:
         """Return the slots that the monitor reads in this step, or None if it ignores the step.
 
         It watches only deliveries to brokers, and needs nothing but their message.
@@ -199,7 +199,7 @@ class SameTimestamp:
 
     def advance(
         self,
-        world: World,
+        world: ScenarioLayout,
         memory: MonitorState,
         step: Step,
         head: SlotItem | None,
@@ -314,7 +314,7 @@ def _present_arguments(**arguments: str | None) -> tuple[tuple[str, str], ...]:
     return tuple((name, value) for name, value in arguments.items() if value is not None)
 
 
-def parse_condition(text: str, world: World) -> Condition:
+def parse_condition(text: str, world: ScenarioLayout) -> Condition:
     """Parse a `--reach` condition and validate its names. Raises ReachConditionError."""
     phrase = " ".join(text.split())
     if match := _MEETING.fullmatch(phrase):
@@ -360,7 +360,7 @@ def _parse_event(text: str, phrase: str) -> StepPattern:
     )
 
 
-def _validate_names(world: World, text: str, names: dict[str | None, str]) -> None:
+def _validate_names(world: ScenarioLayout, text: str, names: dict[str | None, str]) -> None:
     """Check that the scenario has each name in its role. Raises ReachConditionError.
 
     `names` maps a name to its role, such as "broker". The key None stands for omitted parts of the
@@ -385,7 +385,7 @@ def _validate_names(world: World, text: str, names: dict[str | None, str]) -> No
 
 
 def steps_until_reached(
-    world: World, model: Model, goal: Condition, steps: tuple[int, ...]
+    world: ScenarioLayout, model: Model, goal: Condition, steps: tuple[int, ...]
 ) -> int | None:
     """Replay `steps` from the first initial state; return after how many the goal is met, if
     ever.
@@ -404,7 +404,7 @@ def steps_until_reached(
 
 
 def advance_monitor(
-    world: World, goal: Condition, memory: MonitorState, step: Step, state: State
+    world: ScenarioLayout, goal: Condition, memory: MonitorState, step: Step, state: State
 ) -> MonitorState:
     """Return the monitor's state after `step` fires in `state`.
 
@@ -420,7 +420,7 @@ def advance_monitor(
     return goal.advance(world, memory, step, channel[0] if channel else None, observed)
 
 
-def with_monitor(world: World, model: Model, goal: Condition) -> Model:
+def with_monitor(world: ScenarioLayout, model: Model, goal: Condition) -> Model:
     """Return the product of the model and the monitor, with the invariant "goal not reached".
 
     Step indices are preserved, so a counterexample is also an execution of the original model.
@@ -453,7 +453,7 @@ def with_monitor(world: World, model: Model, goal: Condition) -> Model:
     )
 
 
-def _monitored_step(world: World, goal: Condition, monitor_slot: Slot, step: Step) -> Step:
+def _monitored_step(world: ScenarioLayout, goal: Condition, monitor_slot: Slot, step: Step) -> Step:
     """Wrap a step so that it also advances the monitor.
 
     The monitor watches for `goal` and keeps its state in `monitor_slot`. The wrapped step also

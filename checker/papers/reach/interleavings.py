@@ -31,7 +31,7 @@ from roamcheck.model.interface import (
     fire,
     footprint_in_state,
 )
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.spec.messages import Message, kind
 
 from .conditions import (
@@ -106,7 +106,7 @@ class InterleavingSearch:
     whether the reordering contains it, and `position[e]` where.
     """
 
-    def __init__(self, world: World, model: Model, goal: Condition, seed: int = 0) -> None:
+    def __init__(self, world: ScenarioLayout, model: Model, goal: Condition, seed: int = 0) -> None:
         self.world = world
         self.model = model
         self.goal = goal

@@ -29,7 +29,7 @@ from roamcheck.checker.verdicts.verdict import Holds, NotApplicable, Progress, V
 from roamcheck.model.papers.own_properties import NO_SUBJECT
 from roamcheck.model.papers.properties import NOTHING_DUE, SUBSCRIBER_PREDICATES
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.spec.properties import delivered
 
 from .result import ResultOfScopes, ScopeResult
@@ -158,25 +158,25 @@ def unfired_moves(hunt: Hunt, scopes: Sequence[ScopeResult]) -> tuple[str, ...]:
     return tuple(kind for kind in moves_of(hunt) if kind not in fired)
 
 
-def caveats(scopes: Sequence[ScopeResult]) -> list[Notice]:
+def caveats(scopes: Sequence[ScopeResult]) -> list[CodedWarning]:
     notices = [each for scope in scopes for each in scope.warnings]
     if problem := assignment_problem():
         notices.append(problem)
     if memory := next((scope.remembers for scope in scopes if scope.remembers), None):
-        notices.append(Notice(Code.RETAINED_EVENT, memory))
+        notices.append(CodedWarning(Code.RETAINED_EVENT, memory))
     return [*dict.fromkeys(notices)]
 
 
-def unfired_caveats(system: ScopesSystem, unfired: Sequence[str]) -> Iterator[Notice]:
+def unfired_caveats(system: ScopesSystem, unfired: Sequence[str]) -> Iterator[CodedWarning]:
     """Warn of the moves that the user has asked for. Small networks lack some default ones."""
     for kind in unfired:
         if kind == "lose":
-            yield Notice(
+            yield CodedWarning(
                 Code.UNUSED_MOVE,
                 "no message is ever lost; a move must send one first, so allow 2 at once",
                 subject=kind,
             )
         elif system.has_chosen_kinds:
-            yield Notice(
+            yield CodedWarning(
                 Code.UNUSED_MOVE, f"the move {kind} never fires in these networks", subject=kind
             )

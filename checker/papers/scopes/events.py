@@ -21,7 +21,7 @@ from roamcheck.model.interface import (
 )
 from roamcheck.model.papers.build import build
 from roamcheck.model.papers.scenario.data import ScenarioEvent
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec.own import own_fields
 from roamcheck.spec.state import Broker
@@ -73,7 +73,7 @@ def same_matching(event: str) -> Iterator[str]:
     return (f"e{number}" for number in count(int(event[1:]), len(MATCHED)))
 
 
-def memory_property(world: World, events: EventNames, config: ScenarioConfig) -> Property:
+def memory_property(world: ScenarioLayout, events: EventNames, config: ScenarioConfig) -> Property:
     """Return the property that at rest, nodes have only the events that wait for a subscriber.
 
     Any other event may never be finished, and is then never published again.

@@ -10,7 +10,7 @@ from typing import Any
 from roamcheck.checker.engines.compiled.tables.model_tables import Tables
 from roamcheck.checker.papers.normal.numbers import declarations, renumbered
 from roamcheck.model.papers.build import slot_label
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.analysis.origins import is_roamcheck
 from roamcheck.spec.messages import INFINITE
 from roamcheck.spec.own import own_fields
@@ -23,7 +23,7 @@ ADVICE_SAMPLE = 2_000
 MANY_VALUES = 3
 
 
-def growing_part(world: World, tables: Tables) -> str | None:
+def growing_part(world: ScenarioLayout, tables: Tables) -> str | None:
     """Return a name such as "b1.timestamps.h", if a new value has a large number or length."""
     for slot, value in zip(tables.slots[-SAMPLE:], tables.values[-SAMPLE:], strict=True):
         for path in large_parts(value):

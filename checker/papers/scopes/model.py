@@ -38,10 +38,10 @@ from roamcheck.model.papers import moves
 from roamcheck.model.papers.action import ScenarioAction
 from roamcheck.model.papers.build import action_steps, build, is_idle
 from roamcheck.model.papers.overlay import Overlay
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.counters.ledger import Ledger, counting
 from roamcheck.nodes.guards.functions import FunctionGuards
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 from roamcheck.spec.state import Broker
 
 from .allowance import NOTHING, Allowance, AllowanceRules
@@ -49,7 +49,7 @@ from .events import PUBLISHER, EventNames, memory_property
 from .publishing import publication_steps
 from .scopes import Scope, Sizes, moves_of
 from .views import with_views
-from .world import ScopeWorld
+from .world import ScopeLayout
 
 # A link that acknowledges, or leaves its sender in doubt, may return an event that has arrived. So
 # each failure of a link can double the copies of an event, and the states never end.
@@ -101,7 +101,7 @@ class ScopeModel:
         )
         self.system = ScenarioSystem(replace(hunt.config, scenario=scenario), hunt.mutant)
         with self.system.imports():
-            world = self.world = ScopeWorld(self.system.new_world())
+            world = self.world = ScopeLayout(self.system.new_world())
             second_world = self.system.new_world()
         self.guards: FunctionGuards | None = getattr(world.algorithms, "guards", None)
         self.lines = world.lines = None if self.guards is None else VariantLines(world)
@@ -155,7 +155,7 @@ class ScopeModel:
             if self.lines is not None:
                 self.lines.stop_monitoring()
 
-    def warnings(self) -> list[Notice]:
+    def warnings(self) -> list[CodedWarning]:
         return [] if self.guards is None else [*self.guards.warnings()]
 
     def is_kept(self, step: Step) -> bool:
@@ -296,7 +296,7 @@ def forests(
                 yield dict(forest)
 
 
-def with_timer_hint(world: World, step: Step) -> Step:
+def with_timer_hint(world: ScenarioLayout, step: Step) -> Step:
     """A retransmission asks only whether its two channels are empty, which saves table entries."""
     if step.action != "timeout":
         return step
@@ -304,7 +304,7 @@ def with_timer_hint(world: World, step: Step) -> Step:
     return replace(step, footprint=replace(step.footprint, emptiness_only=channels))
 
 
-def delivery_hints(world: World, steps: Sequence[Step]) -> Iterator[tuple[StepKey, Any]]:
+def delivery_hints(world: ScenarioLayout, steps: Sequence[Step]) -> Iterator[tuple[StepKey, Any]]:
     """Nothing arrives over a failed link, which need not be found out for each receiver."""
 
     def footprint(step: Step, has_failed: bool) -> Footprint | Disabled:

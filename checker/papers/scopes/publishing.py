@@ -29,7 +29,7 @@ from roamcheck.model.interface import (
     fire,
 )
 from roamcheck.model.papers.build import action_steps
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 
 from .allowance import Allowance
 from .events import PUBLISHER, EventNames
@@ -38,7 +38,7 @@ VISITOR = "visitor"
 
 
 def publication_steps(
-    world: World, base: Model, events: EventNames, visits: bool, stays: bool
+    world: ScenarioLayout, base: Model, events: EventNames, visits: bool, stays: bool
 ) -> Iterator[Step]:
     """Yield the step for each broker and event. Unless it `visits`, the publisher is there."""
     cost = world.budget, Allowance.after_publication
@@ -58,7 +58,9 @@ def publication_steps(
 class PublisherLink:
     """Fires the steps between the publisher and one broker, on a state that has little else."""
 
-    def __init__(self, world: World, base: Model, b: str, visits: bool, stays: bool) -> None:
+    def __init__(
+        self, world: ScenarioLayout, base: Model, b: str, visits: bool, stays: bool
+    ) -> None:
         self.world = world
         self.b = b
         self.visits = visits

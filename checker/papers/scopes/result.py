@@ -10,7 +10,7 @@ from roamcheck.checker.papers.hunts.result import HuntResult
 from roamcheck.checker.papers.normal.form import Reduction
 from roamcheck.checker.scopes.verdict import ListsScopes, SearchedScope
 from roamcheck.checker.support.text import plural
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 from .scopes import Scope
 
@@ -29,12 +29,12 @@ class ScopeResult(SearchedScope[Scope]):
     max_publications: int | None = None  # between two moments of rest
     max_copies: int | None = None  # of an event in a queue, if that bound has held a move back
     remembers: str | None = None  # which node keeps a finished event
-    warnings: Collection[Notice] = ()  # of a variant's guards
+    warnings: Collection[CodedWarning] = ()  # of a variant's guards
 
     def despite(self, doubts: Mapping[Reduction, str]) -> ScopeResult:
         """Return this result as a pass that rests on doubtful premises."""
         warnings = [
-            Notice(
+            CodedWarning(
                 Code.UNSAFE_REDUCTION,
                 f"the pass relies on {reduction.value}, which may hide a bug: {why}",
                 subject=reduction.name.lower(),

@@ -3,7 +3,7 @@
 A search with all reductions comes first, even if an earlier scope has refuted a premise: it is the
 quickest way to a failure, and a failure is confirmed with real numbers. The premises matter only
 for a pass. If one fails, the scope is searched again without its reduction. If that cannot close
-it, a premise that was merely in `DoubtedPremise` leaves the earlier pass, with a warning.
+it, a premise that was merely in `PremiseWarning` leaves the earlier pass, with a warning.
 
 A variant's counters start at the coarsest resolution. The search begins again whenever an operation
 needs a finer one, or ints do not repeat a failure. If none will do, they are searched as ints.
@@ -27,7 +27,7 @@ from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.papers.hunts.findings import SeedFinding, finding_of
 from roamcheck.checker.papers.hunts.hunt import Hunt
 from roamcheck.checker.papers.hunts.monitor import NEVER_AT_REST
-from roamcheck.checker.papers.normal.calls import DoubtedPremise
+from roamcheck.checker.papers.normal.calls import PremiseWarning
 from roamcheck.checker.papers.normal.counters import COARSEST
 from roamcheck.checker.papers.normal.form import READS_RECORDS, Reduction
 from roamcheck.checker.papers.normal.number_premise import early_number
@@ -132,7 +132,7 @@ class ScopeSearch:
                     extra_states = self.doubtful_states
                 continue
             certain = {
-                each: why for each, why in refuted.items() if not isinstance(why, DoubtedPremise)
+                each: why for each, why in refuted.items() if not isinstance(why, PremiseWarning)
             }
             if certain:
                 refuted = certain  # the doubts will come up again

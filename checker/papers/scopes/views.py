@@ -14,7 +14,7 @@ from operator import attrgetter
 from typing import Any
 
 from roamcheck.model.interface import Predicate, Projection, Property, PropertyKind
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.spec.messages import Message
 from roamcheck.spec.repaired.arrow import reversed_subscribers
 from roamcheck.spec.repaired.state import ArrowBroker
@@ -38,7 +38,7 @@ INVARIANTS = {
 }
 
 
-def with_views(world: World, prop: Property) -> Property:
+def with_views(world: ScenarioLayout, prop: Property) -> Property:
     predicates = []
     for predicate in prop.predicates:
         if (views := views_of(world, prop.name, predicate)) is not None:
@@ -50,7 +50,7 @@ def with_views(world: World, prop: Property) -> Property:
     return replace(prop, predicates=tuple(predicates))
 
 
-def views_of(world: World, name: str, predicate: Predicate) -> Sequence[Projection] | None:
+def views_of(world: ScenarioLayout, name: str, predicate: Predicate) -> Sequence[Projection] | None:
     """Return a view for each slot that the predicate reads."""
     if name in AT_REST and world.rules.names_subscribers:
         subscriber, broker = AT_REST[name]

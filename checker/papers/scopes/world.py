@@ -1,4 +1,4 @@
-"""`ScopeWorld`: the scenarios' world, with smaller tables and one more test of symmetry.
+"""`ScopeLayout`: the scenarios' world, with smaller tables and one more test of symmetry.
 
 A broker that is joined only adds the link. So a move *appends* that call, and need not be evaluated
 for each state of that broker.
@@ -16,20 +16,20 @@ from functools import cache
 from itertools import permutations
 from typing import Any
 
-from roamcheck.checker.papers.normal.calls import RecordingWorld
+from roamcheck.checker.papers.normal.calls import RecordingLayout
 from roamcheck.checker.papers.normal.form import SOME_BROKER
 from roamcheck.model.compiler.execution import StepExecution
 from roamcheck.model.compiler.layout import Accesses, Channel, SlotName
 from roamcheck.model.interface import SCENARIO_SEMANTICS
 from roamcheck.model.network import Change
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.spec.messages import BrokerId
 
 
-class ScopeWorld(RecordingWorld):
+class ScopeLayout(RecordingLayout):
     ordered_crash: str | None = None  # the first broker whose crash has depended on the order
 
-    def __init__(self, plain: World) -> None:
+    def __init__(self, plain: ScenarioLayout) -> None:
         super().__init__(plain)
         self.splits = cache(super().split_by_detection)  # the same few moves recur
 
@@ -55,7 +55,7 @@ class ScopeWorld(RecordingWorld):
 
 
 class ScopeExecution(StepExecution):
-    layout: ScopeWorld
+    layout: ScopeLayout
 
     def call(self, node: str, event: str, *arguments: Any, connection: int | None = None) -> None:
         if event == "link_up" and node not in self.values:

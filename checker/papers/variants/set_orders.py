@@ -26,7 +26,7 @@ from roamcheck.nodes.analysis.syntax_trees import Function, parse_functions
 from roamcheck.nodes.guards.holes import Scope, find_order_holes
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.guards.sets.flow import ITERATING, SetUse
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.values.identity import canonical
 from roamcheck.nodes.values.sets import DERIVING_METHODS
 from roamcheck.spec.fields import field_hints
@@ -45,7 +45,7 @@ SORTING = (Rules.pub, mftr_alg1_turns.pub, ArrowBroker.with_filters, with_entrie
 class SetOrder(NamedTuple):
     """What the source shows of a variant's sets. An executor has no source, so it is sent this."""
 
-    warnings: tuple[Notice, ...] = ()
+    warnings: tuple[CodedWarning, ...] = ()
     recompiled: Mapping[CodeType, CodeType] = {}  # by the user's code
 
 
@@ -57,7 +57,7 @@ class VariantScope(Scope):
         called = [(f.__code__, f.__globals__) for f in SORTING if f.__name__ in names]
         return [*functions, *parse_functions(called)[0]], []
 
-    def warning_for(self, use: SetUse) -> Notice | None:
+    def warning_for(self, use: SetUse) -> CodedWarning | None:
         is_sorting = any(use.function.code is f.__code__ for f in SORTING)
         return None if is_sorting else super().warning_for(use)
 

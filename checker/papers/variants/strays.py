@@ -13,7 +13,7 @@ from collections.abc import Callable
 from contextvars import ContextVar
 
 from roamcheck.model.interface import State, Step, step_input
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.spec.messages import KINDS, Pub, kind
 from roamcheck.spec.protocols import Protocol
 from roamcheck.spec.state import Broker, Send
@@ -33,7 +33,7 @@ def strays_of(step: Step, before: State) -> list[tuple[str, Send]]:
 
 
 def report_stray(
-    protocol: Protocol, i: Broker, send: Send, is_answer: bool, warn: Callable[[Notice], None]
+    protocol: Protocol, i: Broker, send: Send, is_answer: bool, warn: Callable[[CodedWarning], None]
 ) -> None:
     """Record and judge a send without a link. `i` is the broker before its handler ran."""
     to, m = send
@@ -53,4 +53,4 @@ def report_stray(
         )
     else:
         return
-    warn(Notice(Code.UNDELIVERABLE_MESSAGE, text, subject=kind(m)))
+    warn(CodedWarning(Code.UNDELIVERABLE_MESSAGE, text, subject=kind(m)))

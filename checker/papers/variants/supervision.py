@@ -14,7 +14,7 @@ from typing import Any
 
 from roamcheck.nodes.counting import COUNTING
 from roamcheck.nodes.errors import ModelError, RoamcheckError
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.nodes.values.identity import PLAIN
 from roamcheck.spec.copying import replace
@@ -38,7 +38,7 @@ class Supervisor:
         protocol: Protocol,
         run: Callable[[str, Callable[..., Any], tuple[Any, ...]], Any],
         guarded: Collection[object],
-        warn: Callable[[Notice], None],
+        warn: Callable[[CodedWarning], None],
         owes_by_routes: bool,
         is_stateless: Callable[[], bool],
         gauge_state: Callable[[object], None],
@@ -57,7 +57,7 @@ class Supervisor:
         if not self.owes_by_routes:
             return
         text = f"{cause}; no event is owed without a route, so `delivered` may miss a loss"
-        self.warn(Notice(Code.DROPPED_ROUTE, text))
+        self.warn(CodedWarning(Code.DROPPED_ROUTE, text))
 
     def handler(
         self, function: Any, keeps_filters: bool, receives: bool = False

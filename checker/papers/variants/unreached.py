@@ -7,7 +7,7 @@ from typing import Any
 
 from roamcheck.checker.core.networks.unreached import missed_lines
 from roamcheck.checker.verdicts.unreached import Unreached
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.analysis.origins import is_roamcheck
 from roamcheck.nodes.handler_code import handler_functions
 from roamcheck.nodes.recording import Recorder
@@ -19,21 +19,21 @@ OUTSIDE_OF_STEPS = ("fresh", "settled", "held")  # for first states and properti
 class VariantLines(Recorder):
     """Records the variant of one world. Each world has its own copies of the user's functions."""
 
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: ScenarioLayout) -> None:
         self.functions = handler_functions(
             [*step_functions(world).values(), *called_methods(world)]
         )
         super().__init__(self.functions)
 
 
-def step_functions(world: World) -> dict[tuple[str, str], Callable[..., Any]]:
+def step_functions(world: ScenarioLayout) -> dict[tuple[str, str], Callable[..., Any]]:
     """Return the user's functions that the bundled code calls in a step, by module and name."""
     properties = {(OWN, each.function) for each in world.protocol.properties}
     copies = getattr(world.algorithms, "copies", {})
     return {name: function for name, function in copies.items() if name not in properties}
 
 
-def called_methods(world: World) -> Iterator[object]:
+def called_methods(world: ScenarioLayout) -> Iterator[object]:
     """Yield the user's classes, and their methods that the bundled code calls in a step."""
     protocol = world.protocol
     for kind in filter(None, (protocol.broker, protocol.subscriber)):

@@ -14,11 +14,11 @@ from types import CodeType
 from typing import Any, NamedTuple, TypeVar, cast
 
 from roamcheck.checker.verdicts.unreached import Unreached, far_limit
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.handler_code import HandlerFunction, handler_functions
 from roamcheck.nodes.limits.gauge import Gauge, executed_lines
 from roamcheck.nodes.limits.reading import read_limits
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.recording import Recorder, recorded, traced
 
 from .linking import LinkedVariant
@@ -46,7 +46,7 @@ class VariantUsage:
     traced: by the `recorder` that the world already has, or else by one that is installed here.
     """
 
-    def __init__(self, world: World, recorder: Recorder | None = None) -> None:
+    def __init__(self, world: ScenarioLayout, recorder: Recorder | None = None) -> None:
         variant = self.variant = cast(LinkedVariant, world.algorithms)
         self.methods = handler_functions(called_methods(world))
         self.recorder = recorder or Recorder(WholeMethod(m.code, None) for m in self.methods)
@@ -85,16 +85,16 @@ class VariantUsage:
                 case "limit", index, distance:
                     self.variant.gauge.merge(index, distance)
                 case "doubt", label, text:
-                    self.variant.guards.warn(Notice.stored(label, text))
+                    self.variant.guards.warn(CodedWarning.stored(label, text))
 
     def uncalled(self) -> list[OwnFunction]:
         return [self.functions[key] for key in self.functions.keys() - self.called()]
 
-    def warnings(self, remedy: str) -> Iterator[Notice]:
+    def warnings(self, remedy: str) -> Iterator[CodedWarning]:
         if self.functions and not self.called():
             names = names_of(self.uncalled())
             text = f"the variant is untested, since {', '.join(names)} never ran; {remedy}"
-            yield Notice(Code.UNUSED_FUNCTION, text, names[0] if len(names) == 1 else None)
+            yield CodedWarning(Code.UNUSED_FUNCTION, text, names[0] if len(names) == 1 else None)
 
     def notes(
         self, listed: Sequence[Unreached] = (), *, is_one_example: bool = False
@@ -114,7 +114,7 @@ class VariantUsage:
             yield from (Unreached("function", f"the variant's {name} {missed}") for name in names)
 
 
-def gauge_limits(world: World) -> None:
+def gauge_limits(world: ScenarioLayout) -> None:
     """From now on, hold each state of a broker or subscriber against the variant's limits."""
     variant = cast(LinkedVariant, world.algorithms)
     classes = filter(None, (world.protocol.broker, world.protocol.subscriber))

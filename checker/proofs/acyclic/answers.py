@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 
 PROVED = "proved"
 BOUNDED = "holds (bounded)"
@@ -73,7 +73,9 @@ class ModelProof:
     peers: int | None = None  # the bound that the user has accepted
     interrupted: bool = False
     seconds: float = 0.0
-    warnings: tuple[Notice, ...] = ()  # about the parameters, the given map and skipped graphs
+    warnings: tuple[
+        CodedWarning, ...
+    ] = ()  # about the parameters, the given map and skipped graphs
     file: str | None = None
     unchecked_networks: tuple[str, ...] = ()
 

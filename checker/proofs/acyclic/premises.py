@@ -46,7 +46,7 @@ from roamcheck.nodes.counters.rewriting import parts_of
 from roamcheck.nodes.errors import ModelError, RoamcheckError
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.handlers import HANDLERS, has_method
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.objects.class_layout import is_native
 from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.values.identity import attributes
@@ -211,7 +211,7 @@ def default_graph(hunt: NetworkHunt) -> Graph:
 
 
 def networks_on(
-    hunt: NetworkHunt, graphs: Iterable[Graph], warnings: list[Notice] | None = None
+    hunt: NetworkHunt, graphs: Iterable[Graph], warnings: list[CodedWarning] | None = None
 ) -> Iterator[tuple[Graph, Network]]:
     """Yield the model's own network, that of the user's map, and those of these graphs.
 
@@ -318,7 +318,7 @@ class Protocol:
         self.omits_starts = False  # since they name too many others
         self.counts_more = False  # whether a restart or an input names others, which then count
         self.sizes: list[int] = []  # of the graphs that were tested
-        self.skip_warnings: list[Notice] = []
+        self.skip_warnings: list[CodedWarning] = []
         self.find_common_names()
 
     def find_common_names(self) -> None:

@@ -25,7 +25,7 @@ from roamcheck.checker.support.options import require_integer
 from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.nodes.guards.barrier import as_callback
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 
 from .answers import (
     BOUNDED,
@@ -161,7 +161,7 @@ class Attempt:
         self.peers = peers or DEFAULT_PEERS
         self.is_patient = peers is not None
         self.progress = progress
-        self.warnings: list[Notice] = []
+        self.warnings: list[CodedWarning] = []
         self.began = self.reported = process_time()
 
     def run(self) -> Induction | None:

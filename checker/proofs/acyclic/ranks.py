@@ -29,7 +29,7 @@ STEPS = 220  # of each run: enough for routes to form, break and form again
 LINE_STEPS = 1_200
 MAX_WIDTH = 4
 MAX_GUESSES = 3
-BEAM = 30  # ranks of each width that `Evidence.likeliest` extends
+BEAM = 30  # ranks of each width that `RankGuesser.likeliest` extends
 FAR = 7**120 + 141_421  # in no model, so it can mark an infinite part of a rank for `rank_term`
 HAS_HOP = "(has a next hop)"
 Keys = tuple[tuple[int, str], ...]  # the sign and the path of each part of a rank
@@ -109,7 +109,7 @@ class Rank(NamedTuple):
     text: str
     columns: Sequence[tuple[int, type]]
     parts: Callable[[Any, Sequence[str]], Sequence[Any]]  # of a node, given the constant names
-    misses: float = 0  # see `Evidence.misses`; the rank with the fewest explains a failed proof
+    misses: float = 0  # see `RankGuesser.misses`; the rank with the fewest explains a failed proof
 
     def of(self, local: Local, constants: Sequence[str]) -> list[Any]:
         """Return the tier, and then the parts."""
@@ -298,7 +298,7 @@ class Samples:
         # If a restart spoils the true rank, a useless one such as `is_root` may still fit.
         guesses += self.fitting(tame)[: 1 if guesses else None]
         guesses += (self.fitting(tame[: self.undisturbed]) or self.fitting(tame[:STEPS]))[:1]
-        evidence = Evidence(self.distinct(self.lessons or tame), self.keys(), self.labels())
+        evidence = RankGuesser(self.distinct(self.lessons or tame), self.keys(), self.labels())
         guesses += evidence.likeliest()
         if guesses:
             return [self.rank_of(keys, evidence.misses(keys)) for keys in dict.fromkeys(guesses)]
@@ -349,7 +349,7 @@ class Samples:
         return (found or [rank for _, rank in with_ties])[:MAX_GUESSES]
 
 
-class Evidence:
+class RankGuesser:
     """Finds the rank that the author meant, although a faulty step contradicts it.
 
     A rank that fits all runs of faulty code does so by accident, and fails at an innocent step.

@@ -29,7 +29,7 @@ from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.checker.verdicts.verdict import Holds, HoldsWithin, Progress, Unknown
 from roamcheck.model.scoped import has_timers
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 from .confirmation import GraphTrace
 from .findings import finding_of
@@ -157,7 +157,7 @@ def overall(search: GraphScopeSearch, name: str, stats: ScopesStats) -> Property
     return PropertyResult(open_verdict(stats, is_judged))
 
 
-def common_warnings(results: Sequence[Result], is_complete: bool) -> Iterator[Notice]:
+def common_warnings(results: Sequence[Result], is_complete: bool) -> Iterator[CodedWarning]:
     """No link can go down in a graph without any, so such a warning must apply to all groups."""
     for result in results:
         for warning in result.warnings:

@@ -23,7 +23,7 @@ from roamcheck.checker.support.time_limit import TimeLimit, TimeLimitReached
 from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.model.scoped import paces_itself
 from roamcheck.nodes.errors import ModelError, UsageError
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 from .check import ResultOfGraphScopes
 from .confirmation import GraphTrace
@@ -67,7 +67,7 @@ class GraphLadder(Ladder):
         super().__init__(search)
         self.scopes = scopes
         self.hunt = search.system.hunt
-        self.warnings: list[Notice] = []
+        self.warnings: list[CodedWarning] = []
         self.notes: list[str] = []
         self.scope_search = GraphScopeSearch(
             self.hunt, EngineOptions(audit=0), self.observe, self.keep, diagnoses=False
@@ -85,7 +85,7 @@ class GraphLadder(Ladder):
             self.scope_search.is_over = self.search.is_over()
             return
         self.warnings.append(
-            Notice(
+            CodedWarning(
                 Code.BEYOND_BOUND,
                 f"{finding.shown_name} fails after {found.optional_moves} moves, beyond the model's"
                 f" at_most={finding.exceeded}; see"

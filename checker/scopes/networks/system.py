@@ -27,7 +27,7 @@ from roamcheck.checker.support.text import plural
 from roamcheck.model.network import ALL
 from roamcheck.model.scoped import paces_itself, scoped
 from roamcheck.nodes.errors import ModelError, UsageError
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.records import record
 
 from .groups import Grouping, every_graph
@@ -182,22 +182,22 @@ def first_system(hunt: NetworkHunt, size: int) -> NetworkSystem:
 
 def scope_warnings(
     hunt: NetworkHunt, largest: NetworkSystem, moves: int | None
-) -> Iterator[Notice]:
+) -> Iterator[CodedWarning]:
     yield from graph_warnings(hunt, largest)
     names = node_names(hunt.nodes[-1])
     if ignores(hunt, largest, lambda near: dict.fromkeys(names, near)):
-        yield Notice(
+        yield CodedWarning(
             Code.PARTIAL_GRAPH,
             "the function reads no neighbours, so all graphs of a size give the same network",
         )
     graphs = (graph for size in hunt.nodes for graph in every_graph(size))
     if moves and not any(network.may for _, network in Grouping(hunt).accepted(graphs)):
-        yield Notice(
+        yield CodedWarning(
             Code.UNUSED_ENTRY,
             "--moves bounds only the moves of may=[…], and the model has none; pass --moves 0",
             subject="moves",
         )
     if largest.network.symmetric:
-        yield Notice(
+        yield CodedWarning(
             Code.NO_SYMMETRY, "symmetry reduction was not applied: most graphs tell the nodes apart"
         )

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from roamcheck.checker.hunts.evidence import Evidence
+from roamcheck.checker.hunts.evidence import HuntTotals
 from roamcheck.checker.hunts.sizes import counted
 from roamcheck.checker.papers.hunts.costs import estimate
 from roamcheck.checker.papers.variants.variant import is_variant_file
@@ -21,7 +21,7 @@ from roamcheck.checker.sweeps.report.delivery import summarize_delivery, with_fl
 from roamcheck.checker.sweeps.report.limits import READINGS
 from roamcheck.checker.sweeps.schema import ViolationEntry
 from roamcheck.checker.verdicts.gate import Gate
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 from .changes import Checked
 from .pairs import BASE, VARIANT, Pairs, pair_up
@@ -160,11 +160,11 @@ def worse_figures(measures: Sequence[Measure]) -> Iterator[str]:
             yield f"it is significantly worse in {each.title}"
 
 
-def tested(sweeps: dict[str, Stage], has_break: bool) -> tuple[Evidence, list[Notice]]:
+def tested(sweeps: dict[str, Stage], has_break: bool) -> tuple[HuntTotals, list[CodedWarning]]:
     """Return what the pairs and the hunt have together tested of the variant, and the warnings."""
     paired = tally(sweeps["pairs"].store).evidence[VARIANT]
-    hunted = tally(sweeps["hunt"].store).evidence[0] if "hunt" in sweeps else Evidence()
-    evidence = Evidence()
+    hunted = tally(sweeps["hunt"].store).evidence[0] if "hunt" in sweeps else HuntTotals()
+    evidence = HuntTotals()
     evidence.merge(paired)
     evidence.merge(hunted)
     # The pairs leave out the variant's own properties, so they cannot have judged those.

@@ -33,7 +33,7 @@ from roamcheck.checker.sweeps.seeds import validate_seeds
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.nodes.errors import ModelError, RoamcheckError
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 
 from .assumptions import stated_phrases
 from .warm import MemoryLimit, WarmSearch
@@ -236,7 +236,7 @@ class GateFacts(NamedTuple):
         return json.dumps(self._asdict())
 
 
-def warning_columns(warnings: Sequence[Notice], notes: Sequence[str] = ()) -> JobRow:
+def warning_columns(warnings: Sequence[CodedWarning], notes: Sequence[str] = ()) -> JobRow:
     """Return the three parallel lists. Releases have stored some `notes` among the warnings."""
     return {
         "warnings": [*map(str, warnings), *notes],

@@ -21,7 +21,7 @@ from roamcheck.checker.sweeps.schema import JobRow, ViolationEntry, stored_warni
 from roamcheck.checker.sweeps.stores.parquet import table_rows
 from roamcheck.checker.sweeps.stores.store import MODELS, Store
 from roamcheck.checker.verdicts.gate import warnings_json
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 
 from .overview import FAILING, Row
 
@@ -43,7 +43,7 @@ COST_NOTE = (
 
 
 @dataclass
-class Evidence:
+class ConfigurationTotals:
     """What the jobs of one configuration show, whatever their order."""
 
     names: JobRow = field(default_factory=lambda: JobRow())
@@ -55,7 +55,7 @@ class Evidence:
     whole_runs: int = 0  # of a hunt: those that no failure has cut short
     unjudged: Counter[str] = field(default_factory=Counter)  # among those
     traces: dict[str, tuple[tuple[int, ...], ViolationEntry]] = field(default_factory=dict)
-    warnings: set[Notice] = field(default_factory=set)  # unless it is a hunt
+    warnings: set[CodedWarning] = field(default_factory=set)  # unless it is a hunt
 
     def add(self, row: JobRow) -> None:
         self.names = row
@@ -90,7 +90,7 @@ class Evidence:
             known, (rank, trace), key=lambda each: (each[0], each[1]["trace"])
         )
 
-    def merge(self, other: Evidence) -> None:
+    def merge(self, other: ConfigurationTotals) -> None:
         self.names = other.names
         self.rubric = self.rubric or other.rubric
         self.verdicts |= other.verdicts
@@ -122,8 +122,8 @@ class Evidence:
         return next((v for v in ("holds", "sampled") if (name, v) in self.verdicts), "not judged")
 
 
-def gather(tables: Iterable[pa.Table]) -> dict[int, Evidence]:
-    found: dict[int, Evidence] = defaultdict(Evidence)
+def gather(tables: Iterable[pa.Table]) -> dict[int, ConfigurationTotals]:
+    found: dict[int, ConfigurationTotals] = defaultdict(ConfigurationTotals)
     for table in tables:
         for row in table_rows(table):
             found[row["number"]].add(row)
@@ -132,7 +132,7 @@ def gather(tables: Iterable[pa.Table]) -> dict[int, Evidence]:
 
 def summarize_matrix(store: Store, asked: Row) -> Row:
     """Return the table. Each of its "traces" has what a cause needs to be saved and drawn."""
-    found: dict[int, Evidence] = defaultdict(Evidence)
+    found: dict[int, ConfigurationTotals] = defaultdict(ConfigurationTotals)
     for part in store.summarize(gather, COLUMNS):
         for number, evidence in part.items():
             found[number].merge(evidence)
@@ -172,7 +172,7 @@ def settings_of(names: JobRow, asked: Row) -> list[str]:
     return [*(f"{name}={value}" for name, value in params), *world]
 
 
-def cell_of(evidence: Evidence) -> dict[str, object]:
+def cell_of(evidence: ConfigurationTotals) -> dict[str, object]:
     rubric = evidence.rubric or {"criteria": {}, "cost": None}
     words = {name: each["word"] for name, each in rubric["criteria"].items()}
     failed = sorted(name for name, _ in evidence.verdicts if evidence.failure(name))

@@ -29,7 +29,7 @@ from roamcheck.checker.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.verdicts.gate import Gate, warnings_json
 from roamcheck.checker.verdicts.unreached import Unreached
 from roamcheck.nodes.errors import RoamcheckError
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 from .migration import reporting_damage, sweep_manifest
 from .overview import FAILING, SETTINGS
@@ -47,7 +47,7 @@ COLUMNS = (
 # The random searches of a configuration count as one if they agree in these.
 SEARCH_KEYS = ("number", "outcome", "exit_code", "gate_facts", "warnings", "warning_codes")
 EXIT_CODES = {outcome: code for code, outcome in OUTCOMES.items()}
-OLD_ROWS = Notice(
+OLD_ROWS = CodedWarning(
     Code.OLD_RESULT, "an older release stored this without the codes of warnings; repeat the sweep"
 )
 
@@ -69,7 +69,7 @@ class Configuration:
     has_error: bool = False
     has_violation: bool = False  # the code of an error can hide it
     exploration: JobRow = field(default_factory=JobRow)
-    notices: list[Notice] = field(default_factory=list)
+    notices: list[CodedWarning] = field(default_factory=list)
     doubted: set[str] = field(default_factory=set)  # see `GateFacts`
     tested: set[str] = field(default_factory=set)
 
@@ -86,7 +86,7 @@ class Configuration:
         if row.get("seed") is None:
             self.exploration = row
         facts = GateFacts(**json.loads(row.get("gate_facts") or "{}"))
-        unlisted = (Notice.stored(label, text) for label, text in facts.unlisted)
+        unlisted = (CodedWarning.stored(label, text) for label, text in facts.unlisted)
         warnings = [OLD_ROWS] if row.get("warning_codes") is None else stored_warnings(row)
         self.notices = [*dict.fromkeys([*self.notices, *warnings, *unlisted])]
         self.doubted.update(facts.doubts, [OLD_ROWS.label])
@@ -104,7 +104,7 @@ class Configuration:
         return OUTCOMES.get(self.code, "error")
 
     @property
-    def doubts(self) -> list[Notice]:
+    def doubts(self) -> list[CodedWarning]:
         return [each for each in self.notices if each.label in self.doubted]
 
 
@@ -123,7 +123,7 @@ class SweepVerdict:
     unreached: Mapping[str, Sequence[Unreached]] = field(default_factory=dict)  # by variant
 
     @cached_property
-    def doubts(self) -> list[Notice]:
+    def doubts(self) -> list[CodedWarning]:
         return [doubt for each in self.configurations.values() for doubt in each.doubts]
 
     @cached_property
@@ -151,9 +151,9 @@ class SweepVerdict:
         }
 
     @cached_property
-    def notices(self) -> list[Notice]:
+    def notices(self) -> list[CodedWarning]:
         """Each distinct warning, after the name of the first configuration that has it."""
-        owners: dict[tuple[Notice, str], list[str]] = defaultdict(list)
+        owners: dict[tuple[CodedWarning, str], list[str]] = defaultdict(list)
         for each in self.configurations.values():
             for notice in each.notices:
                 owners[notice, notice.label].append(each.name)
@@ -335,7 +335,7 @@ def drop_refuted(scopes: Sequence[Configuration]) -> None:
     """
     closed = [each for each in scopes if each.code is ExitCode.HOLDS]
 
-    def is_refuted(notice: Notice) -> bool:
+    def is_refuted(notice: CodedWarning) -> bool:
         if notice.code is Code.VACUOUS:
             return any(notice.subject in each.tested for each in closed)
         is_refutable = notice.code in (Code.UNUSED_MOVE, Code.UNUSED_FUNCTION, Code.NO_HOP)

@@ -19,7 +19,7 @@ from roamcheck.model.compiler.faults.rest import RestMove
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Disabled, Model, Pruned, State, failed_constraint, fire
 from roamcheck.nodes.errors import HandlerError
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 MAX_STATES = 20_000  # of one trap; the reference semantics is slow
 MAX_KNOWN = 100_000  # bounds the memory of a long sample
@@ -84,8 +84,8 @@ class Traps:
         slots = (compiler.slot[n] for n in compiler.nodes if compiler.has_handler(n, "timers"))
         return any(all(has_timer(state[slot]) for state in trap) for slot in slots)
 
-    def warning(self) -> Notice:
-        return Notice(
+    def warning(self) -> CodedWarning:
+        return CodedWarning(
             Code.NEVER_RESTS,
             f"{self.name} is not judged in an execution that can never come to rest again; stop any"
             " endless exchange of messages, and make the periods long enough for a pause",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.quoting import show
 from roamcheck.spec.heartbeats import priority
 
@@ -128,7 +128,7 @@ def check_overlay(scenario: Scenario, component: Mapping[str, list[str]]) -> Non
             )
 
 
-def overlay_warnings(scenario: Scenario) -> Iterator[Notice]:
+def overlay_warnings(scenario: Scenario) -> Iterator[CodedWarning]:
     """Yield a warning for each link move that a heartbeat overlay can never enable.
 
     In such an overlay, "link-up" and "link-down" bring two brokers into and out of radio range. A
@@ -147,7 +147,7 @@ def overlay_warnings(scenario: Scenario) -> Iterator[Notice]:
     for move in scenario.moves:
         pair = frozenset(move.link or ())
         if move.do == "link-down" and pair not in in_range and ("link-up", pair) not in changes:
-            yield Notice(
+            yield CodedWarning(
                 Code.UNUSED_ENTRY,
                 f"move {move.id}: {format_names(sorted(pair))} are never in radio range, so this"
                 " move never happens",
@@ -156,7 +156,7 @@ def overlay_warnings(scenario: Scenario) -> Iterator[Notice]:
         # Brokers that start in range need a link-up only after a crash or a link-down.
         can_go_down = crashes or ("link-down", pair) in changes
         if move.do == "link-up" and pair in in_range and not can_go_down:
-            yield Notice(
+            yield CodedWarning(
                 Code.UNUSED_ENTRY,
                 f"move {move.id}: {format_names(sorted(pair))} are always in radio range, so this"
                 " move never happens",

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Collection, Iterator, Mapping
 
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.quoting import show
 from roamcheck.spec.filters import matches, satisfiable
 
@@ -298,7 +298,7 @@ def _topological_order(
 # ---- warnings ------------------------------------------------------------------------------------
 
 
-def warnings(scenario: Scenario) -> tuple[Notice, ...]:
+def warnings(scenario: Scenario) -> tuple[CodedWarning, ...]:
     """Return one line for each valid but probably unintended setting."""
     return (
         *_filter_and_event_warnings(scenario),
@@ -310,11 +310,11 @@ def warnings(scenario: Scenario) -> tuple[Notice, ...]:
     )
 
 
-def _filter_and_event_warnings(scenario: Scenario) -> Iterator[Notice]:
+def _filter_and_event_warnings(scenario: Scenario) -> Iterator[CodedWarning]:
     """Yield a warning for the filters and events that can play no part in a run."""
     # The checks below match every filter against every event, which would take too long.
     if len(scenario.filters) * len(scenario.events) > 1_000_000:
-        yield Notice(
+        yield CodedWarning(
             Code.LARGE_MODEL,
             f"{len(scenario.filters)} filters and {len(scenario.events)} events: too many to"
             " compare them all",
@@ -360,7 +360,7 @@ def _filter_and_event_warnings(scenario: Scenario) -> Iterator[Notice]:
         ),
     ):
         if names:
-            yield Notice(
+            yield CodedWarning(
                 Code.UNUSED_ENTRY,
                 f"{kind} {format_names(names)} {problem}"
                 if len(names) == 1
@@ -369,7 +369,7 @@ def _filter_and_event_warnings(scenario: Scenario) -> Iterator[Notice]:
             )
 
 
-def _move_warnings(scenario: Scenario) -> Iterator[Notice]:
+def _move_warnings(scenario: Scenario) -> Iterator[CodedWarning]:
     """Yield a warning for each move on a link that can never exist.
 
     A link exists from the start, or is created by a move of `broker` to `to`. With a heartbeat
@@ -383,7 +383,7 @@ def _move_warnings(scenario: Scenario) -> Iterator[Notice]:
     any_link = scenario.overlay is not None or scenario.free.broker_moves or scenario.free.merges
     for move in scenario.moves if not any_link else ():
         if move.link and frozenset(move.link) not in links:
-            yield Notice(
+            yield CodedWarning(
                 Code.UNUSED_ENTRY,
                 f"move {move.id}: the link {move.link[0]}-{move.link[1]} can never exist, so this"
                 " move never happens",
@@ -391,7 +391,7 @@ def _move_warnings(scenario: Scenario) -> Iterator[Notice]:
             )
 
 
-def _budget_warnings(scenario: Scenario) -> Iterator[Notice]:
+def _budget_warnings(scenario: Scenario) -> Iterator[CodedWarning]:
     """Yield a warning for each free move of subscribers that can never happen."""
     usable = scenario.usable_budgets()
     needs = {
@@ -402,14 +402,14 @@ def _budget_warnings(scenario: Scenario) -> Iterator[Notice]:
     for name, need in needs.items():
         budget = getattr(scenario.free, name)
         if budget and not getattr(usable, name):
-            yield Notice(
+            yield CodedWarning(
                 Code.UNUSED_ENTRY,
                 f"{name} = {budget} in [free] has no effect: it needs a subscriber {need}",
                 subject=name,
             )
 
 
-def _size_warnings(scenario: Scenario) -> Iterator[Notice]:
+def _size_warnings(scenario: Scenario) -> Iterator[CodedWarning]:
     """Yield a warning if the moves and budgets allow very many interleavings."""
     exponent = log10_interleavings(scenario)
     if exponent > math.log10(INTERLEAVINGS_WARNING_THRESHOLD):
@@ -419,7 +419,7 @@ def _size_warnings(scenario: Scenario) -> Iterator[Notice]:
             if exponent < 15
             else f"10^{exponent:.0f}"
         )
-        yield Notice(
+        yield CodedWarning(
             Code.LARGE_MODEL,
             f"about {figure} interleavings of moves and free choices, not counting message orders:"
             " exploring them all may take too long",
@@ -471,24 +471,24 @@ def log10_interleavings(scenario: Scenario) -> float:
     return logarithm / math.log(10)
 
 
-def _radio_warnings(scenario: Scenario) -> Iterator[Notice]:
+def _radio_warnings(scenario: Scenario) -> Iterator[CodedWarning]:
     """Yield a warning for each setting of loss or retransmission that can have no effect."""
     if scenario.assume.radio == "reliable" and scenario.free.losses:
-        yield Notice(
+        yield CodedWarning(
             Code.UNUSED_ENTRY,
             f'losses = {scenario.free.losses} in [free] but radio = "reliable" in [assume]:'
             ' nothing is lost; set radio to "detected" or "silent"',
             subject="losses",
         )
     if scenario.assume.radio != "reliable" and not scenario.free.losses:
-        yield Notice(
+        yield CodedWarning(
             Code.UNUSED_ENTRY,
             f"radio = {show(scenario.assume.radio)} in [assume] but losses = 0 in [free]: nothing"
             " is lost",
             subject="radio",
         )
     if scenario.free.repeats and dict(scenario.readings).get("acknowledged-links") != "on":
-        yield Notice(
+        yield CodedWarning(
             Code.UNUSED_ENTRY,
             f'repeats = {scenario.free.repeats} in [free] but acknowledged-links is not "on" in'
             " [readings]: nothing is retransmitted",

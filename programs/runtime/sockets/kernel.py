@@ -32,7 +32,7 @@ from typing import Any
 from roamcheck.model.compiler.faults.registry import crash_noticed
 from roamcheck.nodes.class_node import CURRENT, Effects, handler_effects
 from roamcheck.nodes.learned import FORMER_SOCKETS
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.sends import Close, Send
 from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.runtime.addresses import (
@@ -305,7 +305,7 @@ class Kernel(selectors._BaseSelectorImpl):
             if CURRENT.value is not None:  # a finalizer may send outside any step
                 self.assume(ONE_SUBNET if self.is_tcp else ONE_HOP)
                 if self.is_tcp and self.out_of_range:
-                    precision_of(CURRENT.value).warnings["range"] = Notice(
+                    precision_of(CURRENT.value).warnings["range"] = CodedWarning(
                         Code.TRANSPORT,
                         'with transport="tcp", a broadcast or multicast also reaches programs that'
                         ' are not linked; use transport="link", or list no links between programs',

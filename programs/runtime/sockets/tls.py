@@ -27,7 +27,7 @@ from typing import Any, NoReturn
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.class_node import CURRENT, handler_effects
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.runtime.fidelity import is_faithful
 from roamcheck.programs.runtime.frames import function_name, place_in, running_frames
@@ -163,7 +163,9 @@ class PlainSession:
         if CLOSERS.isdisjoint(map(function_name, frames)):  # plain bytes may follow the notice
             place = place_in(frames)
             warning = UNWRAPS.format(name=effects.name, place=f" at {place.line}" if place else "")
-            precision_of(effects).warnings.setdefault("unwrap", Notice(Code.TLS_UNWRAP, warning))
+            precision_of(effects).warnings.setdefault(
+                "unwrap", CodedWarning(Code.TLS_UNWRAP, warning)
+            )
             return
         if not self.has_notified and not self.incoming.has_ended:
             precision_of(effects).assume(effects.name, PROMPT_ANSWER)

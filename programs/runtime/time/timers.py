@@ -15,7 +15,7 @@ import sys
 from asyncio import TimerHandle
 from typing import NamedTuple
 
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.programs.runtime.frames import running_functions
 from roamcheck.programs.runtime.precision import Precision
 
@@ -102,7 +102,7 @@ class Timers:
             for late in self.pending:
                 # `early` stems from a later input, and yet fires first.
                 if early.era > late.era and early.deadline < late.deadline:
-                    self.precision.warnings["order"] = Notice(
+                    self.precision.warnings["order"] = CodedWarning(
                         Code.COARSE_CLOCK,
                         f"{self.name}'s timer at {early.place} fires before the one at"
                         f" {late.place} only because no time passes between timers; set tick to"

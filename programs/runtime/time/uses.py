@@ -23,7 +23,7 @@ from types import FrameType
 
 from roamcheck.nodes.analysis.origins import GENERAL_PACKAGES, Origin, location, origin_of
 from roamcheck.nodes.learned import WATCHED_DATES
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.programs.runtime.precision import Precision
 
 from .dates import is_date
@@ -116,13 +116,13 @@ def update_warning(precision: Precision) -> None:
     if use is None:
         del precision.warnings["reading"]
     elif precision.tick is None:  # the network has no `latency`
-        precision.warnings["reading"] = Notice(
+        precision.warnings["reading"] = CodedWarning(
             Code.COARSE_CLOCK,
             f"{use}, but it moves only when a timer fires; set tick to let time pass between"
             " timers",
         )
     else:
-        precision.warnings["reading"] = Notice(
+        precision.warnings["reading"] = CodedWarning(
             Code.COARSE_CLOCK,
             f"{use}, but it moves in whole ticks of the model; set tick in the program's class to"
             " the precision that matters to it",

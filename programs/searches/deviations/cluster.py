@@ -50,7 +50,7 @@ from .levels import DeviationSearch, push
 from .outcomes import PlanOutcome
 from .progress import level_name, position
 from .runner import PlanRunner
-from .scrutiny import Evidence
+from .scrutiny import SearchCoverage
 from .stored import Subtree, encoded, fact_name
 from .workers import (
     ForkedWorker,
@@ -122,7 +122,7 @@ class PlanJobs:
             epilogues.longest_jump = terms.longest_jump
         # An execution asks only which properties are suspected, and not why.
         ledger.suspicions = dict.fromkeys(terms.suspected)  # type: ignore[assignment]
-        evidence = Evidence(properties_write=not terms.trusts_properties)
+        evidence = SearchCoverage(properties_write=not terms.trusts_properties)
         return PlanRunner(
             builder, ledger, Leads(), limit=terms.limit, evidence=evidence, epilogues=epilogues
         )

@@ -55,7 +55,7 @@ from .levels import DeviationSearch
 from .outcomes import PlanOutcome, outcome_of
 from .progress import level_name, position, share_done
 from .runner import PlanRunner, failing, lead_of
-from .scrutiny import COMPARED, Evidence
+from .scrutiny import COMPARED, SearchCoverage
 from .workers import PlanWorkers, knowledge
 
 ENGINE = "deviations"  # as results and traces name it
@@ -99,7 +99,7 @@ class Driver:
         self.first = first
         self.show = show
         self.workers = workers
-        self.evidence = Evidence() if is_thorough else None
+        self.evidence = SearchCoverage() if is_thorough else None
         self.epilogues = Epilogues() if is_thorough else None
         self.search = DeviationSearch(limit)
         self.learned: Learned | None = None  # selects the model in which the natural run ended

@@ -33,7 +33,7 @@ from roamcheck.checker.verdicts.verdict import (
     Verdict,
 )
 from roamcheck.model.interface import Model, Property, PropertyKind, StepKind
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.live.planned.plans import End
 from roamcheck.programs.timing import LONG_DELAYS
@@ -129,7 +129,7 @@ class Gate:
             driver.builder, ENGINE, model, verdicts, stats, exploration=exploration
         )
         if (unseen := self.epilogues.warning) is not None:
-            warning = Notice(Code.DISTANT_TIMER, f"{unseen}; {TOO_FAR}")
+            warning = CodedWarning(Code.DISTANT_TIMER, f"{unseen}; {TOO_FAR}")
             result = replace(result, warnings=(*result.warnings, warning))
         return with_discoveries(result, ledger)
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.programs.live.ending import FURTHEST
 from roamcheck.programs.live.planned.execution import Execution
 from roamcheck.programs.live.planned.plans import End, Plan
@@ -51,7 +51,9 @@ def travel(
                 walked.abandon()
             return walked
         suspicion = after_jump(suspect, suspect.schedule.now)
-        precision.warnings[WARNING_KIND] = Notice(Code.DISTANT_TIMER, f"{suspicion}; {TOO_FAR}")
+        precision.warnings[WARNING_KIND] = CodedWarning(
+            Code.DISTANT_TIMER, f"{suspicion}; {TOO_FAR}"
+        )
     suspect.abandon()
     return suspect
 

@@ -48,7 +48,7 @@ def outcome_of(execution: Execution, live: LiveModel) -> PlanOutcome:
         branches=branches,
         uses_time=execution.has_used_time and execution.end is not End.IMPOSSIBLE,
         steady_since=steady_since(execution, branches),
-        doubts=doubts_of(execution, [NO_EXCEPTION, *live.properties]),
+        doubts=undecided_reasons(execution, [NO_EXCEPTION, *live.properties]),
         bounds=exceeded_bounds(live) if execution.end is End.CUT_OFF else [],
         marks=execution.marks,
         tried=() if execution.plan.cost else tuple(execution.agenda.tried),
@@ -62,7 +62,7 @@ def steady_since(execution: Execution, branches: list[Plan]) -> int | None:
     return execution.repeats.steady_since(has_longest_delay)
 
 
-def doubts_of(execution: Execution, properties: list[str]) -> dict[str, str]:
+def undecided_reasons(execution: Execution, properties: list[str]) -> dict[str, str]:
     """Return why each of some properties cannot pass, although it has not failed."""
     doubts = dict.fromkeys(execution.goals.unjudged, UNJUDGED)
     if execution.end in DOUBTS:

@@ -19,7 +19,7 @@ from roamcheck.programs.model.nodes import precision_in
 from .epilogue import Epilogues
 from .journeys import travel
 from .outcomes import PlanOutcome
-from .scrutiny import Evidence, Scrutiny, scrutinized_model
+from .scrutiny import Scrutiny, SearchCoverage, scrutinized_model
 
 UNREACHED = "nothing fails at the limit or timer at {place}, which is too far to reach"
 UNWATCHED = "no value nears a limit while another trace function keeps the code from being watched"
@@ -33,7 +33,7 @@ class PlanRunner:
         leads: Leads,
         *,
         limit: int,
-        evidence: Evidence | None,
+        evidence: SearchCoverage | None,
         epilogues: Epilogues | None,
     ) -> None:
         """A search that may claim a `holds` gives the `evidence` and `epilogues` that it needs."""

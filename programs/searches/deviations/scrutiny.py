@@ -39,7 +39,7 @@ WRITES = frozenset({"STORE_ATTR", "STORE_SUBSCR", "STORE_SLICE", "DELETE_ATTR", 
 
 
 @dataclass
-class Evidence:
+class SearchCoverage:
     """What the executions have put to the test, through all builds of the model."""
 
     has_states: bool = False
@@ -52,7 +52,7 @@ class Evidence:
 
 class ThoroughObserver(ProgramObserver):
     def __init__(
-        self, executor: SamplingExecutor, properties: Sequence[Property], evidence: Evidence
+        self, executor: SamplingExecutor, properties: Sequence[Property], evidence: SearchCoverage
     ) -> None:
         super().__init__(executor, properties)
         self.evidence = evidence
@@ -71,7 +71,9 @@ class ThoroughObserver(ProgramObserver):
                     self.evidence.triggered.add(name)
 
 
-def scrutinized_model(builder: NetworkBuilder, ledger: RunLedger, evidence: Evidence) -> LiveModel:
+def scrutinized_model(
+    builder: NetworkBuilder, ledger: RunLedger, evidence: SearchCoverage
+) -> LiveModel:
     live = LiveModel(
         builder,
         ledger,
@@ -92,7 +94,7 @@ def scrutinized_model(builder: NetworkBuilder, ledger: RunLedger, evidence: Evid
 
 
 class Scrutiny:
-    def __init__(self, confirmer: Confirmer, evidence: Evidence) -> None:
+    def __init__(self, confirmer: Confirmer, evidence: SearchCoverage) -> None:
         self.confirmer = confirmer
         self.live = confirmer.live
         self.executor = confirmer.executor

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcheck.checker.verdicts.gate import Gate
-from roamcheck.nodes.notices import Code, Effect, Notice
+from roamcheck.nodes.notices import Code, CodedWarning, Effect
 
 EVERYTHING = {"its subject", "another property", "a reached goal", "a hunt"}
 OBJECTED = {
@@ -30,7 +30,7 @@ def objected(notice, *accept):
 @pytest.mark.parametrize("effect", Effect)
 def test_an_effect_fails_its_properties_until_it_is_accepted(effect):
     code = next(each for each in Code if each.effect is effect)
-    notice = Notice(code, "a warning", "p")
+    notice = CodedWarning(code, "a warning", "p")
     expected = OBJECTED[effect]
     assert objected(notice) == objected(notice, f"{code}:q") == expected
     remaining = expected if effect is Effect.BLOCKS else set()
@@ -38,4 +38,4 @@ def test_an_effect_fails_its_properties_until_it_is_accepted(effect):
 
 
 def test_a_warning_without_a_subject_concerns_every_property():
-    assert objected(Notice(Code.VACUOUS, "a warning")) == EVERYTHING
+    assert objected(CodedWarning(Code.VACUOUS, "a warning")) == EVERYTHING

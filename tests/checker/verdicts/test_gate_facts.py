@@ -4,11 +4,11 @@ import pytest
 
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.verdicts.gate import Gate, short_warning
-from roamcheck.nodes.notices import Code, Effect, Notice
+from roamcheck.nodes.notices import Code, CodedWarning, Effect
 
-VACUOUS = Notice(Code.VACUOUS, "p is never tested", "p")
-MISTAKE = Notice(Code.UNUSED_HANDLER, "on_ping never runs")
-BLIND = Notice(Code.BLIND_PROPERTY, "q reads nothing", "q")
+VACUOUS = CodedWarning(Code.VACUOUS, "p is never tested", "p")
+MISTAKE = CodedWarning(Code.UNUSED_HANDLER, "on_ping never runs")
+BLIND = CodedWarning(Code.BLIND_PROPERTY, "q reads nothing", "q")
 
 
 @pytest.mark.parametrize(
@@ -16,7 +16,7 @@ BLIND = Notice(Code.BLIND_PROPERTY, "q reads nothing", "q")
     [("vacuous", True), ("vacuous:answered_twice", True), ("vacuous:answered", False)],
 )
 def test_a_subject_is_accepted_only_by_its_whole_name(label, is_accepted):
-    notice = Notice(Code.VACUOUS, "a warning", "answered_twice")
+    notice = CodedWarning(Code.VACUOUS, "a warning", "answered_twice")
     assert Gate(accept=(label,)).objections([notice]) == ([] if is_accepted else [notice])
 
 
@@ -50,7 +50,7 @@ def test_the_first_warning_that_may_explain_a_failure_is_spelled_out(
 )
 def test_a_warning_of_more_than_three_rows_loses_words_from_its_middle(count, dropped):
     words = [f"w{n:04}" for n in range(count)]
-    notice = Notice(Code.VACUOUS, " ".join(words) + "\na second line")
+    notice = CodedWarning(Code.VACUOUS, " ".join(words) + "\na second line")
     whole = notice.shown.partition("\n")[0]
     gap = " ".join(words[n] for n in dropped)
     assert short_warning(notice) == (whole.replace(gap, "…") if gap else whole)
@@ -59,12 +59,14 @@ def test_a_warning_of_more_than_three_rows_loses_words_from_its_middle(count, dr
 def test_a_cut_keeps_the_words_on_both_sides_of_its_gap():
     """With 31 words left, a third of them does not end between two words."""
     words = [f"w{n:04}" for n in range(40)]
-    kept = short_warning(Notice(Code.VACUOUS, " ".join(["long" * 2, *words]))).split(" ")
+    kept = short_warning(CodedWarning(Code.VACUOUS, " ".join(["long" * 2, *words]))).split(" ")
     assert kept == ["long" * 2, *words[:9], "…", *words[20:], "[vacuous]"]
 
 
 def test_no_advice_is_given_if_nothing_objects_or_nothing_would_help():
-    blocking = Notice(next(code for code in Code if code.effect is Effect.BLOCKS), "no verdict")
+    blocking = CodedWarning(
+        next(code for code in Code if code.effect is Effect.BLOCKS), "no verdict"
+    )
     gate = Gate(is_strict=True)
     assert gate.advice([]) == gate.advice([VACUOUS, blocking]) == []
     assert len(gate.advice([VACUOUS])) == 2

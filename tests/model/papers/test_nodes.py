@@ -12,7 +12,7 @@ from roamcheck.checker.papers.config import ScenarioConfig
 from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.model.interface import Model, StepKind, fire
 from roamcheck.model.papers.build import build
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.interface import NodeState
 from roamcheck.spec.messages import Pub, PubFor, Sub
 from roamcheck.spec.protocols import PROTOCOLS
@@ -49,10 +49,10 @@ def test_a_broker_runs_outside_the_checker() -> None:
 
 
 @contextmanager
-def recording_calls(world: World) -> Iterator[list[str]]:
+def recording_calls(world: ScenarioLayout) -> Iterator[list[str]]:
     """Record the nodes whose handlers run inside the block."""
     called: list[str] = []
-    react = World.react
+    react = ScenarioLayout.react
 
     def record(node: str, state: Any, event: str, *arguments: Any, **keywords: Any) -> Any:
         called.append(node)
@@ -78,7 +78,7 @@ def test_nodes_change_only_through_their_handlers(protocol: str) -> None:
             check_locality(world, build(world))
 
 
-def check_locality(world: World, model: Model) -> None:
+def check_locality(world: ScenarioLayout, model: Model) -> None:
     """Assert along random walks that steps change only the nodes whose handlers run."""
     for state in walk(model, seed=5, states=12):
         for step, after in enabled(model, state):

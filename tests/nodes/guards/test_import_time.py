@@ -190,7 +190,7 @@ def warnings():
 
 def warnings_from_source():
     """Ask the guards alone, which is much faster than a check."""
-    return [*Guards([importlib.import_module("shared_model").Reader], ()).doubts()]
+    return [*Guards([importlib.import_module("shared_model").Reader], ()).runtime_warnings()]
 
 
 @pytest.mark.parametrize(("setup", "read", "line"), VARYING)

@@ -44,7 +44,7 @@ from roamcheck.model.compiler.layout import BUDGET
 from roamcheck.model.compiler.network_layout import NOTED_RETURN, is_history, unused_link_up
 from roamcheck.model.network import Network
 from roamcheck.nodes.learned import NOTHING_LEARNED
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.snapshot import node_class
 
 # By action, the name that the model has for it.
@@ -65,7 +65,7 @@ FAULT_NAMES = {
 }
 UNDONE_BY = {"crash": "restart", "down": "up", "up": "down", "block": "heal"}
 # A warning that something never happens, and whether the run refutes it.
-Claim = tuple[Notice, bool]
+Claim = tuple[CodedWarning, bool]
 
 
 def exercise_of(
@@ -126,8 +126,8 @@ def exercise_of(
     )
 
 
-def relapse_warning(name: str) -> Notice:
-    return Notice(
+def relapse_warning(name: str) -> CodedWarning:
+    return CodedWarning(
         Code.UNSTABLE_PROPERTY,
         f"{name} still turned false at the end of a long run, so it may never hold for good;"
         " without a latency, any timer can fire at any time",
@@ -171,14 +171,14 @@ def move_claims(running: RunningNetwork, taken: list[Key]) -> Iterator[Claim]:
         action, _, name = key
         return action == "call" and (hooks.vouches_for_move(name) or not hooks.expects_move(name))
 
-    def never_happens(key: Key) -> Notice:
+    def never_happens(key: Key) -> CodedWarning:
         action, nodes, _ = key
         name = move_name(key)
         # A node outside the graph, such as a phone, is the same in every run.
         if nodes and nodes[0] not in running.graph and action not in ("call", "act", *actions.bare):
             name += f" of {nodes[0]}"
         text = f"the move {name} never happens: it was not enabled in any run that tried it"
-        return Notice(Code.UNUSED_MOVE, text, name)
+        return CodedWarning(Code.UNUSED_MOVE, text, name)
 
     for key in actions:
         if key[0] in ("call", *MOVE_NAMES):
@@ -194,7 +194,7 @@ def move_claims(running: RunningNetwork, taken: list[Key]) -> Iterator[Claim]:
             if undoing[0] in actions.bare or undoing in actions.optional:
                 yield never_happens(undoing), True
     if not running.layout.net.at_most and running.layout.net.may:
-        yield Notice(Code.UNUSED_MOVE, "the moves of `may` never happen: at_most is 0"), False
+        yield CodedWarning(Code.UNUSED_MOVE, "the moves of `may` never happen: at_most is 0"), False
 
 
 def handler_claims(
@@ -222,7 +222,7 @@ def handler_claims(
             event, subject = shown
             handler = f"{classes[call.node]}.{event}{subject and f' for {subject}'}"
             words = f"{handler} was cut off by the constraint or capacity every time that it ran"
-            yield Notice(Code.TIGHT_BOUND, words, handler), call in running.cut_offs.inside
+            yield CodedWarning(Code.TIGHT_BOUND, words, handler), call in running.cut_offs.inside
 
 
 def history_claims(running: RunningNetwork) -> Iterator[Claim]:
@@ -237,7 +237,7 @@ def history_claims(running: RunningNetwork) -> Iterator[Claim]:
                     yield idle_history_warning(prop.name, name, "Return"), has_return
 
 
-def observed_warnings(running: RunningNetwork, classes: dict[str, str]) -> Iterator[Notice]:
+def observed_warnings(running: RunningNetwork, classes: dict[str, str]) -> Iterator[CodedWarning]:
     layout = running.layout
     yield from unexplored_reconnects(layout)
     for node in layout.deferred_timers:

@@ -28,7 +28,7 @@ from roamcheck.checker.support.output import output_hidden
 from roamcheck.checker.support.text import plural
 from roamcheck.model.network import Network
 from roamcheck.nodes.errors import RoamcheckError, UsageError
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 PROBED_SIZES = 8
 
@@ -90,7 +90,7 @@ def ignores(hunt: NetworkHunt, sample: NetworkSystem, place: Callable[[object], 
     return built_graph(network) == built_graph(sample.network)
 
 
-def param_warnings(hunt: NetworkHunt, samples: Sequence[NetworkSystem]) -> tuple[Notice, ...]:
+def param_warnings(hunt: NetworkHunt, samples: Sequence[NetworkSystem]) -> tuple[CodedWarning, ...]:
     """Return those of the samples, and one for each number that the graph displaces.
 
     In `graph = graph or line(size)`, a size counts only without a graph.
@@ -108,7 +108,7 @@ def param_warnings(hunt: NetworkHunt, samples: Sequence[NetworkSystem]) -> tuple
             graphs = map(hunt.sample, [*hunt.nodes[:PROBED_SIZES], hunt.nodes[-1]])
             if not any(reads_number(hunt, hunt.arguments(graph), name) for graph in graphs):
                 text = f"{name} has no effect beside a graph; leave it out"
-                warnings.append(Notice(Code.UNUSED_SETTING, text, name))
+                warnings.append(CodedWarning(Code.UNUSED_SETTING, text, name))
     return tuple(warnings)
 
 
@@ -146,14 +146,14 @@ def fitted(hunt: NetworkHunt, sample: NetworkSystem) -> NetworkHunt:
     return replace(hunt, topology=replace(given, required=required))
 
 
-def graph_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> Iterator[Notice]:
+def graph_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> Iterator[CodedWarning]:
     """`hunt` is `fitted`, and `largest` is its system for a graph of its greatest size."""
     topology = hunt.topology
     built = largest.network.initial_nodes()[0].keys()
     # To leave out a map's islands is what the guide advises. The heading states it.
     omits_only_islands = topology is not None and topology.largest_group <= built
     if len(built) < (size := len(hunt.sample(hunt.nodes[-1]))) and not omits_only_islands:
-        yield Notice(
+        yield CodedWarning(
             Code.PARTIAL_GRAPH,
             f"the network for a graph of {size} nodes has only {plural(len(built), 'node')}",
         )
@@ -165,7 +165,7 @@ def graph_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> Iterator[Notice
     if topology.guess is not None:
         yield topology.guess
     if topology.is_fixed:
-        yield Notice(
+        yield CodedWarning(
             Code.FIXED_GRAPH,
             f"the function ignores its `{GRAPH}`, so every run has the same network; build it"
             " from that parameter, and pass your topology to `hunt --graph FILE`",
@@ -174,17 +174,17 @@ def graph_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> Iterator[Notice
     graph = topology.graph
     has_other_links = built_graph(largest.network) != graph
     if has_other_links and ignores(hunt, largest, lambda near: dict.fromkeys(graph, near)):
-        yield Notice(
+        yield CodedWarning(
             Code.PARTIAL_GRAPH,
             "the function reads no neighbours, so the links of --graph have no effect",
         )
     if topology.was_directed:
-        yield Notice(
+        yield CodedWarning(
             Code.DIRECTED_GRAPH,
             "the graph is directed, but each of its links is used in both directions",
         )
     for parameter in captured_parameters(largest.network, graph):
-        yield Notice(
+        yield CodedWarning(
             Code.PROPERTY_PARAMETER,
             f"a property's parameter `{parameter}` stands only for the graph's node of that name;"
             " rename it to check all nodes, or else remove its annotation",

@@ -40,7 +40,7 @@ from roamcheck.nodes.guards.holes import LIBRARY_SET, Scope, describe
 from roamcheck.nodes.guards.set_slots import diverted_iterations
 from roamcheck.nodes.guards.sets.flow import SetUse
 from roamcheck.nodes.learned import READS_CLOCK
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.set_order import AgreeingOrders
 
@@ -51,12 +51,12 @@ STEPS = 60  # of each, with its long pauses; a guarded step costs as much as doz
 EAGER = replace(UNIFORM, eagerness=1, pace=1)
 
 
-def rehearsal_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> list[Notice]:
+def rehearsal_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> list[CodedWarning]:
     """`largest` is the system for a graph of the hunt's greatest size."""
     if has_flawless_part(hunt, largest):
         return []
     graph = hunt.sample(min(max(NODES, hunt.nodes[0]), hunt.nodes[-1]))
-    found: list[Notice] = []
+    found: list[CodedWarning] = []
     # Errors are left to the hunt's own runs, which can name a seed that repeats them.
     with suppress(ModelError, UsageError, RebuildModel):
         for warning in rehearse(hunt, largest, graph):
@@ -79,7 +79,7 @@ def node_kinds(system: NetworkSystem) -> set[type]:
     return {kind_of(node) for nodes in system.network.initial_nodes() for node in nodes.values()}
 
 
-def rehearse(hunt: NetworkHunt, largest: NetworkSystem, graph: Graph) -> Iterator[Notice]:
+def rehearse(hunt: NetworkHunt, largest: NetworkSystem, graph: Graph) -> Iterator[CodedWarning]:
     system = hunt.system(graph)
     network = system.network
     launcher = Launcher(system, ClassNodes).with_guards("this is a rehearsal")
@@ -120,13 +120,13 @@ class UndrawnScope(Scope):
     """Keeps the iterations that the watch of a live node does not see, such as `pop`."""
 
     @override
-    def warning_for(self, use: SetUse) -> Notice | None:
+    def warning_for(self, use: SetUse) -> CodedWarning | None:
         if use.form and diverted_iterations().isdisjoint(use.form):
             return super().warning_for(use)
         return None
 
 
-def undrawn_library_sets(code: ModelCode) -> list[Notice]:
+def undrawn_library_sets(code: ModelCode) -> list[CodedWarning]:
     """Warn of what `why_guarded` could not know: a library is read only once it has run."""
     if code.classes is None or code.is_cleared or code.guarded_because:
         return []
@@ -138,7 +138,7 @@ def undrawn_library_sets(code: ModelCode) -> list[Notice]:
     )
 
 
-def stateless_properties(code: ModelCode, names: set[str]) -> list[Notice]:
+def stateless_properties(code: ModelCode, names: set[str]) -> list[CodedWarning]:
     if not may_be_idle(code.compiler):
         return []
     return [*idle_properties(names, {}, code.compiler, code.builder.lowering)]

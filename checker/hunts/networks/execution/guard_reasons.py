@@ -15,7 +15,7 @@ from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards import holes
 from roamcheck.nodes.guards.determinism import is_generated, is_predictable, is_pure_builtin
 from roamcheck.nodes.guards.reachability import Scan
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 
 CAUSES: dict[str, str] = {
     holes.OWN_SET: "a set may be iterated at {}",
@@ -52,7 +52,7 @@ def why_guarded(
     return next(unseen, None)
 
 
-def causes(places: holes.Places, unreadable: holes.Unreadable) -> Iterator[Notice]:
+def causes(places: holes.Places, unreadable: holes.Unreadable) -> Iterator[CodedWarning]:
     """Word holes without their consequence and advice, which need not hold under the guards."""
     worded = {kind.reworded(CAUSES[kind]): at for kind, at in places.items() if at}
     return holes.describe(worded, unreadable)

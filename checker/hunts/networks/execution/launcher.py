@@ -62,7 +62,7 @@ from roamcheck.nodes.errors import RoamcheckError, pass_interruption
 from roamcheck.nodes.guards.holes import Places, Unreadable
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.learned import CLOCK_SEED, Learned
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.values.set_order import SOME_ORDERS, sample_warning
 
 from .actions import shape_of
@@ -189,7 +189,7 @@ class ModelCode:
         if self.classes is not None:
             yield self.classes.guards
 
-    def set_warnings(self, **options: Any) -> list[Notice]:
+    def set_warnings(self, **options: Any) -> list[CodedWarning]:
         """Return those that the source gives. `options` are those of the function of this name."""
         if (classes := self.classes) is None:
             return [*set_warnings(self.builder.system.network, **options)]
@@ -326,7 +326,7 @@ class Launcher:
                 pass_interruption(error)
                 raise UserCodeError(format_error(error)) from error
 
-    def set_warnings(self) -> list[Notice]:
+    def set_warnings(self) -> list[CodedWarning]:
         if self.obstacle is not None:  # each run is then a search, with warnings of its own
             return []
         with self.guarding():
@@ -384,7 +384,7 @@ class Launcher:
             yield WatchedProperty(layout, "constraint", None, code.analysis(layout.net.constraint))
 
 
-def only_samples(places: Places, unreadable: Unreadable) -> Iterator[Notice]:
+def only_samples(places: Places, unreadable: Unreadable) -> Iterator[CodedWarning]:
     """Give each place its own warning, so that the texts do not depend on the order of seeds."""
     return (sample_warning([place]) for place in places.get(SOME_ORDERS, ()))
 

@@ -21,7 +21,7 @@ from roamcheck.checker.core.live.live_nodes import LiveObjects, LiveState, Wire
 from roamcheck.model.classes.property_writes import lost_write, repeat_reads
 from roamcheck.model.compiler.predicates.projections import PropertyReads
 from roamcheck.nodes.analysis.field_reads import ABSENT, NodeReads, field_getter, fields_behind
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.objects.freezing import fingerprint, freeze
 from roamcheck.nodes.objects.thawing import thaw
 from roamcheck.nodes.support.class_caches import class_cache
@@ -69,7 +69,7 @@ class LentObjects(LiveObjects):
     borrower: Borrower | None = None  # of the property that is being called
 
     @cached_property
-    def lost_writes(self) -> set[Notice]:
+    def lost_writes(self) -> set[CodedWarning]:
         """A warning for each property that has changed a node by more than reading it."""
         return set()
 

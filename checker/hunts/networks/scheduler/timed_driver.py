@@ -29,7 +29,7 @@ from roamcheck.checker.hunts.networks.runs import (
 )
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.compiler.faults.common_clock import MARGIN
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 
 from .driver import Driver, Turns
 from .event_loop import EventLoop
@@ -58,7 +58,7 @@ class TimedDriver(Driver):
         self.timeline = self.events.timeline
         self.rule = TimedEnding(self.events, limits)
         self.schedule = self.events.agenda.schedule = Drawn(self.events.clock, rng)
-        self.waits: dict[Notice, bool] = {}  # as in `FastRun`
+        self.waits: dict[CodedWarning, bool] = {}  # as in `FastRun`
         self.pauses = 0  # so far; counted only if the plan `waits_in_full`
         self.spare_steps = limits.steps // 2  # for its floods; the end needs the rest
 

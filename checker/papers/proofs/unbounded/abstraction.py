@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 from roamcheck.model import interface as real
 from roamcheck.model.compiler.layout import HALF_OPEN, SlotName
 from roamcheck.model.papers.overlay import Overlay
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.spec import messages
 from roamcheck.spec.messages import BmigOnce, Filters, Mig, Pub, PubFor, SubscriberId, Turn
 from roamcheck.spec.repaired.state import ArrowBroker
@@ -102,7 +102,7 @@ def abstract_state(brokers: Sequence[Node], facts: Iterable[Fact]) -> State:
 class View:
     """A scenario as far as it concerns one subscriber, and one event if it has any."""
 
-    world: World
+    world: ScenarioLayout
     subscriber: SubscriberId
     event: str | None
 

@@ -38,7 +38,7 @@ from roamcheck.checker.verdicts.failures import summarize
 from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.model.interface import Model
 from roamcheck.model.papers.scenario import Scenario
-from roamcheck.model.papers.world import World
+from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.spec.readings import PRINTED, Readings
 
@@ -199,7 +199,7 @@ class RefinementSearch(MemoizedSearch):
     """The usual search of a scenario, which also maps each state and transition."""
 
     def __init__(
-        self, system: ScenarioSystem, model: Model, world: World, graph: AbstractGraph
+        self, system: ScenarioSystem, model: Model, world: ScenarioLayout, graph: AbstractGraph
     ) -> None:
         super().__init__(model, MAX_STATES, max_depth=None, first=False)
         self.system = system

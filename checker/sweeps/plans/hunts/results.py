@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import pyarrow as pa
 
-from roamcheck.checker.hunts.evidence import Evidence, Peaks, RunFacts, RunSize
+from roamcheck.checker.hunts.evidence import HuntTotals, Peaks, RunFacts, RunSize
 from roamcheck.checker.hunts.interface import SHRUNK_PER_KIND
 from roamcheck.checker.hunts.long_bursts import growth_note
 from roamcheck.checker.hunts.networks.runs import Shortfall
@@ -23,7 +23,7 @@ from roamcheck.checker.sweeps.stores.local_store import FINDINGS, LocalStore
 from roamcheck.checker.sweeps.stores.parquet import table_rows
 from roamcheck.checker.sweeps.stores.store import Store
 from roamcheck.checker.verdicts.exit_code import ExitCode, worst
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 KIND_COLUMNS = ("number", "failed_property", "failed_conjunct", "suspected")
 COLUMNS = (
@@ -75,7 +75,7 @@ class Tally:
     errors: dict[tuple[int, int], SeedError] = field(default_factory=dict)
     slowest: dict[int, Convergence] = field(default_factory=dict)  # by configuration
     # Of the seeds without an error, by configuration.
-    evidence: dict[int, Evidence] = field(default_factory=partial(defaultdict, Evidence))
+    evidence: dict[int, HuntTotals] = field(default_factory=partial(defaultdict, HuntTotals))
     notes: set[tuple[int, str]] = field(default_factory=set)  # each with its configuration
     # By configuration and attribute, the most repeats after which the attribute still grew.
     still_growing: Counter[tuple[int, str]] = field(default_factory=Counter)
@@ -92,7 +92,7 @@ class Tally:
             codes.append(ExitCode.VIOLATED)
         return worst(codes)
 
-    def warnings(self, number: int, entry: Row) -> list[Notice]:
+    def warnings(self, number: int, entry: Row) -> list[CodedWarning]:
         """Return those that `hunt` gives for a configuration. `entry` is from the manifest."""
         evidence = self.evidence[number]
         failed = {kind.property for kind in self.failures if kind.number == number}
@@ -247,7 +247,7 @@ class Tally:
 
 def old_facts(row: Row) -> RunFacts:
     """Return as much as a row without `gate_facts` can tell, so that its report loses nothing."""
-    old = partial(Notice, Code.OLD_RESULT)
+    old = partial(CodedWarning, Code.OLD_RESULT)
     supported = [*map(old, row["supported"] or ())]
     return RunFacts(
         warnings={text: old(text) for text in row["warnings"] or ()},

@@ -11,7 +11,7 @@ from itertools import groupby
 from typing import Generic, cast
 
 from roamcheck import __version__
-from roamcheck.checker.hunts.evidence import Evidence, RunFacts, identity
+from roamcheck.checker.hunts.evidence import HuntTotals, RunFacts, identity
 from roamcheck.checker.hunts.interface import F, Failure, HuntRun, R, SeedHunter
 from roamcheck.checker.hunts.long_bursts import LENGTH
 from roamcheck.checker.papers.hunts.findings import ScenarioHunter, SeedFinding
@@ -35,7 +35,7 @@ from roamcheck.checker.sweeps.schema import JobRow, Row, VerdictEntry
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.model.papers.scenario import to_toml
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 
@@ -255,11 +255,11 @@ def seed_columns(run: HuntRun) -> JobRow:
 
 
 def fact_columns(
-    seed: int, facts: RunFacts, of_guards: Sequence[Notice], notes: Sequence[str] = ()
+    seed: int, facts: RunFacts, of_guards: Sequence[CodedWarning], notes: Sequence[str] = ()
 ) -> JobRow:
     """Return `gate_facts`, by which the hunt is judged, and its parts for the user's queries."""
     facts = replace(facts, warnings={**facts.warnings, **{identity(n): n for n in of_guards}})
-    alone = Evidence()
+    alone = HuntTotals()
     # Leave out what another run may refute.
     alone.add(seed, replace(facts, shortfalls=(), unjudged={}, unused=(), unfired_timer=0))
     return {

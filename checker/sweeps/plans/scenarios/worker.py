@@ -20,7 +20,7 @@ from roamcheck.checker.sweeps.schema import JobRow
 from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.notices import Notice
+from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.support.class_caches import forget_classes
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
@@ -33,7 +33,9 @@ class ScenarioInput:
     config: ScenarioConfig | None  # None if the scenario is invalid; see `error`
     readings: str | None = None  # the name of the set; None: the scenario file's
     error: str | None = None
-    other_protocol: Notice | None = None  # made on the driver, which sees the files that it names
+    other_protocol: CodedWarning | None = (
+        None  # made on the driver, which sees the files that it names
+    )
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcheck.checker.hunts.evidence import Evidence, RunFacts
+from roamcheck.checker.hunts.evidence import HuntTotals, RunFacts
 from roamcheck.checker.hunts.networks.search import Convergence
 from roamcheck.checker.sweeps.plans.hunts.results import (
     BLOCK_SEEDS,
@@ -120,7 +120,7 @@ def test_one_part_with_old_rows_marks_the_whole():
 
 def test_unreached_lines_depend_only_on_the_failures_of_their_configuration(monkeypatch):
     asked = []
-    monkeypatch.setattr(Evidence, "unreached_lines", lambda _, **facts: asked.append(facts) or [])
+    monkeypatch.setattr(HuntTotals, "unreached_lines", lambda _, **facts: asked.append(facts) or [])
     counts = tally_of([seed_row(0, "own"), seed_row(1, "inherited")])
     for number in range(2):
         counts.tested(number, {"properties": []})

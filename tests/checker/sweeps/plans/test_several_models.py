@@ -11,7 +11,7 @@ from roamcheck.checker.hunts.networks.coverage.costs import measure_costs
 from roamcheck.checker.hunts.networks.system import hunt_of
 from roamcheck.checker.sweeps.plans import networks
 from roamcheck.checker.sweeps.plans.several import titles_of
-from roamcheck.checker.sweeps.report.matrix import Evidence
+from roamcheck.checker.sweeps.report.matrix import ConfigurationTotals
 from support.commands import roamcheck
 
 RIVALS = Path(__file__).parents[4] / "examples" / "rivals"
@@ -104,7 +104,7 @@ def test_a_cell_clears_a_property_only_on_evidence():
     rubric = {"criteria": {"p": {"goal": "owed"}}, "untested": [], "premises": ["rests"]}
 
     def status(*verdicts, **fields):
-        return Evidence(rubric=rubric, verdicts={*verdicts}, **fields).status("p")
+        return ConfigurationTotals(rubric=rubric, verdicts={*verdicts}, **fields).status("p")
 
     holds, owed = ("p", "holds"), ("owed", "comes-about")
     assert status(holds, owed) == "holds"

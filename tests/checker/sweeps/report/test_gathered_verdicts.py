@@ -12,7 +12,7 @@ from roamcheck.checker.sweeps.report.verdict import (
 )
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.gate import Gate
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 
 HOLDS = {"outcome": "holds", "exit_code": 0}
 VIOLATED = {"outcome": "violated", "exit_code": 1}
@@ -86,7 +86,7 @@ def test_a_warning_is_listed_once_after_its_first_configuration():
     [("p", ExitCode.HOLDS, False), ("q", ExitCode.HOLDS, True), ("p", ExitCode.UNDECIDED, True)],
 )
 def test_a_closed_scope_that_tests_a_property_refutes_its_vacuity(tested, code, stays):
-    vacuous = Notice(Code.VACUOUS, "p is never tested", "p")
+    vacuous = CodedWarning(Code.VACUOUS, "p is never tested", "p")
     small = Configuration(notices=[vacuous], tested={"r"})
     drop_refuted([small, Configuration(code=code, tested={tested})])
     assert small.notices == ([vacuous] if stays else [])

@@ -10,11 +10,11 @@ import pytest
 
 import roamcheck as api
 from roamcheck import IN_RANGE, Network, Node, Walk
-from roamcheck.checker.hunts.evidence import Evidence, RunFacts
+from roamcheck.checker.hunts.evidence import HuntTotals, RunFacts
 from roamcheck.checker.sweeps.plans.hunts.verdict import judge_hunts
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.checker.verdicts.gate import Gate
-from roamcheck.nodes.notices import Code, Notice
+from roamcheck.nodes.notices import Code, CodedWarning
 from support.commands import roamcheck
 
 BROKERS = ["--protocol=mft-pubsub-r", "--brokers=2-3", "--moves=6"]
@@ -122,13 +122,13 @@ def test_missing_seeds_and_old_rows_never_pass(tmp_path):
 
 
 def test_the_warning_of_one_graph_hides_no_other_kind_in_any_order():
-    dials = [Notice(Code.DROPPED_DIAL, f"a dial of {name}") for name in ("n01", "n00")]
-    clock = Notice(Code.REAL_TIME, "a clock")
+    dials = [CodedWarning(Code.DROPPED_DIAL, f"a dial of {name}") for name in ("n01", "n00")]
+    clock = CodedWarning(Code.REAL_TIME, "a clock")
     runs = [(0, RunFacts(searched=dials[:1])), (1, RunFacts(searched=[dials[1], clock]))]
     for order in runs, runs[::-1]:
-        total = Evidence()
+        total = HuntTotals()
         for seed, facts in order:
-            part = Evidence()
+            part = HuntTotals()
             part.add(seed, RunFacts.from_text(facts.to_text()))
             total.merge(part)
         assert total.warnings() == [dials[0], clock]

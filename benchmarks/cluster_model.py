@@ -41,7 +41,7 @@ from roamcheck.checker.cluster.actions import Action, TaskProgress
 from roamcheck.checker.sweeps.jobs import Batch, Job, JobList
 from roamcheck.checker.sweeps.plans.hunts.plan import SECONDS_PER_SEED, plan_hunts, stages
 from roamcheck.checker.sweeps.plans.scenarios.jobs import Axes
-from roamcheck.checker.sweeps.plans.sweep import Plan, run_sweep
+from roamcheck.checker.sweeps.plans.sweep import SweepPlan, run_sweep
 from roamcheck.checker.sweeps.runners import spark_runner
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from roamcheck.checker.sweeps.runners.tasks import Task
@@ -188,7 +188,7 @@ def timed(function: Callable[..., object], *arguments: object) -> float:
     return perf_counter() - start
 
 
-def hunt_plan(seeds: int) -> Plan:
+def hunt_plan(seeds: int) -> SweepPlan:
     """Return a hunt that finds nothing, as on most nights."""
     return plan_hunts(
         Axes(protocols=("mft-pubsub-r",)), (), range(seeds), {"brokers": range(2, 33)}

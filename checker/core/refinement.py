@@ -20,7 +20,7 @@ from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.verdicts.conflict import Conflict, Duration
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.failures import UserCodeError
-from roamcheck.checker.verdicts.findings import Finding
+from roamcheck.checker.verdicts.findings import RecordedPath
 from roamcheck.checker.verdicts.verdict import Holds, Mistimed, Progress
 from roamcheck.model.compiler.faults.ticks import (
     FEW_TICKS,
@@ -173,7 +173,7 @@ class Refinement:
         self.settled |= {n: prop for n, prop in result.properties.items() if not prop.undecided}
         raise RebuildWith(scale.as_learned())
 
-    def scale_without_paths(self, findings: Sequence[Finding], model: Model) -> Scale | None:
+    def scale_without_paths(self, findings: Sequence[RecordedPath], model: Model) -> Scale | None:
         """Return a finer scale if a running search has found an impossible path."""
         for finding in findings:
             # The scale decides the number of states, which must not depend on the machine's speed.
@@ -218,7 +218,7 @@ class WideningWatch:
         if self.observer is not None:
             self.observer(progress)
 
-    def needed_scale(self, found: Sequence[Finding], is_urgent: bool) -> Scale | None:
+    def needed_scale(self, found: Sequence[RecordedPath], is_urgent: bool) -> Scale | None:
         """Examine the paths that the search has found so far. It must be paused."""
         scale = None
         if is_urgent or self.states >= STATES_BEFORE_REFINING:

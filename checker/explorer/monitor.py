@@ -22,7 +22,7 @@ INVARIANTS = (PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY)
 QUIESCENT_KINDS = (PropertyKind.QUIESCENT, PropertyKind.RUN)
 
 
-class Finding(NamedTuple):
+class SampledOutcome(NamedTuple):
     """A violation, or a goal that was reached, after `length` steps."""
 
     length: int
@@ -45,7 +45,7 @@ class Monitor:
     def __init__(self, graph: LazyGraph) -> None:
         self.graph = graph
         self.length = -1  # steps so far; observing the initial state makes it 0
-        self.findings: dict[str, Finding] = {}  # by property name
+        self.findings: dict[str, SampledOutcome] = {}  # by property name
         # The names of the properties that were checked in at least one state.
         self.evaluated: set[str] = set()
         # Each (premise, goal) pair of a `leads_to`, as a property of its own.
@@ -113,7 +113,7 @@ class Monitor:
         violations = find_violations(self.graph, prop, steps, states, stem if cycle else None)
         # A string is the reason why there is no violation. Of a list, the first is reported.
         if not isinstance(violations, str):
-            self.findings.setdefault(prop.name, Finding(self.length, violations[0], cycle))
+            self.findings.setdefault(prop.name, SampledOutcome(self.length, violations[0], cycle))
 
     def clear_cache(self) -> None:
         """Continue on an empty graph, so that memory does not grow with the execution."""

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from roamcheck.checker.verdicts.failures import format_error, summarize
 from roamcheck.model.compiler.channels import Removal
 from roamcheck.model.compiler.durations import model_tick
-from roamcheck.model.compiler.layout import GROUND, NodeLayout
+from roamcheck.model.compiler.layout import ENVIRONMENT_SLOT, NodeLayout
 from roamcheck.model.interface import (
     Disabled,
     Model,
@@ -108,8 +108,8 @@ class Matcher:
     """Matches steps against the next log lines of all nodes that take part in them.
 
     A `cursor` is a position in every log, with the model's state there. `logs` is keyed by node,
-    and `codec` encodes values as logs record them. The layout is a `ScenarioLayout` for a scenario of the
-    published protocols.
+    and `codec` encodes values as logs record them. The layout is a `ScenarioLayout` for a scenario
+    of the published protocols.
     """
 
     def __init__(
@@ -167,7 +167,7 @@ class Matcher:
         has_heartbeats = (
             isinstance(self.layout, ScenarioLayout) and self.layout.scenario.overlay is not None
         )
-        return has_heartbeats and step.serves == self.layout.slot[GROUND]
+        return has_heartbeats and step.serves == self.layout.slot[ENVIRONMENT_SLOT]
 
     def candidate_steps(self, node: str, line: LogLine) -> Iterable[int]:
         """Return the steps that could have produced a node's log line.

@@ -15,7 +15,7 @@ from roamcheck.model.compiler.faults.disconnects import Disconnects
 from roamcheck.model.compiler.faults.partitions import Partitions
 from roamcheck.model.compiler.faults.tcp import Tcp
 from roamcheck.model.compiler.faults.time import Time
-from roamcheck.model.compiler.layout import GROUND, NodeLayout, SlotName
+from roamcheck.model.compiler.layout import ENVIRONMENT_SLOT, NodeLayout, SlotName
 from roamcheck.model.interface import Model, Step
 from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.model.runtime.log import LogCodec
@@ -87,7 +87,7 @@ class StepSelector(Matcher):
 
         That holds for most steps of a single node, including those in which it learns of a TCP
         connection or of its end. Without unlogged faults, it also holds for noticing a broken link,
-        and for a move that reads neither a channel nor the environment's state (GROUND).
+        and for a move that reads neither a channel nor the environment's state (ENVIRONMENT_SLOT).
         """
         if self.has_fault_model:
             is_tcp_event = self.is_tcp and step.action in ("notice", "learn")
@@ -100,7 +100,7 @@ class StepSelector(Matcher):
         if is_single_node_step(step):
             return True
         slot = self.layout.slot
-        links = {slot[name] for name in (GROUND, *self.layout.channels) if name in slot}
+        links = {slot[name] for name in (ENVIRONMENT_SLOT, *self.layout.channels) if name in slot}
         return step.action == "notice" or links.isdisjoint(step.footprint.reads)
 
     def is_redundant_loss(self, step: Step) -> bool:

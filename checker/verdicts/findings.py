@@ -29,7 +29,7 @@ NO_COUNTS = Counts(states=0, transitions=0, depth=0, quiescent=0)
 
 
 @record(frozen=True, slots=True)
-class Finding:
+class RecordedPath:
     """A path through `model` that violates the property `name`, or reaches that goal."""
 
     name: str
@@ -44,7 +44,7 @@ class Finding:
         goals = (p.name for p in self.model.properties if p.kind is PropertyKind.REACHABILITY)
         return self.name in goals
 
-    def moved_to(self, model: Model) -> Finding | None:
+    def moved_to(self, model: Model) -> RecordedPath | None:
         """Return the finding with the steps of the same names in `model`; None if one is gone."""
         if model.steps is self.model.steps:
             return self
@@ -64,7 +64,7 @@ class Finding:
 class Findings:
     """What the searches of a check have recorded."""
 
-    found: list[Finding] = field(default_factory=list)
+    found: list[RecordedPath] = field(default_factory=list)
     counts: Counts = NO_COUNTS  # of the largest search so far
     properties: tuple[str, ...] = ()  # the names of those that the latest search was to decide
     # When the check began, in CPU seconds.
@@ -99,7 +99,7 @@ class Findings:
         states = counts.states if counts else 0
         for name, path in paths.items():
             is_shortest = are_shortest and name not in liveness
-            self.found.append(Finding(name, path, model, is_shortest, states, are_provisional))
+            self.found.append(RecordedPath(name, path, model, is_shortest, states, are_provisional))
 
     def record_failure(self, model: Model, failed: StepFailed | None) -> None:
         """Keep the path to a step that raised, if that violates `no_exception`."""

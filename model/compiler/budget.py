@@ -209,7 +209,7 @@ BUDGET_ACTIONS = {
 }
 
 
-class Call(NamedTuple):
+class CallKind(NamedTuple):
     """A kind of handler call; or, without a node, one of the BUDGET_ACTIONS."""
 
     node: str

@@ -19,7 +19,7 @@ from roamcheck.nodes.handlers import HANDLERS
 from roamcheck.nodes.snapshot import Packet
 from roamcheck.nodes.values.identity import attributes
 
-from .budget import BUDGET_ACTIONS, Call
+from .budget import BUDGET_ACTIONS, CallKind
 from .execution import Event, Outcome
 
 TAG_FIELDS = ("kind", "type", "tag", "op")
@@ -30,9 +30,9 @@ class CutOffs:
     """The calls that the steps of one model make, and those that were seen to stay in bounds."""
 
     def __init__(self) -> None:
-        self.made: set[Call] = set()
-        self.inside: set[Call] = set()
-        self.awaited: dict[Hashable, set[Call]] = {}  # by the `narrowed_key` of an action
+        self.made: set[CallKind] = set()
+        self.inside: set[CallKind] = set()
+        self.awaited: dict[Hashable, set[CallKind]] = {}  # by the `narrowed_key` of an action
         self.packet_kinds: dict[str, str] = {}  # by digest
         self.known_steps: tuple[object, list[int]] = None, []  # the last `awaited_steps`
 
@@ -75,14 +75,14 @@ class CutOffs:
                 del self.awaited[key]
                 self.known_steps = None, []
 
-    def calls(self, action: str, events: Iterable[Event]) -> list[Call]:
+    def calls(self, action: str, events: Iterable[Event]) -> list[CallKind]:
         """Return the calls of a step. Some `events` only annotate a trace."""
         calls = [
-            Call(node, event, self.subject(event, arguments))
+            CallKind(node, event, self.subject(event, arguments))
             for node, event, arguments in events
             if event in HANDLERS
         ]
-        return [*calls, Call("", action)] if action in BUDGET_ACTIONS.values() else calls
+        return [*calls, CallKind("", action)] if action in BUDGET_ACTIONS.values() else calls
 
     def subject(self, event: str, arguments: Sequence[Any]) -> str:
         """Return the kind of a handler's message, timer or action; "" if it has none."""

@@ -1,7 +1,7 @@
 """The slots of a system of nodes, and the hooks through which steps reach the nodes.
 
 There is a slot for each node, one for each direction of a link, and some for bookkeeping.
-`NetworkLayout` implements the hooks for user-defined networks, and `World` for scenarios.
+`NetworkLayout` implements the hooks for user-defined networks, and `ScenarioLayout` for scenarios.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ Inputs = tuple[Any, ...]  # the arguments of a handler
 SlotName = str | tuple[str, ...]
 Accesses = tuple[list[SlotName], list[SlotName]]  # the slots read, and those appended to
 BUDGET = ("left",)
-GROUND = ("ground",)
+ENVIRONMENT_SLOT = ("ground",)
 ORIGIN = ("origin",)
 HALF_OPEN = "fallen"  # stored traces spell the tag this way
 # A *lane* is the room for one live TCP connection between two nodes: a channel in each direction.
@@ -213,7 +213,7 @@ class NodeLayout(ABC):
 
     def move_argument(self, name: SlotName, value: Any) -> Any:
         """Return what a function move receives: the environment state, or a node's neighbours."""
-        return value if name == GROUND else self.wrap_node(name, value).links - {name}
+        return value if name == ENVIRONMENT_SLOT else self.wrap_node(name, value).links - {name}
 
     # ---- footprints ------------------------------------------------------------------------------
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from roamcheck.model.compiler.execution import Outcome, StepExecution
 from roamcheck.model.compiler.faults.changes import change_steps
-from roamcheck.model.compiler.layout import BUDGET, GROUND, HALF_OPEN, Channel, SlotName
+from roamcheck.model.compiler.layout import BUDGET, ENVIRONMENT_SLOT, HALF_OPEN, Channel, SlotName
 from roamcheck.model.compiler.steps import Cost, SlotValues
 from roamcheck.model.interface import (
     Disabled,
@@ -92,7 +92,8 @@ def action_steps(
 
     `cost` charges the scenario's budget. With `when_quiescent`, the steps wait until no node has
     pending work. `move.max_change` bounds all its effects, and is None if it is never enabled. A
-    world without brokers models only the overlay (the broker topology, in the slot GROUND).
+    world without brokers models only the overlay (the broker topology, in the slot
+    ENVIRONMENT_SLOT).
     """
     if move.max_change is None:
         # The action is never enabled, so its effect in any state is the reason why.
@@ -110,12 +111,14 @@ def action_steps(
         input_slot=move.input_slot,
         effect=move.effect,
         cost=cost,
-        serves=GROUND if kind is StepKind.PROTOCOL else None,
+        serves=ENVIRONMENT_SLOT if kind is StepKind.PROTOCOL else None,
         awaited_ends=move.awaited_ends,
         deferred_reason=move.deferred_reason,
         max_accesses=world.change_accesses(
             move.max_change,
-            () if move.input_slot == GROUND else world.possible_brokers(str(move.input_slot)),
+            ()
+            if move.input_slot == ENVIRONMENT_SLOT
+            else world.possible_brokers(str(move.input_slot)),
         ),
     )
     return (replace(step, only_when_quiescent=when_quiescent) for step in branches)
@@ -130,10 +133,10 @@ def overlay_only_step(
 ) -> Step:
     """Return an action's step in a model that has an overlay but no pub/sub nodes.
 
-    The overlay is the broker topology, held in the slot GROUND. `cost` charges the scenario's
-    budget. With `when_quiescent`, the step waits until nothing else is pending.
+    The overlay is the broker topology, held in the slot ENVIRONMENT_SLOT. `cost` charges the
+    scenario's budget. With `when_quiescent`, the step waits until nothing else is pending.
     """
-    ground = world.slot[GROUND]
+    ground = world.slot[ENVIRONMENT_SLOT]
 
     def act(slots: StepContext) -> Disabled | None:
         change = move.effect(slots[ground])
@@ -296,9 +299,9 @@ def lose(world: ScenarioLayout, channel: Channel) -> Iterator[Step]:
 def slot_label(world: ScenarioLayout, name: SlotName) -> str:
     """Return a slot's name as traces store it.
 
-    A name is a node, a channel (sender, receiver), a triple (tag, node, peer), GROUND for the
-    overlay, or the budget. HALF_OPEN tags a link failure that the node has not noticed, and "back"
-    its undelivered messages.
+    A name is a node, a channel (sender, receiver), a triple (tag, node, peer), ENVIRONMENT_SLOT for
+    the overlay, or the budget. HALF_OPEN tags a link failure that the node has not noticed, and
+    "back" its undelivered messages.
     """
     match name:
         case str():
@@ -309,7 +312,7 @@ def slot_label(world: ScenarioLayout, name: SlotName) -> str:
             return f"fallen {u}–{v}"
         case (tag, u, v):
             return f"{'returned' if tag == 'back' else tag} {u}→{v}"
-    return "(overlay)" if name == GROUND else "(environment)"
+    return "(overlay)" if name == ENVIRONMENT_SLOT else "(environment)"
 
 
 def append_function(world: ScenarioLayout, name: SlotName) -> Callable[..., Value]:

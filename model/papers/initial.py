@@ -7,7 +7,7 @@ from functools import lru_cache
 from typing import Any
 
 from roamcheck.model.compiler.execution import StepExecution
-from roamcheck.model.compiler.layout import BUDGET, GROUND, HALF_OPEN, SlotName
+from roamcheck.model.compiler.layout import BUDGET, ENVIRONMENT_SLOT, HALF_OPEN, SlotName
 from roamcheck.model.interface import State
 from roamcheck.spec.messages import (
     NOBODY,
@@ -37,7 +37,7 @@ def initial_state(world: ScenarioLayout) -> State:
     overlay = world.initial_overlay
     slots: dict[SlotName, Any] = dict.fromkeys(world.names, ())
     slots |= {(HALF_OPEN, *end): False for end in world.half_open_ends}
-    slots |= {GROUND: overlay, BUDGET: ScenarioBudget((), free_budget(scenario))}
+    slots |= {ENVIRONMENT_SLOT: overlay, BUDGET: ScenarioBudget((), free_budget(scenario))}
     clients = [initial_client(world, p.name, p.at) for p in scenario.publishers]
     attaching = [(s.name, s.at) for s in scenario.subscribers if s.at and not scenario.settled]
     for s in scenario.subscribers:

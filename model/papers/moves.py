@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from itertools import combinations, permutations
 
-from roamcheck.model.compiler.layout import GROUND
+from roamcheck.model.compiler.layout import ENVIRONMENT_SLOT
 from roamcheck.model.network import Change, PermanentReason
 from roamcheck.model.papers.scenario import ScenarioMove
 from roamcheck.spec.messages import BrokerId, FilterId
@@ -233,7 +233,7 @@ def link_down(world: ScenarioLayout, u: BrokerId, v: BrokerId) -> ScenarioAction
     return ScenarioAction(
         action="link-down",
         arguments=(("link", f"{u}–{v}"),),
-        input_slot=GROUND,
+        input_slot=ENVIRONMENT_SLOT,
         effect=effect,
         max_change=max_change,
     )
@@ -273,7 +273,7 @@ def migrate(world: ScenarioLayout, b: BrokerId, to: BrokerId) -> ScenarioAction:
     return ScenarioAction(
         action="migrate",
         arguments=(("broker", b), ("to", to)),
-        input_slot=GROUND,
+        input_slot=ENVIRONMENT_SLOT,
         effect=effect,
         max_change=max_change,
         awaited_ends=awaited_ends,
@@ -311,7 +311,7 @@ def merge(world: ScenarioLayout, u: BrokerId, v: BrokerId) -> ScenarioAction:
     return ScenarioAction(
         action="merge",
         arguments=(("broker", u), ("to", v)),
-        input_slot=GROUND,
+        input_slot=ENVIRONMENT_SLOT,
         effect=effect,
         max_change=max_change,
         awaited_ends=awaited_ends,
@@ -348,7 +348,7 @@ def crash(world: ScenarioLayout, b: BrokerId, volatile: bool) -> ScenarioAction:
     return ScenarioAction(
         action="crash",
         arguments=arguments,
-        input_slot=GROUND,
+        input_slot=ENVIRONMENT_SLOT,
         effect=effect,
         max_change=max_change,
         awaited_ends=ends_to_await(world, b),
@@ -383,7 +383,7 @@ def turn(world: ScenarioLayout, b: BrokerId) -> ScenarioAction:
     return ScenarioAction(
         action="turn",
         arguments=(("broker", b),),
-        input_slot=GROUND,
+        input_slot=ENVIRONMENT_SLOT,
         effect=effect,
         max_change=max_change,
     )

@@ -12,7 +12,7 @@ from functools import partial
 from itertools import combinations
 from typing import NamedTuple
 
-from roamcheck.model.compiler.layout import GROUND
+from roamcheck.model.compiler.layout import ENVIRONMENT_SLOT
 from roamcheck.model.interface import StepKind
 from roamcheck.model.network import Change
 from roamcheck.spec.heartbeats import Heartbeat, Member
@@ -137,7 +137,7 @@ class HeartbeatRounds:
         return ScenarioAction(
             action=action,
             arguments=arguments,
-            input_slot=GROUND,
+            input_slot=ENVIRONMENT_SLOT,
             effect=change,
             max_change=Change(),
         )
@@ -214,7 +214,7 @@ class HeartbeatRounds:
         return ScenarioAction(
             action="stand",
             arguments=(("broker", b),),
-            input_slot=GROUND,
+            input_slot=ENVIRONMENT_SLOT,
             effect=effect,
             max_change=self.max_change(b),
             awaited_ends=self.awaited_ends(b),
@@ -257,7 +257,7 @@ class HeartbeatRounds:
         return ScenarioAction(
             action="hear",
             arguments=arguments,
-            input_slot=GROUND,
+            input_slot=ENVIRONMENT_SLOT,
             effect=effect,
             max_change=self.max_change(b, u),
             awaited_ends=self.awaited_ends(b, u),
@@ -352,7 +352,7 @@ class HeartbeatRounds:
         return ScenarioAction(
             action=do,
             arguments=(("link", f"{u}–{v}"),),
-            input_slot=GROUND,
+            input_slot=ENVIRONMENT_SLOT,
             effect=effect,
             max_change=max_change,
             awaited_ends=awaited_ends,
@@ -393,7 +393,7 @@ class HeartbeatRounds:
         return ScenarioAction(
             action="crash",
             arguments=arguments,
-            input_slot=GROUND,
+            input_slot=ENVIRONMENT_SLOT,
             effect=effect,
             max_change=max_change,
             awaited_ends=self.awaited_ends(b),

@@ -15,7 +15,7 @@ from typing import Any
 from roamcheck.model.compiler.execution import StepExecution
 from roamcheck.model.compiler.layout import (
     BUDGET,
-    GROUND,
+    ENVIRONMENT_SLOT,
     HALF_OPEN,
     Accesses,
     Channel,
@@ -133,7 +133,7 @@ class ScenarioLayout(NodeLayout):
             returns_in_flight=not lost and not self.layered,  # a link layer tracks them itself
         )
         link_slots = self.link_slots(brokers, subscribers, client_channels)
-        super().__init__(nodes, [GROUND, BUDGET, *nodes, *link_slots], policy)
+        super().__init__(nodes, [ENVIRONMENT_SLOT, BUDGET, *nodes, *link_slots], policy)
         # Without branching it caches nothing, so it never compares the symbolic values of a proof.
         self.factory = StepFactory(self)
 
@@ -144,7 +144,7 @@ class ScenarioLayout(NodeLayout):
         self.return_slots = [name for name in link_slots if has_tag(name, "back", "in doubt")]
 
         # Slot indices, by role.
-        self.overlay = self.slot[GROUND]
+        self.overlay = self.slot[ENVIRONMENT_SLOT]
         self.budget = self.slot[BUDGET]
         self.broker = {b: self.slot[b] for b in brokers}
         self.subscriber = {s: self.slot[s] for s in subscribers}

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from roamcheck.model.compiler.layout import BUDGET, GROUND, Channel, NodeLayout, SlotName
+from roamcheck.model.compiler.layout import BUDGET, ENVIRONMENT_SLOT, Channel, NodeLayout, SlotName
 from roamcheck.model.interface import Disabled
 from roamcheck.model.network import Change
 
@@ -34,7 +34,7 @@ class Environment:
         `history` lists the moves played so far.
         """
         self.layout = layout
-        self.ground = slots.get(GROUND)
+        self.ground = slots.get(ENVIRONMENT_SLOT)
         self.initial_budget = slots.get(BUDGET)
         # By node, the peers that it believes itself linked to.
         self.links = {node: {*slots[node].links} - {node} for node in nodes}
@@ -66,7 +66,7 @@ class Environment:
         if move.cost is not None and isinstance(move.cost(self.budget), Disabled):
             return None
         argument = self.ground
-        if move.input_slot != GROUND:
+        if move.input_slot != ENVIRONMENT_SLOT:
             argument = (
                 None if move.actor in self.down else frozenset(self.links[str(move.input_slot)])
             )

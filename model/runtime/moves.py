@@ -10,7 +10,7 @@ from typing import Any
 from roamcheck.model.compiler.budget import BudgetCost
 from roamcheck.model.compiler.faults.changes import move_input_slot
 from roamcheck.model.compiler.faults.partitions import all_splits
-from roamcheck.model.compiler.layout import GROUND, Channel, NodeLayout, SlotName
+from roamcheck.model.compiler.layout import ENVIRONMENT_SLOT, Channel, NodeLayout, SlotName
 from roamcheck.model.compiler.moves import move_label
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import StepKind
@@ -43,7 +43,7 @@ class RuntimeMove:
     action: str
     actor: str  # the node that performs it, or ""
     label: str  # the step's name in traces
-    input_slot: SlotName  # GROUND, or the node whose neighbours `effect` receives
+    input_slot: SlotName  # ENVIRONMENT_SLOT, or the node whose neighbours `effect` receives
     effect: Callable[[Any], Any]  # returns a Change, a Move or ACT, or why it is disabled
     kind: StepKind
     cost: Callable[[Any], Any] | None = None
@@ -211,5 +211,10 @@ def fixed_move(action: str, arguments: Iterable[str], effect: Any, kind: StepKin
     """Return a move that no node performs, and whose effect is always the same."""
     label = f"{action}({', '.join(arguments)})"
     return RuntimeMove(
-        action=action, actor="", label=label, input_slot=GROUND, effect=lambda _: effect, kind=kind
+        action=action,
+        actor="",
+        label=label,
+        input_slot=ENVIRONMENT_SLOT,
+        effect=lambda _: effect,
+        kind=kind,
     )

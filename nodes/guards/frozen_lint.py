@@ -11,7 +11,7 @@ from roamcheck.nodes.notices import Code
 from roamcheck.nodes.values.identity import attributes
 
 from .lint import (
-    Finding,
+    LintProblem,
     Mentions,
     discarded_results,
     has_actions,
@@ -24,7 +24,7 @@ from .lint import (
 )
 
 
-def frozen_class_findings(kind: type, mentions: Mentions) -> Iterator[Finding]:
+def frozen_class_findings(kind: type, mentions: Mentions) -> Iterator[LintProblem]:
     """Report the mistakes in the class of a frozen node."""
     yield from similar_names(kind, mentions)
     yield from discarded_results(kind)
@@ -35,20 +35,20 @@ def frozen_class_findings(kind: type, mentions: Mentions) -> Iterator[Finding]:
     yield from unpaired_handlers(kind, pairs)
 
 
-def frozen_node_findings(node: Any, mentions: Mentions, may_restart: bool) -> Iterator[Finding]:
+def frozen_node_findings(node: Any, mentions: Mentions, may_restart: bool) -> Iterator[LintProblem]:
     """Report the attributes of a frozen node that would silently have no effect."""
     kind = type(node)
     yield from hidden_handlers(node, mentions)
     has_no_timers = has_method(kind, "timeout") and not hasattr(node, "timers")
     if has_no_timers and "timeout" not in mentions:
-        yield Finding(
+        yield LintProblem(
             f"{kind.__name__}.timeout is never called, because no timer is set; write"
             " def timers(self), which returns {name: seconds}"
         )
     stored = [*attributes(node), *getattr(kind, "_fields", ())]
     is_reset = may_restart and not has_method(kind, "restart")
     if is_reset and names_attributes(value_of(node, "durable"), stored):
-        yield Finding(
+        yield LintProblem(
             f"{kind.__name__}.durable applies only to subclasses of roamcheck.Node; write"
             " def restart(self), which returns the node that survives a crash",
             Code.MISPLACED_SETTING,
@@ -56,4 +56,4 @@ def frozen_node_findings(node: Any, mentions: Mentions, may_restart: bool) -> It
         )
     for name in ignored_settings(node, stored):
         text = f"{kind.__name__}.{name} applies only to subclasses of roamcheck.Node"
-        yield Finding(text, Code.MISPLACED_SETTING, subject=f"{kind.__name__}.{name}")
+        yield LintProblem(text, Code.MISPLACED_SETTING, subject=f"{kind.__name__}.{name}")

@@ -53,7 +53,7 @@ LOOKUPS = frozenset({"getattr", "attrgetter", "methodcaller"})  # they take a na
 ORDINARY_NAMES = ("stats", "state", "notes", "opener")  # near a handler's name, but no typing error
 
 
-class Finding(NamedTuple):
+class LintProblem(NamedTuple):
     """A mistake in a node class. With a `code` it is a warning, and without one an error."""
 
     text: str
@@ -61,7 +61,7 @@ class Finding(NamedTuple):
     subject: str | None = None
 
 
-def accepted_warnings(findings: Iterable[Finding]) -> list[CodedWarning]:
+def accepted_warnings(findings: Iterable[LintProblem]) -> list[CodedWarning]:
     """Return the distinct warnings. Raises ModelError for the first error."""
     warnings: dict[CodedWarning, None] = {}
     for finding in findings:
@@ -142,7 +142,7 @@ def misspelled_handlers(kind: type) -> Iterator[str]:
     return (each.text for each in similar_names(kind, Mentions(kind)) if each.code is None)
 
 
-def similar_names(kind: type, mentions: Mentions) -> Iterator[Finding]:
+def similar_names(kind: type, mentions: Mentions) -> Iterator[LintProblem]:
     """Report each method, also inherited, that may be a handler under the wrong name."""
     if runtime_of(kind).entry_points:  # a program's author writes no handlers
         return
@@ -172,23 +172,25 @@ def similar_names(kind: type, mentions: Mentions) -> Iterator[Finding]:
         if name not in mentions and not mentions.is_registered(name, vars(owner)[name]):
             # A name in another style, such as `onLinkDown`, may be meant for another framework.
             code = None if event in (*similar, stem) else Code.UNUSED_HANDLER
-            yield Finding(f"{method} is never called; did you mean {event}?", code, subject=method)
+            yield LintProblem(
+                f"{method} is never called; did you mean {event}?", code, subject=method
+            )
             continue
         # An event without its required handler is refused, and a base class may call a hook.
         is_harmless = event in REQUIRED_HANDLERS if missing else name in Mentions(owners[event])
         if fits and not is_harmless:
-            yield Finding(
+            yield LintProblem(
                 f"{method} is not used as a handler; did you mean {event}? If not, rename {name}",
                 Code.UNUSED_HANDLER,
                 subject=method,
             )
 
 
-def unpaired_handlers(kind: type, pairs: Iterable[tuple[str, str]]) -> Iterator[Finding]:
+def unpaired_handlers(kind: type, pairs: Iterable[tuple[str, str]]) -> Iterator[LintProblem]:
     """Warn of each method with a handler's name and signature that lacks its partner."""
     for name, partner in pairs:
         if fits_method(kind, name, name) and not fits_method(kind, partner, partner):
-            yield Finding(
+            yield LintProblem(
                 f"{kind.__name__}.{name} is not used as a handler: write"
                 f" {handler_header(partner)}, or rename {name}",
                 Code.UNUSED_HANDLER,
@@ -196,15 +198,15 @@ def unpaired_handlers(kind: type, pairs: Iterable[tuple[str, str]]) -> Iterator[
             )
 
 
-def wrong_signatures(kind: type, events: Iterable[str]) -> Iterator[Finding]:
+def wrong_signatures(kind: type, events: Iterable[str]) -> Iterator[LintProblem]:
     for event in events:
         if not fits_method(kind, event, event):
             header = handler_header(event)
-            yield Finding(f"{kind.__name__}.{event}: wrong signature; expected {header}")
+            yield LintProblem(f"{kind.__name__}.{event}: wrong signature; expected {header}")
         elif event in CONNECTION_EVENTS:
             positional = len(HANDLERS[event].split()) + 1
             if connection_passing(getattr(kind, event), positional, event) is Passing.BLOCKED:
-                yield Finding(
+                yield LintProblem(
                     f"the decorator of {kind.__name__}.{event} hides `connection`, which keeps its"
                     " default; give the wrapper that parameter, and pass it on",
                     Code.HIDDEN_PARAMETER,
@@ -234,7 +236,7 @@ def is_stub_table(value: object) -> bool:
     return any("." in str(path) and callable(stub) for path, stub in items)
 
 
-def hidden_handlers(node: Any, mentions: Mentions) -> Iterator[Finding]:
+def hidden_handlers(node: Any, mentions: Mentions) -> Iterator[LintProblem]:
     """Report each handler that Python finds on a node, although its class has no such method.
 
     Data may have a handler's name, such as a counter `sent`. So may whatever the code itself uses.
@@ -281,7 +283,7 @@ def hidden_handlers(node: Any, mentions: Mentions) -> Iterator[Finding]:
             text = never_called(kind, name, description)
             # A field is also noticed while a handler runs, and one text must have one code.
             code = stored_handler(kind, name).code if name in stored else Code.RESERVED_NAME
-            yield Finding(text, None if is_error else code, subject)
+            yield LintProblem(text, None if is_error else code, subject)
 
 
 def value_of(node: Any, name: str) -> Any:
@@ -378,7 +380,7 @@ def missing_returns(kind: type) -> Iterator[str]:
     return (each.text for each in discarded_results(kind) if each.code is None)
 
 
-def discarded_results(kind: type) -> Iterator[Finding]:
+def discarded_results(kind: type) -> Iterator[LintProblem]:
     """Report each statement of a handler whose call has no effect, since its result is dropped."""
     is_frozen = not issubclass(kind, Node)
     for name in HANDLERS:
@@ -386,7 +388,7 @@ def discarded_results(kind: type) -> Iterator[Finding]:
         prefix = f"{kind.__name__}.{name}"
         if is_frozen and has_lossy_decorator(handler):
             text = f"the decorator of {prefix} discards its result; return it from the wrapper"
-            yield Finding(text, Code.DISCARDED_RESULT, subject=prefix)
+            yield LintProblem(text, Code.DISCARDED_RESULT, subject=prefix)
         for value, called in dropped_calls(syntax_tree(handler)):
             receiver, _, last = called.rpartition(".")
             advice = f"{prefix} discards its result; write `return {ast.unparse(value)}`"
@@ -395,12 +397,14 @@ def discarded_results(kind: type) -> Iterator[Finding]:
             if is_frozen and last in ("replace", "_replace", kind.__name__):
                 # `act` may be an ordinary method, and `_replace` need not be a NamedTuple's.
                 is_error = name in METHODS and last != "_replace"
-                yield Finding(advice, None if is_error else Code.DISCARDED_RESULT, subject=prefix)
+                yield LintProblem(
+                    advice, None if is_error else Code.DISCARDED_RESULT, subject=prefix
+                )
             elif iscoroutinefunction(method) or isgeneratorfunction(method):
                 text = f"{prefix} calls {called}, a generator or `async def`, whose body never runs"
-                yield Finding(text, Code.DISCARDED_RESULT, subject=prefix)
+                yield LintProblem(text, Code.DISCARDED_RESULT, subject=prefix)
             elif is_frozen and (tree := syntax_tree(method)) and returned_values(tree):
-                yield Finding(advice, Code.DISCARDED_RESULT, subject=prefix)
+                yield LintProblem(advice, Code.DISCARDED_RESULT, subject=prefix)
 
 
 def has_lossy_decorator(method: object) -> bool:

@@ -13,7 +13,7 @@ from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.values.identity import attributes
 
 from .lint import (
-    Finding,
+    LintProblem,
     Mentions,
     discarded_results,
     hidden_handlers,
@@ -31,7 +31,7 @@ NO_TIMER = "no timer is set; write def timers(self), or call self.set_timer"
 
 def node_class_findings(
     kind: type[Node], mentions: Mentions, may_restart: bool
-) -> Iterator[Finding]:
+) -> Iterator[LintProblem]:
     """Report each declaration that would be ignored or cannot work."""
     name = kind.__name__
     yield from similar_names(kind, mentions)
@@ -40,19 +40,19 @@ def node_class_findings(
         value = getattr(kind, setting)
         is_collection = isinstance(value, Collection) and not isinstance(value, str)
         if not is_collection or not all(isinstance(item, str) for item in value):
-            yield Finding(
+            yield LintProblem(
                 f'{name}.{setting} must be a tuple of names, such as ("log",), got {value!r}'
             )
     yield from hidden_declarations(kind)
     if isabstract(kind):
-        yield Finding(f"{name} is an abstract class")
+        yield LintProblem(f"{name} is an abstract class")
     defined = {event for event in HANDLERS if has_method(kind, event)}
     # `restart`, and `act` without `actions`, are no handlers. A class may use them as it likes.
     if "restart" in defined:
         defined.remove("restart")
         is_dead = "restart" not in mentions
         if is_dead or (may_restart and fits_method(kind, "restart", "restart")):
-            yield Finding(
+            yield LintProblem(
                 f"{name}.restart is not called after a crash: list the attributes that survive in"
                 " `durable`, recover in start(), and rename restart",
                 None if is_dead else Code.MISPLACED_SETTING,
@@ -63,20 +63,20 @@ def node_class_findings(
         yield from unpaired_handlers(kind, [("act", "actions")])
     for event, needed in (("timers", "timeout"), ("actions", "act"), ("act", "actions")):
         if event in defined and needed not in defined:
-            yield Finding(f"{name} has {event}(), but no method `{needed}`; write one")
+            yield LintProblem(f"{name} has {event}(), but no method `{needed}`; write one")
     # A runtime sets its own timers, and the search for a mention would read its libraries.
     if has_user_method(kind, "timeout") and "timers" not in defined:
         yield from idle_timeout(kind, mentions)
     yield from wrong_signatures(kind, sorted(defined))
 
 
-def hidden_declarations(kind: type[Node]) -> Iterator[Finding]:
+def hidden_declarations(kind: type[Node]) -> Iterator[LintProblem]:
     """Warn of each class attribute that one of `Node` takes precedence over."""
     for base in kind.__mro__[kind.__mro__.index(Node) + 1 :]:
         for setting in SETTINGS:
             value = vars(base).get(setting)
             if isinstance(value, Collection) and value and not getattr(kind, setting):
-                yield Finding(
+                yield LintProblem(
                     f"{base.__name__}.{setting} has no effect in {kind.__name__}; list"
                     f" {base.__name__} before Node among its bases",
                     Code.MISPLACED_SETTING,
@@ -84,17 +84,19 @@ def hidden_declarations(kind: type[Node]) -> Iterator[Finding]:
                 )
     if has_method(kind, "name"):
         text = f"{kind.__name__}.name is hidden by the node's name; rename the method"
-        yield Finding(text, Code.RESERVED_NAME, subject=f"{kind.__name__}.name")
+        yield LintProblem(text, Code.RESERVED_NAME, subject=f"{kind.__name__}.name")
 
 
-def idle_timeout(kind: type[Node], mentions: Mentions) -> Iterator[Finding]:
+def idle_timeout(kind: type[Node], mentions: Mentions) -> Iterator[LintProblem]:
     """Report a `timeout` handler for which nothing sets a timer. The class has no `timers`."""
     name = kind.__name__
     if isinstance(getattr(kind, "timers", None), property):
-        yield Finding(f"{name}.timers is a property, so it is never called; write def timers(self)")
+        yield LintProblem(
+            f"{name}.timers is a property, so it is never called; write def timers(self)"
+        )
     # Whether a class that has `timers` as data sets any timer shows only in a search.
     if not hasattr(kind, "timers") and "set_timer" not in mentions and "timers" not in mentions:
-        yield Finding(
+        yield LintProblem(
             f"{name}.timeout is not used as a handler: {NO_TIMER}",
             Code.UNUSED_HANDLER,
             subject=f"{name}.timeout",
@@ -108,7 +110,7 @@ def timers_as_data(kind: type[Node]) -> CodedWarning:
 
 def misspelled_settings(
     kind: type[Node], stored: Collection[str], mentions: Mentions
-) -> Iterator[Finding]:
+) -> Iterator[LintProblem]:
     """Warn of each unused class attribute with the form of a setting, and nearly its name."""
     members = {name: value for base in own_bases(kind) for name, value in vars(base).items()}
     for name, value in members.items():
@@ -122,15 +124,15 @@ def misspelled_settings(
             fits = is_stub_table(value) if setting == "stubs" else names_attributes(value, stored)
             if fits and value != getattr(kind, setting) and name not in mentions:
                 text = f"{kind.__name__}.{name} has no effect; did you mean {setting}?"
-                yield Finding(text, Code.MISPLACED_SETTING, subject=f"{kind.__name__}.{name}")
+                yield LintProblem(text, Code.MISPLACED_SETTING, subject=f"{kind.__name__}.{name}")
 
 
-def node_findings(node: Node, original: type[Node], mentions: Mentions) -> Iterator[Finding]:
+def node_findings(node: Node, original: type[Node], mentions: Mentions) -> Iterator[LintProblem]:
     """Report the attributes without effect of a live node, which began in class `original`."""
     kind = type(node)
     yield from hidden_handlers(node, mentions)
     if not kind.stubs.items() <= original.stubs.items():
-        yield Finding(
+        yield LintProblem(
             f"{kind.__name__}.stubs has no effect on a node that began as a {original.__name__};"
             " define the stubs in a common base class",
             Code.MISPLACED_SETTING,
@@ -142,7 +144,7 @@ def node_findings(node: Node, original: type[Node], mentions: Mentions) -> Itera
     declared = getattr(kind, "name", "")
     is_hidden = isinstance(declared, str) and declared not in ("", stored.get("name"))
     if is_hidden and "name" not in getattr(kind, "__dataclass_fields__", ()) and "name" in mentions:
-        yield Finding(
+        yield LintProblem(
             f"{kind.__name__}.name = {declared!r} is hidden by the node's name, which is its key in"
             " the network; rename the attribute",
             Code.RESERVED_NAME,
@@ -150,7 +152,7 @@ def node_findings(node: Node, original: type[Node], mentions: Mentions) -> Itera
         )
     for name in ignored_settings(node, stored):
         if name in stored and stored[name] != getattr(kind, name):
-            yield Finding(
+            yield LintProblem(
                 f"self.{name} has no effect in {kind.__name__}; set {name} in the class body",
                 Code.MISPLACED_SETTING,
                 subject=f"{kind.__name__}.{name}",

@@ -24,7 +24,7 @@ from roamcheck.checker.core.results.assembly import failure_of
 from roamcheck.checker.core.results.kept import aborted_search, confirm
 from roamcheck.checker.engines.context import SearchContext
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.verdicts.findings import Finding
+from roamcheck.checker.verdicts.findings import RecordedPath
 from roamcheck.checker.verdicts.verdict import (
     Counterexample,
     Exploration,
@@ -166,7 +166,9 @@ class OverlapsLast:
             name: moved
             for name, path in paths.items()
             if (moved := followed(path, simple, model)) is not None
-            if confirm(Finding(name, moved, model, is_shortest=False), self.builder.system, model)
+            if confirm(
+                RecordedPath(name, moved, model, is_shortest=False), self.builder.system, model
+            )
         }
         self.findings.record(model, confirmed)
         return bool(confirmed)

@@ -11,7 +11,7 @@ from roamcheck.checker.sweeps.jobs import Batch, Job, JobList
 from roamcheck.checker.sweeps.plans.rows import JobLimits
 from roamcheck.checker.sweeps.plans.scenarios.jobs import Axes, Source, plan_scenarios
 from roamcheck.checker.sweeps.plans.scenarios.sources import load_sources
-from roamcheck.checker.sweeps.plans.sweep import NETWORK, Plan, run_sweep
+from roamcheck.checker.sweeps.plans.sweep import NETWORK, SweepPlan, run_sweep
 from roamcheck.checker.sweeps.runners.tasks import TaskQueue
 from roamcheck.checker.sweeps.stores.parquet import read_rows
 from roamcheck.checker.sweeps.stores.storage import LocalStore
@@ -59,13 +59,13 @@ DEADLY_OUTCOMES = [
 ]
 
 
-def small_plan(scenarios: tuple[str, ...] = SCENARIOS, limits: JobLimits = LIMITS) -> Plan:
+def small_plan(scenarios: tuple[str, ...] = SCENARIOS, limits: JobLimits = LIMITS) -> SweepPlan:
     """Return the plan for `scenarios`, plus a job for an invalid file."""
     invalid = Source("bad.toml", None, "bad.toml:1: not TOML; see there")
     return plan_scenarios([*load_sources(scenarios), invalid], AXES, limits, {"test": 1})
 
 
-def seeded_plan(seeds: range) -> Plan:
+def seeded_plan(seeds: range) -> SweepPlan:
     """Return a plan of one configuration, whose searches are made up and take no time.
 
     Every 25th fails. Two in three of the others find one of two causes, the later the shorter.
@@ -80,10 +80,12 @@ def seeded_plan(seeds: range) -> Plan:
         trace = {"property": "p", "cause": str(job.seed % 3), "length": 10**6 - job.seed}
         return row | {"outcome": "violated", "exit_code": 1, "traces": [trace]}
 
-    return Plan(NETWORK, {}, JobList([Job("a", 0, None)]), JobLimits(seeds=seeds), execute)
+    return SweepPlan(NETWORK, {}, JobList([Job("a", 0, None)]), JobLimits(seeds=seeds), execute)
 
 
-def sweep_into(path: Path, plan: Plan, session: Any = None, resume: bool = False) -> LocalStore:
+def sweep_into(
+    path: Path, plan: SweepPlan, session: Any = None, resume: bool = False
+) -> LocalStore:
     """Run a sweep into `path` and return its store."""
     store = LocalStore(path, session)
     run_sweep(plan, store, resume)

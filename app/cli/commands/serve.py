@@ -191,7 +191,8 @@ class RequiredLog:
     def __init__(self, node: SocketNode, path: Path) -> None:
         """Open the log at `path` for the entries of `node`. Raises FileError."""
         self.node = node
-        # `ScenarioLayout` is the layout of a publish/subscribe scenario, as opposed to a user's network.
+        # `ScenarioLayout` is the layout of a publish/subscribe scenario, as opposed to a user's
+        # network.
         is_scenario = isinstance(node.layout, ScenarioLayout)
         # The line that separates this process's entries from those of an earlier one.
         restart = {"do": "crash", "memory": "volatile"} if is_scenario else {"do": "restart"}

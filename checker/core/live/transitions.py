@@ -11,7 +11,7 @@ from typing import Any
 
 from roamcheck.model.compiler.execution import Outcome
 from roamcheck.model.compiler.faults.capacity import Capacity
-from roamcheck.model.compiler.layout import BUDGET, GROUND, SlotName
+from roamcheck.model.compiler.layout import BUDGET, ENVIRONMENT_SLOT, SlotName
 from roamcheck.model.interface import Disabled
 from roamcheck.model.network import ALL
 from roamcheck.nodes.interface import NodeState
@@ -27,12 +27,17 @@ class Transitions:
         self.capacity = layout.fault(Capacity) if layout.net.capacity < ALL else None
         self.appended: Iterable[SlotName] = ()  # by the latest step
         fixed = (name for name in layout.fault_slots if len(name) < 3 or not name[2])
-        self.fixed = [*layout.nodes, BUDGET, GROUND, *fixed]  # the slots that every state has
+        self.fixed = [
+            *layout.nodes,
+            BUDGET,
+            ENVIRONMENT_SLOT,
+            *fixed,
+        ]  # the slots that every state has
 
     def state_before_start(self) -> SparseState:
         layout = self.layout
         nodes = {n: NodeState(v, layout.links[n]) for n, v in layout.nodes.items()}
-        shared = {BUDGET: layout.initial_budget(), GROUND: layout.net.environment}
+        shared = {BUDGET: layout.initial_budget(), ENVIRONMENT_SLOT: layout.net.environment}
         return self.arranged({**nodes, **shared, **layout.fault_slots}, {})
 
     def arranged(self, values: dict[Any, Any], before: Mapping[Any, Any]) -> SparseState:

@@ -7,7 +7,7 @@ from dataclasses import field
 from typing import TYPE_CHECKING
 
 from roamcheck.checker.core.system import ONLY_CHECK, System
-from roamcheck.model.compiler.network_layout import Pairing
+from roamcheck.model.compiler.network_layout import NodeBinding
 from roamcheck.model.network import Network, network_runtime
 from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.runtime import Runtime
@@ -28,7 +28,7 @@ class BuildableNetwork(System):
     excluded_failures: tuple[str, ...] = field(default=(), kw_only=True)
     # Why `Network.symmetric` is not used; None if it is.
     symmetry_obstacle: str | None = field(default=ONLY_CHECK, kw_only=True)
-    pairing: Pairing = field(default=Pairing.DISTINCT, kw_only=True)
+    pairing: NodeBinding = field(default=NodeBinding.DISTINCT, kw_only=True)
     # Whether `when_quiescent` is judged in cycles instead; see `networks/unrest.py`.
     seeks_unrest: bool = field(default=False, kw_only=True)
     # Whether a hunt or a scope chose its graph. Those warn of a user's graph themselves.

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from roamcheck.checker.core.system import ModelBuilder
-from roamcheck.model.compiler.budget import Call
+from roamcheck.model.compiler.budget import CallKind
 from roamcheck.model.interface import Model
 from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.recording import recorded
@@ -94,6 +94,6 @@ class Observations:
                 case ("gaps",) if recorder:
                     recorder.has_gaps = True
                 case "made", *call if cut_offs:
-                    cut_offs.made.add(Call(*call))
+                    cut_offs.made.add(CallKind(*call))
                 case "inside", *call if cut_offs:
-                    cut_offs.inside.add(Call(*call))
+                    cut_offs.inside.add(CallKind(*call))

@@ -16,7 +16,7 @@ from roamcheck.checker.core.traces.stored import network_reader
 from roamcheck.checker.core.traces.stored.recording import Recording
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.model.compiler.faults.ticks import Scale
-from roamcheck.model.compiler.network_layout import Pairing
+from roamcheck.model.compiler.network_layout import NodeBinding
 from roamcheck.model.compiler.predicates.properties import declared_properties, default_properties
 from roamcheck.model.network import ALL, Network
 from roamcheck.model.support.formats import NETWORK_TRACE_3
@@ -82,7 +82,7 @@ def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSyst
     if system.network.blueprints():
         system = replace(system, merges_dicts=ordered_classes is not None, excluded_failures=())
     if inputs.get("version") == "0.3.0":  # which checked `leads_to` in both ways
-        system = replace(system, pairing=Pairing.DISTINCT | Pairing.SAME)
+        system = replace(system, pairing=NodeBinding.DISTINCT | NodeBinding.SAME)
     if system.runtime.reruns_handlers and "built_sets" not in inputs:  # up to release 0.5
         learned |= Learned(runtime_settings={FORMER_SETS: 1})
     if inputs["format"] != NETWORK_TRACE_3:

@@ -12,7 +12,7 @@ from roamcheck.checker.verdicts.unreached import Unreached, far_limit
 from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.compiler.guards import NetworkGuards
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.model.compiler.network_layout import Pairing
+from roamcheck.model.compiler.network_layout import NodeBinding
 from roamcheck.model.compiler.predicates.properties import (
     ambiguous_pairs,
     default_properties,
@@ -78,7 +78,7 @@ class NetworkReview(Review):
         for name, old, new in ambiguous_pairs(self.compiler) if self.compiler else ():
             yield OtherMeaning(
                 name,
-                system=replace(self.system, pairing=Pairing.SAME, selected=(name,)),
+                system=replace(self.system, pairing=NodeBinding.SAME, selected=(name,)),
                 condition=f"{old!r} and {new!r} were one node instead of two",
                 advice="to mean one, use one name; to mean two, give the response both",
             )

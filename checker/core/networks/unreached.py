@@ -9,7 +9,7 @@ from itertools import product
 from roamcheck.checker.core.hooks import NetworkHooks
 from roamcheck.checker.verdicts.unreached import MissedRange, Unreached
 from roamcheck.checker.verdicts.verdict import Exploration
-from roamcheck.model.compiler.budget import BUDGET_ACTIONS, Call, FaultBudget, Names
+from roamcheck.model.compiler.budget import BUDGET_ACTIONS, CallKind, FaultBudget, Names
 from roamcheck.model.compiler.moves import move_label
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Model
@@ -97,15 +97,15 @@ class SearchGaps:
     def merged(self, node: str) -> str:
         return self.representative.get(node, node)
 
-    def always_cut_off(self) -> set[Call]:
+    def always_cut_off(self) -> set[CallKind]:
         """Return the calls that were made, but never by a step that stayed inside the bounds."""
         if (cut_offs := self.compiler.cut_offs) is None:
             return set()
 
-        def merged(call: Call) -> Call:
+        def merged(call: CallKind) -> CallKind:
             # A subject that names a symmetric node differs between renamings.
             subject = "" if self.symmetric_name.search(call.subject) else call.subject
-            return Call(self.merged(call.node), call.event, subject)
+            return CallKind(self.merged(call.node), call.event, subject)
 
         return {*map(merged, cut_offs.made)} - {*map(merged, cut_offs.inside)}
 
@@ -173,7 +173,7 @@ class SearchGaps:
             is_plain = limit and not isinstance(limit, Mapping)  # keys are reported below
             if is_plain and not self.fired.get("deliver" if is_implicit else action):
                 yield budget, NEVER_SPENT[budget]
-            elif Call("", action) in self.cut_off:
+            elif CallKind("", action) in self.cut_off:
                 yield budget, f"{self.bounds} cut off every such fault"
         if net.partitions and not self.is_partition_felt(BY_BUDGET, nodes, nodes):
             yield "partitions", "none had to cross one"

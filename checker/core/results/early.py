@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from roamcheck.checker.core.system import ModelBuilder
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.verdicts.findings import Finding, Findings
+from roamcheck.checker.verdicts.findings import Findings, RecordedPath
 from roamcheck.checker.verdicts.verdict import Unconfirmed
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ReplayMismatch
@@ -92,7 +92,7 @@ class Announcer:
         is_required = system.is_required(name) or name in system.selected
         return is_required and name not in self.confirmed
 
-    def confirm(self, finding: Finding, model: Model) -> None:
+    def confirm(self, finding: RecordedPath, model: Model) -> None:
         """Queue the finding if it replays on `model`. Raises ModelError, RebuildModel."""
         from .replay import build_trace
 

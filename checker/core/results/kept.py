@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from roamcheck.checker.support.time_limit import never_forced
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, UserCodeError
-from roamcheck.checker.verdicts.findings import Finding, Findings
+from roamcheck.checker.verdicts.findings import Findings, RecordedPath
 from roamcheck.checker.verdicts.verdict import Exploration, Reachable, Unknown, Violated, path_of
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ModelError, ReplayMismatch
@@ -47,7 +47,7 @@ def with_findings(
     return replace(exploration, verdicts=verdicts, not_shortest=frozenset(not_shortest))
 
 
-def confirm(finding: Finding, system: TraceSource, model: Model) -> Finding | None:
+def confirm(finding: RecordedPath, system: TraceSource, model: Model) -> RecordedPath | None:
     """Return the finding as a path through `model`, or None if it does not replay there."""
     from .replay import build_trace
 

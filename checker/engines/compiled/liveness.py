@@ -6,7 +6,7 @@ from weakref import proxy
 
 import numpy as np
 
-from roamcheck.checker.engines.liveness.lookout import Lookout
+from roamcheck.checker.engines.liveness.lookout import EarlyCycleSearch
 from roamcheck.checker.engines.liveness.properties import LIVENESS, LivenessResult, check_liveness
 from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.model.interface import Model
@@ -42,12 +42,12 @@ def check_expanded(
 
 
 class CycleWatch:
-    """Lets a `Lookout` see the first states of a network's search, between two batches."""
+    """Lets a `EarlyCycleSearch` see the first states of a network's search, between two batches."""
 
     def __init__(self, search: CompiledSearch, model: Model) -> None:
         self.search = proxy(search)  # a cycle would keep a discarded search's states in memory
         self.model = model
-        self.lookout = Lookout(model, search.context.findings, search.first)
+        self.lookout = EarlyCycleSearch(model, search.context.findings, search.first)
         # Of one look. A memory limit leaves room for one batch.
         self.max_states = MAX_STATES if search.memory.limit is None else search.memory.batch
 

@@ -34,7 +34,7 @@ CPU_SHARE = 0.04  # of the search, for the looks that the clock allows
 LAST_LOOKS_CPU_SECONDS = 2.0  # whoever stops a search is waiting for its result
 
 
-class Lookout:
+class EarlyCycleSearch:
     """Decides when one search looks for cycles, and records what it finds."""
 
     def __init__(self, model: Model, findings: Findings, first: bool) -> None:
@@ -88,7 +88,7 @@ class Lookout:
                 self.look(graph_of, min(self.next_size, expanded))
 
 
-class ListLookout(Lookout):
+class ListLookout(EarlyCycleSearch):
     """The lookout of a search in Python. It keeps no reference to that, which would be a cycle."""
 
     def watch(self, search: Search, starts_level: bool) -> bool:

@@ -57,7 +57,7 @@ class SymmetricCompiler(NetworkCompiler):
     ) -> tuple[tuple[NodeState, Any], ...]:
         # Raise ModelError if the handler treats symmetric names differently. That check ignores the
         # timers' clocks, which `with_clocks()` removes.
-        call = Call(node_name, state.with_clocks(), event, arguments, connection)
+        call = HandlerInput(node_name, state.with_clocks(), event, arguments, connection)
         self.handler_check.verify(call)
         return super().react(node_name, state, event, arguments, connection)
 
@@ -74,7 +74,7 @@ class SymmetricCompiler(NetworkCompiler):
         return super().evaluate_move(move, argument)
 
 
-class Call(NamedTuple):
+class HandlerInput(NamedTuple):
     """The input of a handler."""
 
     node: str
@@ -98,17 +98,17 @@ class HandlerCheck(Equivariance):
         super().__init__([*compiler.automorphisms])
         self.compiler = compiler
 
-    def key(self, argument: Call) -> Hashable:
+    def key(self, argument: HandlerInput) -> Hashable:
         node, state, event, arguments, connection = argument
         return node, identity(state), event, identity(arguments), connection
 
-    def rename(self, swap: Swap, argument: Call) -> Call:
+    def rename(self, swap: Swap, argument: HandlerInput) -> HandlerInput:
         node, state, event, arguments, connection = argument
         # A timeout's only argument is a timer's name, which may contain a node's name as a word.
         arguments = (swap.timer(*arguments),) if event == "timeout" else swap(arguments)
-        return Call(swap(node), swap(state), event, arguments, connection)
+        return HandlerInput(swap(node), swap(state), event, arguments, connection)
 
-    def evaluate(self, argument: Call) -> Any:
+    def evaluate(self, argument: HandlerInput) -> Any:
         node, state, event, arguments, connection = argument
         try:
             # Call the base class, since the override would start another verification.
@@ -116,7 +116,9 @@ class HandlerCheck(Equivariance):
         except HandlerError as error:
             return error
 
-    def compare(self, swap: Swap, argument: Call, result: Any, image: Call, actual: Any) -> None:
+    def compare(
+        self, swap: Swap, argument: HandlerInput, result: Any, image: HandlerInput, actual: Any
+    ) -> None:
         """Raise ModelError unless `result`, renamed, equals `actual`.
 
         `result` holds the outcomes of the call `argument`, and `actual` those of `image`, the same

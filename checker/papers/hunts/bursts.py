@@ -14,10 +14,10 @@ from typing import NamedTuple
 from roamcheck.checker.hunts.bursts import draw_length, draw_limit
 from roamcheck.spec.messages import BrokerId
 
-from .drawing import Driver, draw_setup
+from .drawing import ScenarioDriver, draw_setup
 from .hunt import Hunt, Obstacle
 from .network import RunningBrokers
-from .plans import UNIFORM, Plan
+from .plans import UNIFORM, RunPlan
 from .runs import Placement, RunStep, Setup
 from .universe import FILTER_NAMES, MATCHED, NARROW_NAMES, PUBLISHERS
 
@@ -106,8 +106,8 @@ def first_burst(hunt: Hunt, seed: int, rng: Random) -> tuple[Burst, Setup]:
     return burst, Setup(setup.parents, subscribers, publishers)
 
 
-class BurstDriver(Driver):
-    def __init__(self, hunt: Hunt, plan: Plan, rng: Random, network: RunningBrokers) -> None:
+class BurstDriver(ScenarioDriver):
+    def __init__(self, hunt: Hunt, plan: RunPlan, rng: Random, network: RunningBrokers) -> None:
         super().__init__(hunt, replace(plan, weights=UNIFORM.weights), rng, network)
         self.hunt = hunt
         self.rng = rng

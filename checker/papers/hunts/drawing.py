@@ -14,7 +14,7 @@ from roamcheck.model.papers.scenario.data import Free
 
 from .hunt import LONG_MOVES, LONG_PERIOD, Hunt
 from .network import RunningBrokers
-from .plans import UNIFORM, WEIGHTS, Plan
+from .plans import UNIFORM, WEIGHTS, RunPlan
 from .runs import Placement, RunStep, Setup
 from .universe import FILTER_NAMES, PUBLISHERS, WIDE_NAMES, numbered
 
@@ -60,14 +60,14 @@ HABIT_SHARE = 0.85  # of the moves of a long run, before its last ones
 REST_SHARE = 0.05  # of its moves wait for rest, to judge a slip before later moves heal it
 
 
-def widened(plan: Plan, rng: Random) -> Plan:
+def widened(plan: RunPlan, rng: Random) -> RunPlan:
     """Return the plan of a wide run. It always publishes, since only events try its filters."""
     filters = tuple(rng.sample(WIDE_NAMES, rng.choice(WIDTHS)))
     weights = {**plan.weights, "publish": max(plan.weights.values())}
     return replace(plan, weights=weights, wide_filters=filters)
 
 
-def lengthened(hunt: Hunt, plan: Plan, seed: int) -> tuple[Hunt, Plan]:
+def lengthened(hunt: Hunt, plan: RunPlan, seed: int) -> tuple[Hunt, RunPlan]:
     """Return the bounds and the plan of a long run, on one of the hunt's smallest networks."""
     allowed = ("publish", *hunt.kinds)
     habit = tuple(kind for kind in HABITS[seed // LONG_PERIOD % len(HABITS)] if kind in allowed)
@@ -87,7 +87,7 @@ def lengthened(hunt: Hunt, plan: Plan, seed: int) -> tuple[Hunt, Plan]:
     return hunt, replace(plan, weights=weights, habit=habit or allowed)
 
 
-def calmed(hunt: Hunt, plan: Plan, setup: Setup) -> tuple[Hunt, Plan, Setup]:
+def calmed(hunt: Hunt, plan: RunPlan, setup: Setup) -> tuple[Hunt, RunPlan, Setup]:
     """Leave a long run only what its habit needs, so that it avoids the published protocol's bugs.
 
     Those need a race, several kinds of move, or an event that is queued for two filters.
@@ -115,7 +115,7 @@ def size_weights(sizes: range) -> list[float]:
     return list(accumulate(weights))
 
 
-def draw_setup(hunt: Hunt, plan: Plan, rng: Random) -> Setup:
+def draw_setup(hunt: Hunt, plan: RunPlan, rng: Random) -> Setup:
     (size,) = rng.choices(hunt.brokers, cum_weights=size_weights(hunt.brokers))
     # Tables are sorted by name, so the names must not follow the shape of the tree.
     brokers = rng.sample(numbered("b", size), size)
@@ -149,7 +149,7 @@ def draw_setup(hunt: Hunt, plan: Plan, rng: Random) -> Setup:
     return Setup(parents, subscribers, {p: rng.choice(brokers) for p in PUBLISHERS})
 
 
-class Driver:
+class ScenarioDriver:
     """Plays the environment and the scheduler of one run.
 
     Whatever `check` can do from the run's setup, within the budgets, has a chance. A heuristic may
@@ -167,7 +167,7 @@ class Driver:
     broker that has pending work or has just been involved in a move, and one of a few subscribers.
     """
 
-    def __init__(self, hunt: Hunt, plan: Plan, rng: Random, network: RunningBrokers) -> None:
+    def __init__(self, hunt: Hunt, plan: RunPlan, rng: Random, network: RunningBrokers) -> None:
         self.plan = plan
         self.random = rng.random
         self.network = network
@@ -353,7 +353,7 @@ class Driver:
         return items[int(self.random() * len(items))]  # three times as fast as `Random.choice`
 
 
-class DriverAtRest(Driver):
+class DriverAtRest(ScenarioDriver):
     """Lets the network come to rest after each move."""
 
     def advance(self) -> None:
@@ -363,7 +363,7 @@ class DriverAtRest(Driver):
         """A link that fails during its handshake is a race."""
 
 
-class LongDriver(Driver):
+class LongDriver(ScenarioDriver):
     """Repeats the plan's habit, and then lets the usual moves race with what has grown.
 
     Length alone is not enough: random moves empty a queue long before it holds 256 events, and
@@ -373,7 +373,7 @@ class LongDriver(Driver):
 
     last_moves = 40  # which follow no habit
 
-    def __init__(self, hunt: Hunt, plan: Plan, rng: Random, network: RunningBrokers) -> None:
+    def __init__(self, hunt: Hunt, plan: RunPlan, rng: Random, network: RunningBrokers) -> None:
         super().__init__(hunt, plan, rng, network)
         self.absent: list[str] = []
         if plan.habit == ("publish",) and "client-move" in self.kinds:

@@ -14,11 +14,11 @@ from hashlib import blake2b
 from itertools import count
 from random import Random
 
-from .drawing import Driver, draw_setup
+from .drawing import ScenarioDriver, draw_setup
 from .hunt import Hunt
 from .hunter import Hunter
 from .network import RunningBrokers
-from .plans import Plan, plan_of
+from .plans import RunPlan, plan_of
 from .runs import BrokerRun
 
 RACE_ROUNDS = (0, 0, 1, 1, 2, 4)  # between two moves that no rest separates
@@ -26,9 +26,9 @@ REST_CHANCES = (0.15, 0.4, 0.4, 1)  # that a rest follows a move; a run draws on
 SLOW_CHANCE = 0.3  # that a link delivers nothing in a round
 
 
-class LockstepDriver(Driver):
+class LockstepDriver(ScenarioDriver):
     def __init__(
-        self, hunt: Hunt, plan: Plan, rng: Random, network: RunningBrokers, seed: int
+        self, hunt: Hunt, plan: RunPlan, rng: Random, network: RunningBrokers, seed: int
     ) -> None:
         super().__init__(hunt, plan, rng, network)
         network.judges_every_rest = False

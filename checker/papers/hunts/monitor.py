@@ -14,7 +14,7 @@ from operator import is_not
 from typing import Any
 
 from roamcheck.checker.hunts.interface import Failure
-from roamcheck.model.compiler.layout import GROUND, Channel
+from roamcheck.model.compiler.layout import ENVIRONMENT_SLOT, Channel
 from roamcheck.model.network import Net
 from roamcheck.model.papers.overlay import OverlayView
 from roamcheck.model.papers.own_properties import (
@@ -278,7 +278,7 @@ class Monitor:
         """Check the properties of quiescent states. The environment could stop in any of them."""
         if self.checks.own_at_rest:
             self.check_own(self.checks.own_at_rest)
-        view = OverlayView(self.slots[GROUND], self.brokers)
+        view = OverlayView(self.slots[ENVIRONMENT_SLOT], self.brokers)
         attached = [s for s in self.subscribers.values() if s.attached]
         misrouted = self.routes.misrouted(view, attached)
         waiting = [s for s in attached if s.owed and not set(s.received).issuperset(s.owed)]

@@ -31,7 +31,7 @@ PLAN_LENGTH = len(TABLES) + len(ACTIONS)
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
+class RunPlan:
     """How one run is drawn."""
 
     weights: Mapping[str, float]  # of each of ACTIONS
@@ -48,16 +48,16 @@ class Plan:
     habit: tuple[str, ...] = ()  # the kinds of move that a long run repeats
 
 
-UNIFORM = Plan(dict.fromkeys(ACTIONS, 1))
+UNIFORM = RunPlan(dict.fromkeys(ACTIONS, 1))
 
 
-def plan_of(strategy: str, seed: int, rng: Random) -> Plan:
+def plan_of(strategy: str, seed: int, rng: Random) -> RunPlan:
     digits = plan_digits(strategy, seed, PLAN_LENGTH, rng)
     return UNIFORM if digits is None else decode(digits)
 
 
-def decode(digits: Sequence[int]) -> Plan:
+def decode(digits: Sequence[int]) -> RunPlan:
     remaining = iter(digits)
     settings = {name: table[next(remaining)] for name, table in TABLES.items()}
     weights = {action: WEIGHTS[next(remaining)] for action in ACTIONS}
-    return Plan(weights, wide_filters=(), habit=(), **settings)
+    return RunPlan(weights, wide_filters=(), habit=(), **settings)

@@ -13,7 +13,7 @@ from functools import lru_cache, partial
 from typing import Any
 
 from roamcheck.model.compiler.execution import StepExecution
-from roamcheck.model.compiler.layout import GROUND, HALF_OPEN, Channel
+from roamcheck.model.compiler.layout import ENVIRONMENT_SLOT, HALF_OPEN, Channel
 from roamcheck.model.interface import Disabled, Step, StepContext, evaluate_step
 from roamcheck.model.papers import build, moves
 from roamcheck.model.papers.action import ScenarioAction
@@ -175,7 +175,7 @@ class InPlace(StepExecution):
         """Apply a move or a step of re-rooting, and return whether it was enabled."""
         move = self.rules.move(step)
         source = self.values[move.input_slot]
-        change = move.effect(source if move.input_slot is GROUND else source.links)
+        change = move.effect(source if move.input_slot is ENVIRONMENT_SLOT else source.links)
         if isinstance(change, str) or self.pending_detection(change, move.awaited_ends):
             return False
         # There is no branch if a client defers a request, and then nothing has changed.
@@ -187,7 +187,7 @@ class InPlace(StepExecution):
         for u, v, _ in change.opens:
             self.ends += [(u, v), (v, u)]
         if change.environment is not None:
-            self.values[GROUND] = change.environment
+            self.values[ENVIRONMENT_SLOT] = change.environment
         return bool([*self.apply_change(change)])
 
     def evaluate(self, step: RunStep) -> StepContext | None:

@@ -1,7 +1,8 @@
 """The names from which every run of a hunt takes its nodes, filters and events.
 
-A `World` says which links can exist and how they behave, and building one takes longer than a run.
-So a hunt builds one, for a scenario in which anything can happen, and each run uses a part of it.
+A `ScenarioLayout` says which links can exist and how they behave, and building one takes longer
+than a run. So a hunt builds one, for a scenario in which anything can happen, and each run uses a
+part of it.
 """
 
 from __future__ import annotations

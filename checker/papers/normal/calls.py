@@ -16,10 +16,10 @@ from roamcheck.spec.own import OwnProperty
 from roamcheck.spec.pubsub import Party, party
 
 Reactions = tuple[tuple[Any, Sequence[Any]], ...]  # the node and its sends; none if it defers
-CallKey = tuple[int, str, int]  # a `Call`, with the addresses of its shared values
+CallKey = tuple[int, str, int]  # a `LocalCall`, with the addresses of its shared values
 
 
-class Call(NamedTuple):
+class LocalCall(NamedTuple):
     own: Any  # the node's local state
     event: str  # the name of its handler
     arguments: Inputs
@@ -41,7 +41,7 @@ class PremiseWarning(str):
     __slots__ = ()
 
 
-React = Callable[[Call], Reaction]
+React = Callable[[LocalCall], Reaction]
 
 
 def plain(reactions: Reactions) -> Reaction:
@@ -77,7 +77,7 @@ class SharedValues:
             self.identities.setdefault(id(value), text)
         return value
 
-    def text_of(self, call: Call) -> str:
+    def text_of(self, call: LocalCall) -> str:
         """Return the encoded input of a recorded call."""
         return self.identities[id(call.own)] + self.identities[id(call.arguments)]
 
@@ -96,11 +96,11 @@ class RecordingLayout(ScenarioLayout):
             is_variant=plain.is_variant,
         )
         self.shared = SharedValues()  # of the states, arguments and sends in `calls`
-        self.calls: list[tuple[Call, Reaction]] = []
+        self.calls: list[tuple[LocalCall, Reaction]] = []
         self.reactions: dict[CallKey, tuple[Reactions, Reaction]] = {}
         self.parties: dict[int, Party[Any]] = {}  # by the address of their shared state
         self.markings: dict[str, Any] = {}  # by identity
-        self.raising_calls: list[Call] = []
+        self.raising_calls: list[LocalCall] = []
         self.observations: list[Observation] = []
 
     def decide(self, own: OwnProperty, arguments: tuple[Any, ...]) -> bool | str:
@@ -153,7 +153,7 @@ class RecordingLayout(ScenarioLayout):
         known = self.reactions.get(key)
         if known is not None:
             return known
-        call = Call(node.own, event, arguments)
+        call = LocalCall(node.own, event, arguments)
         try:
             if self.ledger is None:
                 reactions = self.run_handler(node, event, arguments)

@@ -7,14 +7,14 @@ from roamcheck.spec.copying import replace
 from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.state import Broker
 
-from .calls import Call, PremiseWarning, Reaction, RecordingLayout
+from .calls import LocalCall, PremiseWarning, Reaction, RecordingLayout
 from .form import SOME_BROKER
 from .names import Renaming
 
 READS_FORMER = "depends on a subscriber's former broker"
 
 
-def reacts_so(world: RecordingLayout, call: Call, expected: Reaction) -> bool:
+def reacts_so(world: RecordingLayout, call: LocalCall, expected: Reaction) -> bool:
     """Make a call that a real run could make in place of one of the search.
 
     It is recorded, so the other premises are tested on it too. They would otherwise miss the second
@@ -35,7 +35,7 @@ class FormerBrokerTest:
         self.world = world
         self.choices = [Renaming({SOME_BROKER: b}) for b in world.broker]
 
-    def __call__(self, call: Call, expected: Reaction) -> str | None:
+    def __call__(self, call: LocalCall, expected: Reaction) -> str | None:
         count = self.world.shared.text_of(call).count(SOME_BROKER)
         if count == 0:
             return None
@@ -43,7 +43,7 @@ class FormerBrokerTest:
         if count > 1 or (isinstance(call.own, Broker) and SOME_BROKER in identity((*expected,))):
             return "keeps or passes on a subscriber's former broker"
         for chosen in self.choices:
-            real = Call(chosen(call.own), call.event, chosen(call.arguments))
+            real = LocalCall(chosen(call.own), call.event, chosen(call.arguments))
             if not reacts_so(self.world, real, Reaction(*map(chosen, expected))):
                 return READS_FORMER
         return None
@@ -56,7 +56,7 @@ class VisitTest:
         self.world = world
         self.visited: set[int] = set()  # the brokers' states, by address
 
-    def __call__(self, call: Call, expected: Reaction) -> str | None:
+    def __call__(self, call: LocalCall, expected: Reaction) -> str | None:
         own = call.own
         if not isinstance(own, Broker):
             return None
@@ -68,7 +68,7 @@ class VisitTest:
             return PremiseWarning("has a state that the publisher's arrival or departure changes")
         return None
 
-    def is_about_publisher(self, call: Call) -> bool:
+    def is_about_publisher(self, call: LocalCall) -> bool:
         return call.arguments[0] in self.world.publisher
 
     def with_publisher(self, i: Broker) -> Broker:
@@ -80,10 +80,10 @@ class VisitTest:
         (p,) = self.world.publisher
         present = self.with_publisher(i)
         absent = ArrowBroker.unlinked(i, p) if isinstance(i, ArrowBroker) else Broker.unlinked(i, p)
-        if not reacts_so(self.world, Call(present, "link_down", (p,)), Reaction(absent)):
+        if not reacts_so(self.world, LocalCall(present, "link_down", (p,)), Reaction(absent)):
             return False
         arrived = Reaction(self.with_publisher(absent))
-        if not reacts_so(self.world, Call(absent, "link_up", (p,)), arrived):
+        if not reacts_so(self.world, LocalCall(absent, "link_up", (p,)), arrived):
             return False
         self.visited.add(id(i))
         return True

@@ -14,7 +14,7 @@ from roamcheck.nodes.values.identity import SET, identity
 from roamcheck.spec.copying import replace
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
-from .calls import Call, PremiseWarning, React, Reaction
+from .calls import LocalCall, PremiseWarning, React, Reaction
 from .form import event_records, record_fields, without_events
 from .lookups import listed, values_at_hand
 from .names import Renaming
@@ -38,7 +38,7 @@ class EventTest:
         react: React,
         aliases: Mapping[str, str],
         finished: Sequence[str],
-        text_of: Callable[[Call], str],
+        text_of: Callable[[LocalCall], str],
     ) -> None:
         self.world = world
         self.react = react
@@ -52,7 +52,7 @@ class EventTest:
         self.past = tuple(finished)
         self.watching: dict[type, type] = {}  # by the class of a node
 
-    def __call__(self, call: Call, expected: Reaction) -> str | None:
+    def __call__(self, call: LocalCall, expected: Reaction) -> str | None:
         own = call.own
         has_events = any(map(self.text_of(call).__contains__, self.events))
         if not has_events and not event_records(own):
@@ -70,17 +70,19 @@ class EventTest:
                     return "depends on its former broker"
         return None
 
-    def has_witness(self, call: Call, expected: Reaction) -> bool:
+    def has_witness(self, call: LocalCall, expected: Reaction) -> bool:
         """Return whether other real names, or real finished events, change the reaction."""
         own, event, arguments = call
         alias = self.alias
-        if self.react(Call(alias(own), event, alias(arguments))) != (*map(alias, expected),):
+        if self.react(LocalCall(alias(own), event, alias(arguments))) != (*map(alias, expected),):
             return True
         if not event_records(own) or expected.own is None:
             return False
         for count in WITNESS_COUNTS:
             past = self.past[:count]
-            after, sends = self.react(Call(replace(own, **with_past(own, past)), event, arguments))
+            after, sends = self.react(
+                LocalCall(replace(own, **with_past(own, past)), event, arguments)
+            )
             if (without_events(after, past), sends) != expected:
                 return True
         return False
@@ -123,16 +125,16 @@ class EventTest:
         name = min((name for text in texts for name in listed(EVENT_NAME, text)), default=None)
         return None if name is None else f"may look for the name {name!r} among events"
 
-    def opaque_reaction(self, call: Call) -> Reaction:
+    def opaque_reaction(self, call: LocalCall) -> Reaction:
         own = self.hidden(call.own)
         arguments = self.hidden(call.arguments)
         if not event_records(own):
-            return self.react(Call(own, call.event, arguments))
+            return self.react(LocalCall(own, call.event, arguments))
         kind = type(own)
         if self.world.is_variant and kind not in self.watching:
             self.watching[kind] = watching_class(kind, record_fields(kind), self.finished)
         own = recast(own, self.watching.get(kind, kind), with_past(own, [self.finished]))
-        after, sends = self.react(Call(own, call.event, arguments))
+        after, sends = self.react(LocalCall(own, call.event, arguments))
         if isinstance(after, Broker | Subscriber | Publisher):
             after = without_events(recast(after, kind, {}), [self.finished])
         return Reaction(after, sends)

@@ -25,7 +25,7 @@ from roamcheck.spec.pubsub import party
 from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.state import Subscriber
 
-from .calls import Call, PremiseWarning, React, Reaction
+from .calls import LocalCall, PremiseWarning, React, Reaction
 from .form import subscriber_at, with_all_lines
 from .numbers import NOWHERE, Change, End, Owner, declarations, renumbered
 
@@ -130,12 +130,12 @@ class NumberTest:
             return problem
         return PremiseWarning(problem)
 
-    def __call__(self, call: Call, expected: Reaction) -> str | None:
+    def __call__(self, call: LocalCall, expected: Reaction) -> str | None:
         own, event, arguments = call
         if event in ("receive", "returned") and (peer := arguments[0]) is not None:
             end = (peer, own.me) if event == "receive" else (own.me, peer)
             arguments = peer, self.hidden(arguments[1], end)
-        run = partial(self.react, Call(self.hidden(own), event, arguments))
+        run = partial(self.react, LocalCall(self.hidden(own), event, arguments))
         actual = self.ledger.attempt(run)
         if self.ledger.refused:
             return self.refusal(self.ledger)
@@ -183,7 +183,7 @@ class RankTest(NumberTest):
             return n
         return number_at((str(owner), base - 1, n))
 
-    def __call__(self, call: Call, expected: Reaction) -> str | None:
+    def __call__(self, call: LocalCall, expected: Reaction) -> str | None:
         own = call.own
         self.context = (own.me, own.sent) if isinstance(own, Subscriber) else ()
         problem = super().__call__(call, expected)
@@ -233,7 +233,7 @@ class FrameTest(NumberTest):
     def completed(self, own: Any) -> Any:
         return with_all_lines(own) if isinstance(own, ArrowBroker) else own
 
-    def __call__(self, call: Call, expected: Reaction) -> str | None:
+    def __call__(self, call: LocalCall, expected: Reaction) -> str | None:
         own, event, arguments = call
         links = party(own, self.world.family).links
         self.context = ()

@@ -20,7 +20,7 @@ from roamcheck.spec.messages import kind
 from roamcheck.spec.pubsub import party
 from roamcheck.spec.state import Broker
 
-from .calls import Call, CallKey, PremiseWarning, Reaction, RecordingLayout, plain
+from .calls import CallKey, LocalCall, PremiseWarning, Reaction, RecordingLayout, plain
 from .client_premises import READS_FORMER, FormerBrokerTest, VisitTest
 from .event_premise import EventTest
 from .form import SOME_BROKER, Reduction
@@ -28,7 +28,9 @@ from .names import Orbits, Renaming
 from .number_premise import FrameTest, RankTest
 from .observers import ObserverTests
 
-Test = Callable[[Call, Reaction], str | None]  # says how the call breaks the premise, if it does
+Test = Callable[
+    [LocalCall, Reaction], str | None
+]  # says how the call breaks the premise, if it does
 CALLS_BETWEEN_CHECKS = 32  # for Ctrl-C; most tests take less time than that check
 RECORDING = (Reduction.FORMER, Reduction.VISITS)  # their tests record calls, so they come first
 COSTLY = (Reduction.NAMES, Reduction.RANKS, Reduction.FRAMES, Reduction.EVENTS)  # the most first
@@ -147,7 +149,7 @@ class Premises:
                 return f"{describe(call)}, it {READS_FORMER}, or raises"
         return self.failure(Reduction.FORMER)
 
-    def react(self, call: Call) -> Reaction:
+    def react(self, call: LocalCall) -> Reaction:
         own, event, arguments = call
         try:
             return plain(self.world.react(own.me, party(own, self.world.family), event, arguments))
@@ -156,7 +158,7 @@ class Premises:
                 raise
             return Reaction(error)
 
-    def test_names(self, call: Call, expected: Reaction) -> str | None:
+    def test_names(self, call: LocalCall, expected: Reaction) -> str | None:
         event = call.event
         if (id(call.own), event, id(call.arguments)) in self.renamed_calls:
             return None
@@ -169,13 +171,13 @@ class Premises:
         for own, arguments, *renamed in zip(states, inputs, results, outputs, strict=True):
             orbit.append(key := (id(own), event, id(arguments)))
             known = self.recorded.reactions.get(key)
-            actual = self.react(Call(own, event, arguments)) if known is None else known[1]
+            actual = self.react(LocalCall(own, event, arguments)) if known is None else known[1]
             if [*actual] != renamed and by_neighbour(actual) != by_neighbour(Reaction(*renamed)):
                 return "depends on the names of brokers"
         self.renamed_calls.update(orbit)
         return None
 
-    def test_leaders(self, call: Call, expected: Reaction) -> str | None:
+    def test_leaders(self, call: LocalCall, expected: Reaction) -> str | None:
         if call.event != "opened" or not isinstance(call.own, Broker):
             return None
         for parent in (None, *self.world.broker):
@@ -193,7 +195,7 @@ def by_neighbour(reaction: Reaction) -> Reaction:
     return Reaction(reaction.own, tuple(sends))
 
 
-def describe(call: Call) -> str:
+def describe(call: LocalCall) -> str:
     """Return the beginning of a sentence, such as "when b1 receives BMIG"."""
     me = call.own.me
     if call.event == "restart":

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
 from roamcheck.checker.engines.normal_form import LOADED, NOT_LOADED, Rule
-from roamcheck.checker.papers.normal.calls import Call, Reaction
+from roamcheck.checker.papers.normal.calls import LocalCall, Reaction
 from roamcheck.checker.papers.normal.form import Marks, events_in
 from roamcheck.model.interface import Disabled
 from roamcheck.spec.messages import Ack, Frame, kind
@@ -67,7 +67,7 @@ class AllowanceRules:
         return found
 
 
-def first_echo(calls: Iterable[tuple[Call, Reaction]], events: Sequence[str]) -> str | None:
+def first_echo(calls: Iterable[tuple[LocalCall, Reaction]], events: Sequence[str]) -> str | None:
     """Return the kind of a message that answers one with an event, and names no event itself."""
     for call, reaction in calls:
         if not events_in(call.arguments, events):

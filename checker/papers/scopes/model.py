@@ -32,7 +32,7 @@ from roamcheck.checker.papers.normal.premises import Premises
 from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.papers.variants.unreached import VariantLines
 from roamcheck.checker.papers.variants.usage import gauge_limits
-from roamcheck.model.compiler.layout import BUDGET, GROUND, HALF_OPEN, has_tag
+from roamcheck.model.compiler.layout import BUDGET, ENVIRONMENT_SLOT, HALF_OPEN, has_tag
 from roamcheck.model.interface import Disabled, Footprint, Slot, State, Step, StepKey, StepKind
 from roamcheck.model.papers import moves
 from roamcheck.model.papers.action import ScenarioAction
@@ -218,7 +218,7 @@ class ScopeModel:
         slots = initial_slots(world, setup)
         slots[BUDGET] = NOTHING  # the normal form grants the moves
         if not self.has_leaders:
-            slots[GROUND] = leaderless(slots[GROUND])
+            slots[ENVIRONMENT_SLOT] = leaderless(slots[ENVIRONMENT_SLOT])
         state = tuple(
             world.unwrap_node(slots.get(name, False if has_tag(name, HALF_OPEN) else ()))
             for name in world.names

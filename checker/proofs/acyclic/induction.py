@@ -298,7 +298,7 @@ class Case:
         proof = self.proof
         proof.paths += 1
         proof.tick(proof)
-        symbolic = Call(self, values, self.marks, is_symbolic=True)
+        symbolic = CaseExecution(self, values, self.marks, is_symbolic=True)
         result = symbolic.guarded(symbolic.judge, is_watched=True)
         run = symbolic.run
         self.chosen = max(self.chosen, run.chosen)
@@ -306,7 +306,7 @@ class Case:
         if run.mistyped is not None and not raises_type_error:
             raise Unfollowed("a TypeError is caught, which a symbol may have caused", run.mistyped)
         # A second line of defence: real ints and strs must do the same.
-        plain = Call(self, values, self.plain_names(values), is_symbolic=False)
+        plain = CaseExecution(self, values, self.plain_names(values), is_symbolic=False)
         plain.run.is_repetition = True
         plain.run.needs_operands = run.has_sets
         plain.guarded(plain.repeat, is_watched=True)
@@ -376,12 +376,14 @@ class Case:
                 for limit in (100, 4):  # small numbers are easier to read
                     small = (f"(<= (- {limit}) {x} {limit})" for x in (*self.inputs, *ranks))
                     values = self.solve(all_of([formula, *small]), ranks) or values
-                call = Call(self, values, self.plain_names(values, True), is_symbolic=False)
+                call = CaseExecution(
+                    self, values, self.plain_names(values, True), is_symbolic=False
+                )
                 self.protocol.has_broken_root |= call.state().is_root
                 raise Broken(call.explain(reason))
 
 
-class Call:
+class CaseExecution:
     """One execution of a case, on symbols or on plain values."""
 
     def __init__(self, case: Case, values: dict[str, int], names: list[str], is_symbolic: bool):
@@ -525,7 +527,7 @@ class Call:
         for k, name in enumerate(self.names):
             if name.endswith("\x03"):
                 lines = [s.replace(name, f"x{k}").replace(repr(name)[1:-1], f"x{k}") for s in lines]
-        again = Call(case, self.values, self.names, is_symbolic=False)
+        again = CaseExecution(case, self.values, self.names, is_symbolic=False)
         where = again.guarded(again.line_at_fault, is_watched=False)
         return BrokenStep(reason, step.handler, where, tuple(lines))
 

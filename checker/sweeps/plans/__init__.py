@@ -1,1 +1,1 @@
-"""Turn a question into jobs, and a job into a row. Begin with `Plan` in `sweep.py`."""
+"""Turn a question into jobs, and a job into a row. Begin with `SweepPlan` in `sweep.py`."""

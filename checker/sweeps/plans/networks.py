@@ -41,7 +41,7 @@ from .several import (
     titled,
     titles_of,
 )
-from .sweep import NETWORK, Plan
+from .sweep import NETWORK, SweepPlan
 from .warm import WarmSearch
 
 MAX_SAMPLE_ERRORS = 3
@@ -149,7 +149,7 @@ def plan_network(
     limits: JobLimits,
     worlds: Sequence[str] = (),
     properties: Sequence[str] = (),
-) -> Plan:
+) -> SweepPlan:
     """Return the plan for a snapshot of the models. Raises UsageError and ModelError.
 
     Each of `points` maps the parameter names to one combination of values. The plan has a job for
@@ -192,7 +192,9 @@ def plan_network(
         late_start_note=late_start_note,
     )
     jobs = JobList(grid_jobs(signature(asked), points, worlds, len(models)))
-    return Plan(kind=NETWORK, asked=asked, jobs=jobs, limits=limits, execute=checker, notes=notes)
+    return SweepPlan(
+        kind=NETWORK, asked=asked, jobs=jobs, limits=limits, execute=checker, notes=notes
+    )
 
 
 def ship_point(

@@ -42,11 +42,11 @@ from .rows import (
 )
 from .scenarios.jobs import Axes, config_to_json, load_protocols
 from .scenarios.worker import config_columns
-from .sweep import Plan
+from .sweep import SweepPlan
 
 
 @dataclass(frozen=True)
-class ScopePlan(Plan):
+class ScopePlan(SweepPlan):
     def export(self, store: Store) -> None:
         store.export_violations()
         if isinstance(store, LocalStore):

@@ -31,7 +31,7 @@ SECONDS_PER_SEARCH, SECONDS_PER_STEP = 0.01, 1e-5
 
 
 @dataclass(frozen=True)
-class Plan:
+class SweepPlan:
     """Everything that is needed to run a sweep."""
 
     kind: str  # NETWORK, SCENARIOS, PROBABILITY, HUNT, DELIVERY or SCOPES
@@ -71,7 +71,7 @@ class Plan:
     def search_settings(self) -> tuple[object, ...]:
         return self.limits.strategy, self.limits.examples, self.limits.max_steps
 
-    def at_losses(self, losses: Sequence[Loss]) -> Plan:
+    def at_losses(self, losses: Sequence[Loss]) -> SweepPlan:
         """Return the plan that computes the probabilities of each configuration at each loss.
 
         The losses are not part of `asked`, so `--resume` can add more. Without any, the plan is
@@ -129,7 +129,7 @@ def epoch_time(deadline: float) -> float:
 
 
 def run_sweep(
-    plan: Plan,
+    plan: SweepPlan,
     store: Store,
     resume: bool = False,
     on_progress: ProgressCallback = lambda _: None,
@@ -142,9 +142,9 @@ def run_sweep(
 
 
 def run_phases(
-    plan: Plan, store: Store, on_progress: ProgressCallback, seconds: float | None = None
+    plan: SweepPlan, store: Store, on_progress: ProgressCallback, seconds: float | None = None
 ) -> bool:
-    """Do what `Plan.run` does. The derived files are updated even if the sweep ends early."""
+    """Do what `SweepPlan.run` does. The derived files are updated even if the sweep ends early."""
     try:
         is_complete = plan.run(store, on_progress, monotonic() + (seconds or inf))
     except BaseException as cause:
@@ -160,7 +160,7 @@ def run_phases(
     return is_complete
 
 
-def explorations(plan: Plan, store: Store) -> Iterator[Job]:
+def explorations(plan: SweepPlan, store: Store) -> Iterator[Job]:
     """Yield the plan's exhaustive checks, each with the number of its configuration.
 
     A job that has a row in `store` keeps that row's number. The others get the lowest unused
@@ -180,7 +180,7 @@ def explorations(plan: Plan, store: Store) -> Iterator[Job]:
         yield replace(job, number=next(unused) if number is None else number)
 
 
-def search_batches(plan: Plan, store: Store) -> Iterator[Batch]:
+def search_batches(plan: SweepPlan, store: Store) -> Iterator[Batch]:
     """Yield the random searches for each exploration that ended incomplete, without an error."""
     stored = store.stored()
     ranges = seed_ranges(plan.limits.seeds)

@@ -18,7 +18,7 @@ import pyarrow as pa
 
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.plans.rows import OUTCOMES, GateFacts
-from roamcheck.checker.sweeps.plans.sweep import NETWORK, PROBABILITY, Plan
+from roamcheck.checker.sweeps.plans.sweep import NETWORK, PROBABILITY, SweepPlan
 from roamcheck.checker.sweeps.runners.answers import stored_conclusion
 from roamcheck.checker.sweeps.schema import JobRow, Row, has_violation, stored_warnings
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
@@ -214,7 +214,9 @@ class SweepVerdict:
         }
 
 
-def judge_sweep(store: Store, gate: Gate, plan: Plan | None = None) -> SweepVerdict | HuntsVerdict:
+def judge_sweep(
+    store: Store, gate: Gate, plan: SweepPlan | None = None
+) -> SweepVerdict | HuntsVerdict:
     """Return the verdict on a sweep of any kind. Raises FileError and SparkJobError.
 
     A resumed grid keeps the rows of other values. Given the `plan`, only its own count.

@@ -15,7 +15,7 @@ from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.liveness.properties import Refutation
 from roamcheck.checker.engines.memoized.partial_order import attempt
 from roamcheck.checker.engines.symmetry.applicability import SymmetryUnavailable
-from roamcheck.checker.verdicts.findings import Finding
+from roamcheck.checker.verdicts.findings import RecordedPath
 from roamcheck.model.effects import too_many_outcomes
 from roamcheck.nodes.errors import EngineSetupError, ModelError
 from roamcheck.nodes.learned import Learned, RebuildWith
@@ -330,6 +330,6 @@ def test_kept_path_is_renumbered_for_a_model_with_more_steps():
     new = system.with_learned(more).with_model(lambda model: model)
     path = auto.explore(old, max_states=5_000).paths["chosen"]
     before = path.steps
-    after = Finding("chosen", path, old, is_shortest=True).moved_to(new).path.steps
+    after = RecordedPath("chosen", path, old, is_shortest=True).moved_to(new).path.steps
     assert after != before
     assert [str(new.steps[i]) for i in after] == [str(old.steps[i]) for i in before]

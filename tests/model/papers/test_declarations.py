@@ -6,7 +6,7 @@ import pytest
 
 from roamcheck.checker.papers.config import make_config
 from roamcheck.checker.papers.scenario_files import load_scenario
-from roamcheck.model.compiler.layout import GROUND
+from roamcheck.model.compiler.layout import ENVIRONMENT_SLOT
 from roamcheck.model.interface import StepKind
 from roamcheck.model.papers.budget import MoveCost, ScenarioBudget
 from roamcheck.model.papers.build import overlay_only_step
@@ -47,7 +47,7 @@ def test_the_parts_of_the_budget_that_a_cost_writes(cost, writes):
 
 @pytest.mark.parametrize(("kind", "serves"), [(StepKind.PROTOCOL, 7), (StepKind.ENVIRONMENT, None)])
 def test_only_a_step_of_the_protocol_serves_the_overlay(kind, serves):
-    world = SimpleNamespace(slot={GROUND: 7})
+    world = SimpleNamespace(slot={ENVIRONMENT_SLOT: 7})
     move = SimpleNamespace(action="beat", arguments=())
     assert overlay_only_step(world, move, None, False, kind).serves == serves
 

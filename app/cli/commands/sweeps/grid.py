@@ -10,7 +10,7 @@ from roamcheck.checker.core.results.result import display_status
 from roamcheck.checker.sweeps.names import with_shown_names
 from roamcheck.checker.sweeps.plans.assumptions import stated_phrases
 from roamcheck.checker.sweeps.plans.results import json_results
-from roamcheck.checker.sweeps.plans.sweep import Plan
+from roamcheck.checker.sweeps.plans.sweep import SweepPlan
 from roamcheck.checker.sweeps.report import matrix, probabilities
 from roamcheck.checker.sweeps.report.verdict import SweepVerdict
 from roamcheck.checker.sweeps.stores.store import Store
@@ -21,7 +21,7 @@ from .tables import print_fault_models, print_matrix, print_probabilities, print
 
 
 def print_grid(
-    target: str, plan: Plan, store: Store, verdict: SweepVerdict, lines: report.JsonLines
+    target: str, plan: SweepPlan, store: Store, verdict: SweepVerdict, lines: report.JsonLines
 ) -> None:
     """Print the finished combinations of the plan.
 
@@ -63,7 +63,9 @@ def print_grid(
             print_fault_models(fault_models, ["label"])
 
 
-def print_models(plan: Plan, store: Store, verdict: SweepVerdict, lines: report.JsonLines) -> None:
+def print_models(
+    plan: SweepPlan, store: Store, verdict: SweepVerdict, lines: report.JsonLines
+) -> None:
     """As `print_grid`, for several models."""
     doubtful = []
     for record in json_results(store, plan.jobs, verdict.configuration_json):
@@ -79,7 +81,9 @@ def print_models(plan: Plan, store: Store, verdict: SweepVerdict, lines: report.
             report.prose(f"passed, but {NOT_STRICT}: {'; '.join(doubtful)}")
 
 
-def print_losses(plan: Plan, store: Store, verdict: SweepVerdict, lines: report.JsonLines) -> None:
+def print_losses(
+    plan: SweepPlan, store: Store, verdict: SweepVerdict, lines: report.JsonLines
+) -> None:
     """Print the finished jobs of a plan that computes probabilities."""
     for record in json_results(store, plan.jobs, verdict.configuration_json):
         lines.add(record)

@@ -17,7 +17,7 @@ from roamcheck.checker.sweeps.plans.hunts.results import (
     trace_file,
 )
 from roamcheck.checker.sweeps.plans.hunts.verdict import judge_hunts
-from roamcheck.checker.sweeps.plans.sweep import Plan
+from roamcheck.checker.sweeps.plans.sweep import SweepPlan
 from roamcheck.checker.sweeps.report.endings import sweep_ending
 from roamcheck.checker.sweeps.report.summary import hunt_summary
 from roamcheck.checker.sweeps.schema import JobRow, Row
@@ -35,7 +35,7 @@ FINDING_KEYS: Final = (
 
 
 def print_hunt(
-    plan: Plan,
+    plan: SweepPlan,
     store: Store,
     total: dict[str, Any],
     seconds: float,

@@ -7,7 +7,7 @@ from typing import Any
 
 from roamcheck.app.cli.terminal import report
 from roamcheck.checker.sweeps.names import with_shown_names
-from roamcheck.checker.sweeps.plans.sweep import Plan
+from roamcheck.checker.sweeps.plans.sweep import SweepPlan
 from roamcheck.checker.sweeps.report import scopes
 from roamcheck.checker.sweeps.report.verdict import SweepVerdict
 from roamcheck.checker.sweeps.stores.local_store import FINDINGS, LocalStore
@@ -17,7 +17,7 @@ from .tables import print_scope_report
 
 
 def print_scopes(
-    plan: Plan,
+    plan: SweepPlan,
     store: Store,
     verdict: SweepVerdict,
     total: dict[str, Any],

@@ -56,7 +56,7 @@ from roamcheck.spec.properties import PROPERTIES
 if TYPE_CHECKING:
     from roamcheck.checker.sweeps.plans.results import Outcomes
     from roamcheck.checker.sweeps.plans.scenarios.jobs import Axes, Source
-    from roamcheck.checker.sweeps.plans.sweep import Plan
+    from roamcheck.checker.sweeps.plans.sweep import SweepPlan
     from roamcheck.checker.sweeps.report.verdict import SweepVerdict
     from roamcheck.checker.sweeps.stores.store import Store
 
@@ -184,7 +184,7 @@ def page_options(question: Sweep) -> list[str]:
 # ---- planning ------------------------------------------------------------------------------------
 
 
-def make_plan(question: Sweep) -> Plan:
+def make_plan(question: Sweep) -> SweepPlan:
     from roamcheck.app.sweeping import losses_of, plan_of
     from roamcheck.checker.sweeps.plans.networks import NetworkChecker
 
@@ -202,7 +202,7 @@ def make_plan(question: Sweep) -> Plan:
     return plan
 
 
-def scenario_plan(question: ScenarioSweep) -> Plan:
+def scenario_plan(question: ScenarioSweep) -> SweepPlan:
     """Return the plan for scenarios. Exits if their enumeration is declined or interrupted."""
     from roamcheck.app.sweeping import axes_of, limits_of
     from roamcheck.checker.papers.variants.variant import is_variant_file
@@ -289,7 +289,7 @@ def manifest_options(question: ScenarioSweep) -> dict[str, Any]:
 # ---- execution -----------------------------------------------------------------------------------
 
 
-def execute_sweep(plan: Plan, store: Store, seconds: float | None) -> ExitCode | None:
+def execute_sweep(plan: SweepPlan, store: Store, seconds: float | None) -> ExitCode | None:
     """Run the unfinished jobs. Return an exit code only if the sweep ends early.
 
     It is 0 if the time was up, which leaves the answer to the rows and to those that are missing.
@@ -312,7 +312,7 @@ def execute_sweep(plan: Plan, store: Store, seconds: float | None) -> ExitCode |
 
 def print_results(
     question: Sweep,
-    plan: Plan,
+    plan: SweepPlan,
     store: Store,
     total: dict[str, Any],
     seconds: float,

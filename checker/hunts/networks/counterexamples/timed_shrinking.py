@@ -18,7 +18,7 @@ from roamcheck.checker.graphs.edits import merged_into, unrenamed
 from roamcheck.checker.graphs.topology import restricted
 from roamcheck.checker.hunts.networks.runs import FastRun
 from roamcheck.checker.hunts.networks.scheduler.fast_hunter import FastHunter
-from roamcheck.checker.hunts.networks.scheduler.limits import Patience
+from roamcheck.checker.hunts.networks.scheduler.limits import ShrinkLimits
 from roamcheck.model.compiler.durations import MICROSECONDS
 
 from .shrinking import NETWORK_EDITS, Script, Shrinker, drop_moves
@@ -88,7 +88,7 @@ class TimedShrinker(Shrinker):
             drawn = 2 * drawn or len(run.graph)
 
     def use(self, spans: int | None) -> None:
-        self.runner = self.hunter.looking_for(self.failure.property, Patience(self.hold, spans))
+        self.runner = self.hunter.looking_for(self.failure.property, ShrinkLimits(self.hold, spans))
 
     def verified(self) -> FastRun | None:
         best = self.best

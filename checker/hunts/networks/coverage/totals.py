@@ -20,7 +20,7 @@ def truncated_pause_note(runs: str) -> str:
 
 
 @dataclass
-class Exercised:
+class RunCoverage:
     """What all runs of the fast path have done."""
 
     is_timed: bool

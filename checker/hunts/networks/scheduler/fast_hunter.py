@@ -21,7 +21,7 @@ from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.nodes.errors import RoamcheckError
 
 from .driver import Driver
-from .limits import Limits, Patience, default_steps
+from .limits import Limits, ShrinkLimits, default_steps
 from .plans import UNIFORM, GraphPlan, plan_of
 from .timed_driver import TimedDriver
 from .untimed_driver import UntimedDriver
@@ -39,7 +39,7 @@ class FastHunter:
         self.launcher = Launcher(sample)
         self.rounds = USUAL_ROUNDS
         self.start_choices: tuple[int, ...] = ()  # of the scripts that it follows
-        self.patience: Patience | None = None
+        self.patience: ShrinkLimits | None = None
 
     def like(self, run: FastRun) -> FastHunter:
         """Return a hunter whose runs last as long as this one, and read its choices alike."""
@@ -54,7 +54,7 @@ class FastHunter:
         hunter.rounds = rounds
         return hunter
 
-    def looking_for(self, name: str, patience: Patience) -> FastHunter:
+    def looking_for(self, name: str, patience: ShrinkLimits) -> FastHunter:
         """Return a hunter whose runs judge only this property, and end as soon as they may."""
         hunter = copy(self)
         hunter.patience = patience

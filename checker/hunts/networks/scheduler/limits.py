@@ -12,7 +12,7 @@ MAX_TIMED_STEPS = 100_000  # beacons take most of them, and only time can show c
 MAX_STEPS_PER_NODE = 5_000  # in a larger network, so that it gets as many periods
 
 
-class Patience(NamedTuple):
+class ShrinkLimits(NamedTuple):
     """What shrinking puts in place of the usual limits, since it knows what to expect."""
 
     hold: int  # a run passes once its properties have held for so long
@@ -23,7 +23,7 @@ class Limits(NamedTuple):
     steps: int
     is_stated: bool = False  # by `--steps`. Otherwise the limit grows with each long pause.
     rounds: int = USUAL_ROUNDS  # see `rounds_of`
-    patience: Patience | None = None
+    patience: ShrinkLimits | None = None
 
 
 def default_steps(running: RunningNetwork) -> int:

@@ -11,7 +11,7 @@ from roamcheck.checker.core.live.sparse_slots import is_channel
 from roamcheck.checker.hunts.networks.execution.actions import Key, key_serving
 from roamcheck.checker.hunts.networks.runs import Recipe
 from roamcheck.checker.support.interrupts import check_interrupt
-from roamcheck.model.compiler.layout import BUDGET, GROUND
+from roamcheck.model.compiler.layout import BUDGET, ENVIRONMENT_SLOT
 from roamcheck.model.support.text import stable_str
 from roamcheck.nodes.analysis.origins import is_user_code
 from roamcheck.nodes.limits.gauge import attributes
@@ -205,4 +205,4 @@ class LongBurstMaker(BurstMaker):
                 yield from ((f"{kind.__name__}.{key}", value) for key, value in values.items())
         net = self.running.layout.net
         if net.environment is not None and not self.kinds("event"):  # `pubsub` has its own
-            yield "environment", state[GROUND]
+            yield "environment", state[ENVIRONMENT_SLOT]

@@ -58,7 +58,7 @@ class Fact(NamedTuple):
     value: Any = 1
 
 
-class Call(NamedTuple):
+class AbstractStep(NamedTuple):
     """An abstract step with its brokers. An optional one may be left out."""
 
     step: Step
@@ -70,7 +70,7 @@ class Call(NamedTuple):
 
 
 # The subscriber sends SUB or UNS only while it is attached, and only for filters that differ.
-CHANGE_FILTERS = Call(protocol.change_filters, (), is_optional=True)
+CHANGE_FILTERS = AbstractStep(protocol.change_filters, (), is_optional=True)
 
 
 def abstract_state(brokers: Sequence[Node], facts: Iterable[Fact]) -> State:
@@ -183,15 +183,16 @@ class View:
 
     def calls(
         self, step: real.Step, message: object, before: Overlay, after: Overlay
-    ) -> tuple[Call, ...]:
+    ) -> tuple[AbstractStep, ...]:
         """Return the abstract steps for a real step, which takes `message` from a channel."""
         arguments = dict(step.arguments)
         failed = [pair for pair in before.links if pair not in after.links]
-        calls = [Call(protocol.fail_link, pair) for pair in failed]
+        calls = [AbstractStep(protocol.fail_link, pair) for pair in failed]
         # The world decides which ends notice a failure, and take events back, in the same step.
         for u, v in failed:
             calls += [
-                Call(protocol.notice_failure, end, is_optional=True) for end in ((u, v), (v, u))
+                AbstractStep(protocol.notice_failure, end, is_optional=True)
+                for end in ((u, v), (v, u))
             ]
         calls += self.action_calls(step.action, arguments, message)
         if failed or step.action in ("detach", "crash", "notice"):
@@ -199,14 +200,16 @@ class View:
         for u, v in after.links:
             if not before.is_up(u, v):
                 joiner_first = (u, v) if after.parent(u) == v else (v, u)
-                calls.append(Call(protocol.open_link, joiner_first))
+                calls.append(AbstractStep(protocol.open_link, joiner_first))
         if self.world.instant:
             calls += self.at_any_broker(protocol.deliver)
         if self.world.instant or isinstance(message, Filters):
             calls += [CHANGE_FILTERS] * len(self.world.scenario.filters)
         return tuple(calls)
 
-    def action_calls(self, action: str, arguments: dict[str, str], message: object) -> list[Call]:
+    def action_calls(
+        self, action: str, arguments: dict[str, str], message: object
+    ) -> list[AbstractStep]:
         """Return the abstract steps for an action, apart from its changes to the overlay."""
         is_about_subscriber = arguments.get("subscriber") == self.subscriber
         match action:
@@ -214,55 +217,62 @@ class View:
                 return self.receipt_calls(arguments["from"], arguments["to"], message)
             case "return":
                 copies = self.copies(arguments["from"], [message])
-                return [Call(protocol.take_back, (arguments["to"],))] * copies
+                return [AbstractStep(protocol.take_back, (arguments["to"],))] * copies
             case "attach" if is_about_subscriber:
                 steps = [protocol.attach, protocol.receive_mig]
-                return [Call(step, (arguments["to"],)) for step in steps[: 1 + self.world.instant]]
+                return [
+                    AbstractStep(step, (arguments["to"],))
+                    for step in steps[: 1 + self.world.instant]
+                ]
             case "detach" if is_about_subscriber:
                 leaving = self.at_any_broker(protocol.detach)
                 return leaving + self.at_any_broker(protocol.notice_departure)
             case "crash":
                 steps = [protocol.detach, protocol.notice_departure]
-                return [Call(step, (arguments["broker"],), is_optional=True) for step in steps]
+                return [
+                    AbstractStep(step, (arguments["broker"],), is_optional=True) for step in steps
+                ]
             case "notice" if "broker" in arguments and arguments["to"] == self.subscriber:
-                return [Call(protocol.notice_departure, (arguments["broker"],))]
+                return [AbstractStep(protocol.notice_departure, (arguments["broker"],))]
             case "notice" if "broker" in arguments and arguments["to"] in self.world.broker:
-                return [Call(protocol.notice_failure, (arguments["broker"], arguments["to"]))]
+                return [
+                    AbstractStep(protocol.notice_failure, (arguments["broker"], arguments["to"]))
+                ]
             case "subscribe" | "unsubscribe" if is_about_subscriber:
                 return [CHANGE_FILTERS]
             case "publish" if self.world.instant and arguments["event"] == self.event:
                 return self.at_any_broker(protocol.publish)
         return []
 
-    def receipt_calls(self, z: str, i: str, message: object) -> list[Call]:
+    def receipt_calls(self, z: str, i: str, message: object) -> list[AbstractStep]:
         """Return the abstract steps for the receipt of a message from z at i."""
         if i not in self.world.broker:
-            return [Call(protocol.deliver, (z,))] * self.copies(i, [message])
+            return [AbstractStep(protocol.deliver, (z,))] * self.copies(i, [message])
         is_from_broker = z in self.world.broker
         match message:
             case Turn(turned) if is_from_broker:
-                return [Call(protocol.receive_turn, (z, i))] * self.mentions(turned)
+                return [AbstractStep(protocol.receive_turn, (z, i))] * self.mentions(turned)
             case BmigOnce() if is_from_broker:
-                return [Call(protocol.receive_bmig, (z, i))]
+                return [AbstractStep(protocol.receive_bmig, (z, i))]
             case PubFor() if is_from_broker:
-                return [Call(protocol.receive_pub, (z, i))] * self.copies(i, [message])
+                return [AbstractStep(protocol.receive_pub, (z, i))] * self.copies(i, [message])
             case Mig() if z == self.subscriber:
-                return [Call(protocol.receive_mig, (i,))]
+                return [AbstractStep(protocol.receive_mig, (i,))]
             case Pub(self.event) if not is_from_broker:
                 # No filter may match. If one does, the event becomes owed, and that sets
                 # `is_published`, which only this step can do.
-                return [Call(protocol.publish, (i,), is_optional=True)]
+                return [AbstractStep(protocol.publish, (i,), is_optional=True)]
         return []
 
-    def at_any_broker(self, step: Step) -> list[Call]:
-        return [Call(step, (i,), is_optional=True) for i in self.world.broker]
+    def at_any_broker(self, step: Step) -> list[AbstractStep]:
+        return [AbstractStep(step, (i,), is_optional=True) for i in self.world.broker]
 
     # ---- conclusions -----------------------------------------------------------------------------
 
     def why_not_at_rest(self, state: State, vector: real.State) -> str | None:
         """Return why the conclusions about `state` do not apply to the quiescent real `vector`."""
         for step, brokers in protocol.pending(state):
-            call = Call(step, brokers)
+            call = AbstractStep(step, brokers)
             return f"nothing is in flight, but the abstract protocol still expects {call}"
         client: Any = vector[self.world.subscriber[self.subscriber]]
         if client.attached and not state.attached[client.broker]:

@@ -42,7 +42,7 @@ from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.spec.readings import PRINTED, Readings
 
-from .abstraction import Call, Fact, View, abstract_state
+from .abstraction import AbstractStep, Fact, View, abstract_state
 from .protocol import MOBILITY, STEPS
 from .scenarios import (
     all_scenarios,
@@ -67,7 +67,7 @@ PROPERTIES = (
 TERMINATION = "eventual-quiescence"
 MAX_STATES = 500_000  # per search; a variant may have infinitely many
 
-Calls = tuple[Call, ...]
+Calls = tuple[AbstractStep, ...]
 
 
 @dataclass(frozen=True)

@@ -37,7 +37,7 @@ from roamcheck.spec.repaired.state import HOST, JOINER, ArrowBroker
 from roamcheck.spec.state import with_row
 
 from . import protocol
-from .abstraction import Call, Fact, View, abstract_state
+from .abstraction import AbstractStep, Fact, View, abstract_state
 from .strict_numbers import StrictOracle
 
 BROKERS = tuple(m.BrokerId(f"b{n}") for n in range(1, 6))
@@ -203,12 +203,12 @@ def inputs(
 # ---- one step ------------------------------------------------------------------------------------
 
 
-def abstract_input(view: View, given: Input) -> tuple[Sequence[Fact], Sequence[Call]]:
+def abstract_input(view: View, given: Input) -> tuple[Sequence[Fact], Sequence[AbstractStep]]:
     """Return what an input adds to the abstract state, and the steps that consume it."""
     method, peer, message = given
     match method:
         case "opened":
-            return (), [Call(protocol.open_link, (ME, peer))]
+            return (), [AbstractStep(protocol.open_link, (ME, peer))]
         case "link_down":
             calls = view.action_calls("notice", {"broker": ME, "to": peer}, None)
             return view.facts((HALF_OPEN, ME, peer), True), calls

@@ -17,7 +17,7 @@ from roamcheck.checker.papers.trace_format import header_assumptions
 from roamcheck.checker.papers.variants.variant import ProtocolChoice, Variant, resolve
 from roamcheck.checker.sweeps.jobs import Job, JobList, signature
 from roamcheck.checker.sweeps.plans.rows import JobLimits
-from roamcheck.checker.sweeps.plans.sweep import SCENARIOS, Plan
+from roamcheck.checker.sweeps.plans.sweep import SCENARIOS, SweepPlan
 from roamcheck.model.papers.scenario import Scenario, as_data
 from roamcheck.nodes.errors import UsageError
 
@@ -87,7 +87,7 @@ def plan_scenarios(
     asked: Mapping[str, Any],
     *,
     has_gate: bool = False,
-) -> Plan:
+) -> SweepPlan:
     """Return the plan of a sweep. `asked` describes its options. Raises UsageError.
 
     Only a sweep that `has_gate` lists its warnings at the end. Any other says here if it checks a
@@ -118,7 +118,7 @@ def plan_scenarios(
         LOG.warning("warning: %s", warning)
     asked = {**asked, "checksum of the scenarios": signature(*keys)}
     checker = ScenarioChecker(limits, axes.properties)
-    return Plan(kind=SCENARIOS, asked=asked, jobs=jobs, limits=limits, execute=checker)
+    return SweepPlan(kind=SCENARIOS, asked=asked, jobs=jobs, limits=limits, execute=checker)
 
 
 def load_protocols(choices: Iterable[ProtocolChoice | None]) -> tuple[str | Variant | None, ...]:

@@ -103,7 +103,7 @@ def test_a_search_at_its_memory_limit_reports_a_cycle(monkeypatch):
 
 
 def test_a_search_that_runs_out_of_time_reports_a_cycle(monkeypatch):
-    monkeypatch.setattr(lookout.Lookout, "is_due", lambda *_: False)
+    monkeypatch.setattr(lookout.EarlyCycleSearch, "is_due", lambda *_: False)
     result = check(blinker(), seconds=1)
     assert result["stays_on"].failed
     assert not result.stats.complete

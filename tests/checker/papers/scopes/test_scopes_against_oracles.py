@@ -13,7 +13,7 @@ from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.papers.scopes.scopes import load_scopes
 from roamcheck.checker.papers.scopes.search import ScopeSearch
 from roamcheck.checker.support.options import EngineOptions
-from roamcheck.model.compiler.layout import BUDGET, GROUND
+from roamcheck.model.compiler.layout import BUDGET, ENVIRONMENT_SLOT
 from roamcheck.model.interface import Disabled, Footprint, fire
 from roamcheck.model.papers.build import build
 from roamcheck.spec.messages import Ack, Frame
@@ -295,7 +295,9 @@ def test_runs_with_real_numbers_visit_only_known_normal_forms(keywords):
         events = iter(range(1, 1_000, 7))
         moves_left = concurrent_moves
         for _ in range(400):
-            slots = {n: network.overlay if n == GROUND else network.value(n) for n in names}
+            slots = {
+                n: network.overlay if n == ENVIRONMENT_SLOT else network.value(n) for n in names
+            }
             assert tuple(by_hand(slots).values()) in known, network.steps
             if not network.enabled and not any(map(model.has_many_copies, slots.values())):
                 moves_left = concurrent_moves

@@ -10,7 +10,7 @@ from roamcheck.app.cli.options.sweeps import starting_spark
 from roamcheck.app.cli.terminal import report
 from roamcheck.checker.core.wording.display import display_heading
 from roamcheck.checker.sweeps.plans.assumptions import in_words
-from roamcheck.checker.sweeps.plans.sweep import Plan
+from roamcheck.checker.sweeps.plans.sweep import SweepPlan
 from support.commands import roamcheck
 from support.endings import closing, flat
 from support.reports import report_json
@@ -130,7 +130,7 @@ def test_an_interrupted_sweep_says_how_to_go_on(monkeypatch):
     def interrupt(*_):
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(Plan, "run", interrupt)
+    monkeypatch.setattr(SweepPlan, "run", interrupt)
     block = closing(sweep("model.py:grid").stdout)
     assert block.word == "UNDECIDED"
     assert "--resume" in block.text

@@ -8,7 +8,7 @@ import pytest
 from roamcheck import sweep
 from roamcheck.app.sweeping import require_pass
 from roamcheck.checker.cluster.failures import SparkJobError
-from roamcheck.checker.sweeps.plans.sweep import Plan
+from roamcheck.checker.sweeps.plans.sweep import SweepPlan
 from roamcheck.checker.sweeps.report.verdict import SweepVerdict, judge_sweep, look_for_violation
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from roamcheck.checker.sweeps.stores.storage import RemoteStore
@@ -123,7 +123,7 @@ def test_early_end_hides_neither_a_violation_nor_a_missing_job(
     n, error, swept, reported, monkeypatch
 ):
     roamcheck("sweep", "model.py:grid", f"--set=n={n}", *HERE)
-    monkeypatch.setattr(Plan, "run", raising(error("gone")))
+    monkeypatch.setattr(SweepPlan, "run", raising(error("gone")))
     assert roamcheck("sweep", "model.py:grid", "--set=n=3", *HERE, "--resume").returncode == swept
     assert roamcheck("report", "out", "--strict").returncode == reported
 

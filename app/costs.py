@@ -27,7 +27,7 @@ from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.gate import warnings_json
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.simulator.radio.frames import message_size
 
 FORMAT = "roamcheck-costs/1"

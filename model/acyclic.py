@@ -15,7 +15,7 @@ from inspect import signature
 from typing import Any
 
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 # Both get a node, and perhaps the name of a destination.
 NextHop = Callable[..., str | Iterable[str | None] | None]

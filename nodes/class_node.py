@@ -26,7 +26,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
 from .errors import ModelError
 from .handlers import HANDLERS, MAY_BRANCH, QUERIES, fits_handler, has_method, stored_handler
 from .learned import Caveats
-from .notices import Code, CodedWarning
 from .outcomes import LATER, HandlerCall, take_bounded
 from .recording import traced
 from .runtime import PLAIN_RUNTIME, Runtime
@@ -34,6 +33,7 @@ from .sends import IN_RANGE, Close, Note, Open, ResetTimer, Send, connection_err
 from .snapshot import Packet
 from .support.per_thread import PerThread
 from .values.identity import attributes, canonical, is_atomic
+from .warning_codes import Code, CodedWarning
 
 if TYPE_CHECKING:
     from .typed_handlers import Handlers

@@ -8,9 +8,9 @@ from types import FunctionType
 from typing import Any, Final
 
 from .errors import HandlerError, ModelError, RebuildModel, RoamcheckError
-from .notices import Code, CodedWarning
 from .outcomes import HandlerCall
 from .runtime import RUNTIME_PACKAGES
+from .warning_codes import Code, CodedWarning
 
 PARAMETERS: Final = {  # of each handler, after self
     "start": "",

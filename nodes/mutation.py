@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from .notices import CodedWarning
 from .support.per_thread import PerThread
+from .warning_codes import CodedWarning
 
 
 class CodeGuards(Protocol):

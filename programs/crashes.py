@@ -23,8 +23,8 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import Any
 
 from roamcheck.nodes.class_node import Effects
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.sends import Cut
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .runtime.discarded import COPIES
 from .runtime.frames import place_in, running_frames

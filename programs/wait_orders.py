@@ -23,8 +23,8 @@ from roamcheck.nodes.analysis.set_usage import called_name, has_real_loggers, is
 from roamcheck.nodes.analysis.usage import Iteration
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.guards.sets.blind_uses import only_cancels
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.overriding import override
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .entropy.draws import RUNNING
 from .runtime.fidelity import is_faithful

@@ -6,7 +6,7 @@ from collections.abc import Set
 from types import FunctionType, SimpleNamespace
 from typing import Any
 
-from roamcheck.model.marks import on_request
+from roamcheck.model.property_flags import on_request
 from roamcheck.nodes.errors import ModelError
 
 from . import judge

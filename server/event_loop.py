@@ -22,7 +22,7 @@ from typing import Any, Protocol
 from roamcheck.model.compiler.dialling import Request, enqueue
 from roamcheck.model.compiler.layout import ORIGIN, NodeLayout
 from roamcheck.model.network import Change, Crash, Restart
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.runtime.codec import MessageCodec
 from roamcheck.model.runtime.faults import latency_range
 from roamcheck.model.runtime.log import RAISED, NodeConfig

@@ -28,10 +28,10 @@ from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Measure, Model
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.learned import Learned
-from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.runtime import PLAIN_RUNTIME, Runtime
 from roamcheck.nodes.support.quoting import printable
 from roamcheck.nodes.support.records import record
+from roamcheck.nodes.warning_codes import CodedWarning
 
 if TYPE_CHECKING:
     from roamcheck.checker.core.traces.trace import Presenter

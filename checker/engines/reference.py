@@ -50,8 +50,8 @@ from roamcheck.nodes.violation import Violation
 
 from .admissions import Admissions
 from .context import NO_CONTEXT, SearchContext
+from .liveness.early_cycles import ListLookout
 from .liveness.graph import PRUNED, Adjacency, ListGraph
-from .liveness.lookout import ListLookout
 from .liveness.properties import LIVENESS, LivenessResult, check_liveness
 
 PER_STATE_KINDS = {PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY}

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from roamcheck.checker.core.results.result import Result
-from roamcheck.nodes.notices import CodedWarning
+from roamcheck.nodes.warning_codes import CodedWarning
 
 
 @dataclass(frozen=True, kw_only=True)

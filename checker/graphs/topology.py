@@ -17,7 +17,7 @@ from random import Random
 import networkx as nx
 
 from roamcheck.checker.support.text import plural
-from roamcheck.nodes.notices import CodedWarning
+from roamcheck.nodes.warning_codes import CodedWarning
 
 from .adjacency import Graph, dead_ends, editable, links_of
 

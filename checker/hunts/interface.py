@@ -20,13 +20,13 @@ from roamcheck.checker.support.facts import Coverage, Fact
 from roamcheck.checker.support.text import wrap_lines
 from roamcheck.checker.support.winding_up import confirming
 from roamcheck.nodes.guards.purity import Guards
-from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.violation import Violation
+from roamcheck.nodes.warning_codes import CodedWarning
 
 from .cause_wording import cause_sentence
-from .evidence import RunFacts
 from .long_bursts import Threshold
+from .totals import RunFacts
 
 # How many seeds of each `Failure.kind()` a hunt examines, from the lowest. It counts the rest.
 SHRUNK_PER_KIND = 8

@@ -21,7 +21,7 @@ from time import monotonic
 from roamcheck.checker.explorer.lazy_graph import StateNode
 from roamcheck.checker.verdicts.failures import summarize
 from roamcheck.model.interface import Disabled, State, StepKind, fire, state_after
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.support.text import ADDRESS
 from roamcheck.nodes.values.identity import ExactTuple
 

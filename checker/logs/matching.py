@@ -27,7 +27,7 @@ from roamcheck.model.interface import (
     evaluate_step,
     failed_constraint,
 )
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.runtime.codec import matches
 from roamcheck.model.runtime.log import RAISED, LogCodec, actor_of, log_line
 from roamcheck.nodes.errors import HandlerError

@@ -17,7 +17,7 @@ from roamcheck.model.compiler.faults.tcp import Tcp
 from roamcheck.model.compiler.faults.time import Time
 from roamcheck.model.compiler.layout import ENVIRONMENT_SLOT, NodeLayout, SlotName
 from roamcheck.model.interface import Model, Step
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.runtime.log import LogCodec
 
 from .matching import Cursor, Match, Matcher, Mismatch, is_single_node_step

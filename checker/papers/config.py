@@ -14,8 +14,8 @@ from warnings import warn
 from roamcheck.model.interface import Model
 from roamcheck.model.papers.bounds import has_ring
 from roamcheck.model.papers.build import build
+from roamcheck.model.papers.layout import ScenarioLayout, effective_assumptions
 from roamcheck.model.papers.scenario import ASSUMPTIONS, WORLDS, Assumptions, Scenario, ScenarioMove
-from roamcheck.model.papers.world import ScenarioLayout, effective_assumptions
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.properties import PROPERTIES, not_applicable
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY, Protocol

@@ -16,7 +16,7 @@ from roamcheck.checker.support.text import shell_command
 from roamcheck.checker.support.windows import relative_path
 from roamcheck.model.papers.scenario import Scenario
 from roamcheck.model.papers.scenario.tables import is_text_character
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 if TYPE_CHECKING:
     from .config import ScenarioConfig

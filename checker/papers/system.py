@@ -30,16 +30,16 @@ from roamcheck.model.compiler.layout import Channel, NodeLayout
 from roamcheck.model.interface import Measure, Model, State, Step, StepKind
 from roamcheck.model.papers.build import build
 from roamcheck.model.papers.initial import initial_state
+from roamcheck.model.papers.layout import ScenarioLayout, effective_assumptions
 from roamcheck.model.papers.measures import measures
 from roamcheck.model.papers.scenario import as_data, to_toml
 from roamcheck.model.papers.scenario import warnings as scenario_warnings
-from roamcheck.model.papers.world import ScenarioLayout, effective_assumptions
 from roamcheck.model.runtime.log import NodeConfig, log_codec
 from roamcheck.model.support.formats import SCENARIO_MANIFEST, VARIANT_COMMENT
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.guards.functions import FunctionGuards
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.recording import tracer_restored
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.spec.properties import is_required
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
 

@@ -29,7 +29,7 @@ from roamcheck.model.compiler.layout import Channel, NodeLayout
 from roamcheck.model.interface import Model, Property, PropertyKind
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.guards.barrier import as_callback
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .coins import keys_of, validate_loss
 from .deferrals import refuse_observable_deferrals

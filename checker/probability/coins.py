@@ -9,7 +9,7 @@ from roamcheck.model.compiler.budget import key_label
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .rates import Key, Loss, rates_by_label
 

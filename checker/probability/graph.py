@@ -30,7 +30,7 @@ from roamcheck.checker.verdicts.unreached import vacuity_warning
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Predicate, Property, PropertyKind, StepContext, StepKind
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .coins import NO_TOSS
 from .mdp import Mdp, end_components

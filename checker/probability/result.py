@@ -30,8 +30,8 @@ from roamcheck.checker.verdicts.gate import NOT_STRICT, Gate, warnings_json
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.model.support.percentages import as_rate
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.support.quoting import printable
+from roamcheck.nodes.warning_codes import CodedWarning
 
 from .interval import Interval, format_interval, is_tight
 from .rates import Loss, format_rate, format_rates, rates_by_label

@@ -13,8 +13,8 @@ from typing import Any
 from roamcheck.checker.support.facts import Fact, labelled
 from roamcheck.checker.support.text import shell_command, wrap_words
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.notices import Code, CodedWarning, Effect
 from roamcheck.nodes.support.records import record
+from roamcheck.nodes.warning_codes import Code, CodedWarning, Effect
 
 from .exit_code import ExitCode
 

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Literal, NamedTuple
 from roamcheck.checker.support.facts import Coverage
 from roamcheck.model.interface import Property
 from roamcheck.nodes.analysis.origins import short_path
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.records import record
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 if TYPE_CHECKING:
     from roamcheck.nodes.limits.reading import Limit

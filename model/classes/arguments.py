@@ -25,7 +25,7 @@ from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.guards.watches import Watch, touched
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .packets import is_immutable
 

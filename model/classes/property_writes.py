@@ -13,8 +13,8 @@ from functools import cached_property
 from typing import Any
 
 from roamcheck.nodes.guards.functions import HISTORY_ADVICE
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.inspection import is_a, own_dict, stored_attribute
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .table import LocalState, freeze_node
 

@@ -10,9 +10,9 @@ from roamcheck.model.network import Network, kind_of, network_runtime, sealed_pa
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.nodes.guards.purity import Guards
-from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.runtime import Hooks
 from roamcheck.nodes.snapshot import is_snapshot
+from roamcheck.nodes.warning_codes import CodedWarning
 
 from .user_code import function_moves, property_functions
 

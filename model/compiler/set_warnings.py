@@ -13,10 +13,10 @@ from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards.explored_sets import ExploredScope
 from roamcheck.nodes.guards.holes import FULL_SCOPE, Scope, Wording, find_order_holes
 from roamcheck.nodes.guards.reachability import Scan
-from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.values.all_orders import node_view
 from roamcheck.nodes.values.set_order import convert_sets
 from roamcheck.nodes.values.sets import CHOICE_SETS
+from roamcheck.nodes.warning_codes import CodedWarning
 
 from .user_code import function_moves, observes_send_order, property_functions
 

@@ -11,7 +11,7 @@ from roamcheck.model.compiler.steps import Arguments
 from roamcheck.model.network import Change
 from roamcheck.spec.messages import BrokerId
 
-from .world import ScenarioLayout
+from .layout import ScenarioLayout
 
 
 @dataclass(frozen=True, slots=True)

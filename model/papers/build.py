@@ -34,12 +34,12 @@ from .action import ScenarioAction
 from .budget import MoveCost, ScenarioBudget
 from .commutativity import append_bounds, commute
 from .initial import initial_state
+from .layout import ScenarioLayout
 from .moves import moves, turn
 from .overlay import Overlay
 from .own_properties import bind_own
 from .properties import bind_properties
 from .rounds import HeartbeatRounds, OverlayStep
-from .world import ScenarioLayout
 
 # ---- steps -----------------------------------------------------------------------------------
 

@@ -13,8 +13,8 @@ from typing import Any
 from roamcheck.model.interface import Slot, Step, StepKey
 from roamcheck.spec.messages import BrokerId, SubscriberId
 
+from .layout import ScenarioLayout
 from .overlay import Overlay
-from .world import ScenarioLayout
 
 
 def commute(world: ScenarioLayout, slot: Slot, first: Step, second: Step) -> bool:

@@ -23,8 +23,8 @@ from roamcheck.spec.repaired.frames import LayeredPublisher, LayeredSubscriber
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 from .budget import ScenarioBudget, free_budget
+from .layout import ScenarioLayout
 from .overlay import Overlay
-from .world import ScenarioLayout
 
 
 def initial_state(world: ScenarioLayout) -> State:

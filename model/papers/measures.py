@@ -11,8 +11,8 @@ from roamcheck.spec.messages import BrokerId
 from roamcheck.spec.properties import View
 from roamcheck.spec.state import Broker, Subscriber
 
+from .layout import ScenarioLayout
 from .overlay import Overlay, OverlayView
-from .world import ScenarioLayout
 
 
 def measures(world: ScenarioLayout) -> tuple[Measure, ...]:

@@ -19,9 +19,9 @@ from roamcheck.spec.pubsub import ANEW, Wish
 from .action import ScenarioAction, ends_to_await
 from .bounds import may_attach, may_come_up, may_lose_link, may_merge, possible_parents
 from .budget import MoveCost
+from .layout import ScenarioLayout
 from .overlay import Overlay
 from .rounds import HeartbeatRounds
-from .world import ScenarioLayout
 
 
 def moves(world: ScenarioLayout) -> Iterator[tuple[ScenarioAction, MoveCost, bool]]:

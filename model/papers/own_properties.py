@@ -15,7 +15,7 @@ from roamcheck.nodes.violation import Violation
 from roamcheck.spec.own import Link, OwnProperty
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
-from .world import ScenarioLayout
+from .layout import ScenarioLayout
 
 Subject = str | Channel | None  # of a parameter: a node, a link, or the whole network
 NO_SUBJECT = "it matches no nodes"

@@ -15,8 +15,8 @@ from roamcheck.spec.repaired.arrow import arrow
 from roamcheck.spec.state import Broker, Subscriber
 
 from .heartbeats import HeartbeatOverlay
+from .layout import ScenarioLayout
 from .overlay import Overlay, OverlayView
-from .world import ScenarioLayout
 
 Values = tuple[Any, ...]
 SubscriberPredicate = Callable[[p.View, Subscriber], Violation | None]

@@ -21,8 +21,8 @@ from roamcheck.spec.messages import BrokerId
 from .action import ScenarioAction, ends_to_await
 from .budget import PERIODS, MoveCost
 from .heartbeats import HeartbeatOverlay, RadioChannel
+from .layout import ScenarioLayout
 from .overlay import link
-from .world import ScenarioLayout
 
 
 class OverlayStep(NamedTuple):

@@ -26,8 +26,8 @@ from roamcheck.model.network import (
     change_of,
 )
 from roamcheck.model.papers.build import overlay_steps
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.papers.moves import moves
-from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.errors import ModelError
 
 from .faults import TIMEOUT, uses_tcp

@@ -21,7 +21,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.mutation import warn
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .bytecode import CONSTANT_LOADS
 from .node_flow import ENDS_BLOCK

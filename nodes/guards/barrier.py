@@ -37,9 +37,9 @@ from roamcheck.nodes.analysis.origins import (
 )
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.errors import Interruption, ModelError
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.runtime import RUNTIME_PACKAGES
 from roamcheck.nodes.support.inspection import own_dict, stored_attribute
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .external import declaration
 from .interception import Diversions, listen_to_events

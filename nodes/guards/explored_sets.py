@@ -14,9 +14,9 @@ from roamcheck.nodes.guards.holes import OWN_SET, Scope
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.guards.set_slots import diverted_iterations
 from roamcheck.nodes.handlers import HANDLERS, QUERIES
-from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.set_order import SOME_ORDERS
+from roamcheck.nodes.warning_codes import CodedWarning
 
 from .sets.flow import SetUse
 

@@ -15,8 +15,8 @@ from types import BuiltinFunctionType, FrameType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.analysis.bytecode import argument_count
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.inspection import is_a
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .reachability import GLOBAL_RANDOM
 

@@ -7,8 +7,8 @@ from typing import Any
 
 from roamcheck.nodes.class_node import names_attributes
 from roamcheck.nodes.handlers import ACTION_PARAMETERS, has_method
-from roamcheck.nodes.notices import Code
 from roamcheck.nodes.values.identity import attributes
+from roamcheck.nodes.warning_codes import Code
 
 from .lint import (
     LintProblem,

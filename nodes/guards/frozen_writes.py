@@ -6,9 +6,9 @@ from typing import Any
 
 from roamcheck.nodes.class_node import is_record
 from roamcheck.nodes.mutation import warn
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.snapshot import PropertyCall
 from roamcheck.nodes.values.identity import clear_cache, node_identity
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .functions import FIRST_SAMPLES, HISTORY_ADVICE, SAMPLE_INTERVAL
 

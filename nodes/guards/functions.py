@@ -26,11 +26,11 @@ from roamcheck.nodes.analysis.syntax_trees import Compiled
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.counting import COUNTING
 from roamcheck.nodes.mutation import ACTIVE
-from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.objects.class_layout import is_native
 from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.values.identity import MUTABLE, SERIAL, is_standard, referent
 from roamcheck.nodes.values.set_order import AgreeingOrders, sample_warning
+from roamcheck.nodes.warning_codes import CodedWarning
 
 from .external import only_varies, reads_clock, uses_files, uses_process
 from .purity import Guards

@@ -22,8 +22,8 @@ from roamcheck.nodes.analysis.origins import (
     top_level,
 )
 from roamcheck.nodes.analysis.syntax_trees import Compiled, Function, callable_name, parse_functions
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.inspection import is_routine, stored_attribute
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .external import CONVERSIONS, NO_SOURCE, external_name
 from .process_settings import reread_settings

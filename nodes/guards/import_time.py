@@ -19,8 +19,8 @@ from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.analysis.syntax_trees import (
     parse_functions,
 )
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.inspection import is_a
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .external import declaration, reads_clock
 from .shared_state import SharedState

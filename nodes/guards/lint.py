@@ -41,11 +41,11 @@ from roamcheck.nodes.handlers import (
     never_called,
     stored_handler,
 )
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.outcomes import CONNECTION_EVENTS
 from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.nodes.values.identity import attributes
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .reachability import Scan
 

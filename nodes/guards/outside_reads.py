@@ -17,8 +17,8 @@ from types import CellType, ModuleType
 
 from roamcheck.nodes.analysis.origins import module_origin, origin_of
 from roamcheck.nodes.analysis.tracing import started_frames
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.inspection import is_a
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .functions import FunctionGuards
 from .reachability import Scan

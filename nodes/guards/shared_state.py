@@ -16,8 +16,8 @@ from types import CellType, CodeType, FunctionType, MappingProxyType, ModuleType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
-from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.support.inspection import contents_of, is_a, is_routine
+from roamcheck.nodes.warning_codes import CodedWarning
 
 from .determinism import Traits
 from .reachability import CachedFunction, Checkpoint, Scan

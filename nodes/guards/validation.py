@@ -8,9 +8,9 @@ from inspect import isabstract
 
 from roamcheck.nodes.class_node import Node, names_attributes
 from roamcheck.nodes.handlers import HANDLERS, fits_method, has_method, has_user_method
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.values.identity import attributes
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .lint import (
     LintProblem,

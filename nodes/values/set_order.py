@@ -13,9 +13,9 @@ from roamcheck.nodes.analysis.origins import format_places
 from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.mutation import ACTIVE
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.class_caches import on_forget
 from roamcheck.nodes.support.inspection import is_a, is_dataclass_type
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .identity import (
     MUTABLE,

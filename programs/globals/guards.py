@@ -16,9 +16,9 @@ from typing import Any, NoReturn, TypeVar
 
 from roamcheck.nodes.guards.watches import Watch
 from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.support.overriding import override
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.guards import ProgramGuards
 from roamcheck.programs.runtime.precision import precision_of

@@ -49,9 +49,9 @@ from roamcheck.nodes.guards.watches import (
     native_base,
     touched,
 )
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.inspection import is_a, stored_attribute
 from roamcheck.nodes.support.overriding import override
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.refusals import RUNNING

@@ -28,11 +28,11 @@ from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.guards.watches import ATOMS
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.snapshot import PropertyCall
 from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.identity import attributes
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.kinds import is_program_type
 from roamcheck.programs.runtime.discarded import COPIES
 

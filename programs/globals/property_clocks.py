@@ -27,7 +27,7 @@ from roamcheck.model.network import Network
 from roamcheck.nodes.errors import ModelError, RebuildModel
 from roamcheck.nodes.guards.shared_state import SharedState
 from roamcheck.nodes.learned import COMMON_CLOCK, OBSERVED_CLOCKS, RebuildWith
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.entropy.serving import with_observed_clocks
 from roamcheck.programs.runtime.time.decisions import watching_decisions
 from roamcheck.programs.runtime.time.margins import watching_margins

@@ -25,9 +25,9 @@ from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.learned import Learned
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.support.overriding import override
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.globals.guards import OwningGuards
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.restoring import ProgramTable

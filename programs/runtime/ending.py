@@ -14,7 +14,7 @@ import socket
 import weakref
 from typing import Any, Protocol
 
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .frames import place_in, suspended_frames
 from .jobs import JobLoop

@@ -15,8 +15,8 @@ from roamcheck.nodes.analysis.usage import Iteration
 from roamcheck.nodes.guards import holes
 from roamcheck.nodes.guards.process_settings import LOGGERS
 from roamcheck.nodes.guards.sets.flow import SetUse
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.overriding import override
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .set_watch import SetWatch, visible_iterations
 

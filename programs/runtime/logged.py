@@ -23,7 +23,7 @@ from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of, top_level
 from roamcheck.nodes.learned import FATAL_LOGS
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .frames import is_program_code, is_users, module_of
 from .time.detection import names_stand_in

@@ -24,8 +24,8 @@ from roamcheck.nodes.learned import (
     Learned,
     SettingKey,
 )
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.overriding import override
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.calls import NodeDefinition

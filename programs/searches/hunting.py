@@ -37,8 +37,8 @@ from roamcheck.model.compiler.faults.common_clock import LONGEST_SECONDS
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Model, Property, PropertyKind, Value
 from roamcheck.nodes.errors import HandlerError
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.overriding import override
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.live.confirmation.confirmer import Confirmer
 from roamcheck.programs.live.confirmation.leads import Lead, Leads
 from roamcheck.programs.live.model import LiveModel, OwnRandom

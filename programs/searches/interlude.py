@@ -29,7 +29,7 @@ from roamcheck.model.effects import BranchLimitExceeded
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.learned import NOTHING_LEARNED
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.model.facts import ProgramFacts
 from roamcheck.programs.model.nodes import ProgramNodes, precision_in
 from roamcheck.programs.runtime.time.readings import ABSOLUTE

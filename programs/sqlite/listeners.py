@@ -18,8 +18,8 @@ from typing import Any, NamedTuple
 
 from roamcheck.nodes.class_node import CURRENT, handler_effects
 from roamcheck.nodes.guards.reachability import is_declaration
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.overriding import override
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.globals.variables import Global, Store
 from roamcheck.programs.runtime.fidelity import is_faithful
 from roamcheck.programs.runtime.frames import line_of, module_of

@@ -7,7 +7,7 @@ import pytest
 from roamcheck import Inject, Network, Node, Walk, check
 from roamcheck.checker.core.wording.shortening import abridged, format_change
 from roamcheck.checker.verdicts.gate import Gate
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 
 @pytest.fixture(autouse=True)

@@ -28,7 +28,7 @@ from roamcheck.checker.logs.writer import LogWriter
 from roamcheck.checker.support.storage.filenames import log_file_name
 from roamcheck.checker.support.storage.files import FileError, require_writable_folder
 from roamcheck.checker.support.windows import refuse_on_windows
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.runtime.live import stub_names
 from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.nodes.errors import ModelError, RoamcheckError, UsageError

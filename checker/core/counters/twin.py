@@ -22,7 +22,7 @@ from roamcheck.nodes.counters.forms import normal_forms
 from roamcheck.nodes.counters.ledger import Ledger, counting
 from roamcheck.nodes.counters.number import Point
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.notices import CodedWarning
+from roamcheck.nodes.warning_codes import CodedWarning
 
 
 class Inexact(Exception):

@@ -9,7 +9,7 @@ from inspect import signature
 from typing import Any, NamedTuple
 
 from roamcheck.checker.support.text import shell_command
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .annotations import SEQUENCES, Annotation, MisfitError, choices_of, is_same_kind
 from .factories import GRAPH, ParamText, convert, expected_types, function_of, param_texts

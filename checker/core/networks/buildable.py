@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 from roamcheck.checker.core.system import ONLY_CHECK, System
 from roamcheck.model.compiler.network_layout import NodeBinding
 from roamcheck.model.network import Network, network_runtime
-from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.runtime import Runtime
 from roamcheck.nodes.support.records import record
+from roamcheck.nodes.warning_codes import CodedWarning
 
 if TYPE_CHECKING:
     from roamcheck.model.compiler.faults.ticks import Scale

@@ -28,8 +28,8 @@ from roamcheck.model.network import DefaultTransport, Network
 from roamcheck.nodes.analysis.annotations import resolved_parameters
 from roamcheck.nodes.analysis.field_reads import node_reads
 from roamcheck.nodes.class_node import Node
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.snapshot import node_class
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .lost_conditions import lost_conditions
 

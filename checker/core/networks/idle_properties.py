@@ -32,7 +32,7 @@ from roamcheck.nodes.analysis.none_results import is_numpy_bool
 from roamcheck.nodes.analysis.origins import origin_of
 from roamcheck.nodes.analysis.tracing import started_frames
 from roamcheck.nodes.guards.barrier import contained
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.lowering import Lowering

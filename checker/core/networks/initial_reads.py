@@ -22,8 +22,8 @@ from roamcheck.nodes.analysis.field_reads import node_reads
 from roamcheck.nodes.analysis.origins import is_user_code
 from roamcheck.nodes.class_node import is_record
 from roamcheck.nodes.guards.trial import Record
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.values.identity import identity
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .idle_properties import constant_result
 

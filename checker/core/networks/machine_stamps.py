@@ -26,7 +26,7 @@ from typing import Any
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.compiler.user_code import function_moves, property_functions
 from roamcheck.model.network import Inject, Network, is_bare
-from roamcheck.model.support.makers import Maker, makers_of
+from roamcheck.model.support.creation_sites import Maker, makers_of
 from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.import_flow import ImportFlow, Keywords, assigned, function_key
 from roamcheck.nodes.analysis.import_values import Scope, Source, Value, either, literal
@@ -38,7 +38,6 @@ from roamcheck.nodes.guards.external import SERVED_CLOCKS, declaration, is_clock
 from roamcheck.nodes.guards.import_reads import Reader, node_code
 from roamcheck.nodes.guards.import_time import clock_name
 from roamcheck.nodes.guards.reachability import Scan, has_watchable_state
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.inspection import (
     CONTAINERS,
     contents_of,
@@ -47,6 +46,7 @@ from roamcheck.nodes.support.inspection import (
     stored_attribute,
 )
 from roamcheck.nodes.support.overriding import override
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 STAMPER = re.compile(r"\w\.(<lambda>|__post_init__)$")
 TIME_IN_TEXT = re.compile(r"\d{4}-\d\d-\d\d|\d\d:\d\d:\d\d|\d{9}|\d\.\d{3}")

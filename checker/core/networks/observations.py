@@ -11,8 +11,8 @@ from collections.abc import Iterable, Sequence
 from roamcheck.checker.core.system import ModelBuilder
 from roamcheck.model.compiler.budget import CallKind
 from roamcheck.model.interface import Model
-from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.recording import recorded
+from roamcheck.nodes.warning_codes import CodedWarning
 
 from .builder import NetworkBuilder
 

@@ -21,9 +21,9 @@ from roamcheck.model.interface import Model
 from roamcheck.model.network import ALL
 from roamcheck.nodes.class_node import NO_EXCEPTION
 from roamcheck.nodes.handler_code import HandlerFunction
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.recording import Recorder
 from roamcheck.nodes.support.records import record
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .buildable import BuildableNetwork
 from .unreached import SearchGaps, missed_lines

@@ -32,7 +32,7 @@ from roamcheck.checker.verdicts.verdict import (
 from roamcheck.model.compiler.predicates.properties import declared_properties
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import RoamcheckError
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .buildable import BuildableNetwork
 

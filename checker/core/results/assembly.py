@@ -29,7 +29,7 @@ from roamcheck.checker.verdicts.verdict import (
 )
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ReplayMismatch
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .result import PropertyResult, Result
 

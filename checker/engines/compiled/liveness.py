@@ -6,7 +6,7 @@ from weakref import proxy
 
 import numpy as np
 
-from roamcheck.checker.engines.liveness.lookout import EarlyCycleSearch
+from roamcheck.checker.engines.liveness.early_cycles import EarlyCycleSearch
 from roamcheck.checker.engines.liveness.properties import LIVENESS, LivenessResult, check_liveness
 from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.model.interface import Model

@@ -17,7 +17,7 @@ import networkx as nx
 
 from roamcheck.nodes.support.quoting import show
 
-from .doubts import NUMBER, doubt_without_header, is_symmetric, list_among_names
+from .ambiguities import NUMBER, doubt_without_header, is_symmetric, list_among_names
 from .headers import begins_with_ends, named_ends
 from .times import with_times
 

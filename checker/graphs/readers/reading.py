@@ -19,8 +19,8 @@ import networkx as nx
 from roamcheck.checker.graphs.adjacency import MAX_GIVEN_NODES, named
 from roamcheck.checker.graphs.topology import Topology
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.quoting import printable, show
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .edge_lists import parse_edge_list
 from .node_link import parse_node_link

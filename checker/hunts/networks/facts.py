@@ -6,11 +6,11 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from roamcheck.checker.core.networks.unrest import unrest_warning
-from roamcheck.checker.hunts.evidence import AT_STEP_LIMIT, RunFacts, Unfinished
+from roamcheck.checker.hunts.totals import AT_STEP_LIMIT, RunFacts, Unfinished
 from roamcheck.checker.support.text import plural
 from roamcheck.model.compiler.predicates.properties import declared_properties
 from roamcheck.model.interface import PropertyKind
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .coverage.exercise import count_moves
 from .runs import PASSING, FastRun, Shortfall

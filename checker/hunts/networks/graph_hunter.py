@@ -14,8 +14,8 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.graphs.drawing import MAX_NODES
 from roamcheck.checker.hunts.bursts import is_bursty
-from roamcheck.checker.hunts.evidence import RunFacts, distinct
 from roamcheck.checker.hunts.interface import SeedHunter
+from roamcheck.checker.hunts.totals import RunFacts, distinct
 from roamcheck.checker.support.collector import gc_disabled
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.compiler.user_code import function_moves
@@ -23,8 +23,8 @@ from roamcheck.model.network import BARE_MOVES, Network, is_bare
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.limits.gauge import Gauge
-from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.support.class_caches import forget_classes
+from roamcheck.nodes.warning_codes import CodedWarning
 
 from .burst_settings import Burst, BurstSettings
 from .counterexamples.confirmation import confirm_run, trace_of_beginning

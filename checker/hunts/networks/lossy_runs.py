@@ -9,7 +9,7 @@ from typing import Any
 from roamcheck.checker.delivery import DeliveryCounts, ModelWorkload, Script, Workload
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.nodes.errors import RoamcheckError
-from roamcheck.nodes.notices import CodedWarning
+from roamcheck.nodes.warning_codes import CodedWarning
 
 from .execution.actions import Key
 from .execution.launcher import Launcher

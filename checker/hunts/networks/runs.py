@@ -12,10 +12,10 @@ from enum import Enum
 from typing import NamedTuple
 
 from roamcheck.checker.graphs.adjacency import Graph
-from roamcheck.checker.hunts.evidence import RunSize
 from roamcheck.checker.hunts.interface import HuntRun
+from roamcheck.checker.hunts.totals import RunSize
 from roamcheck.nodes.limits.reading import Limit
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .long_runs import USUAL_ROUNDS
 from .settings import Refusal

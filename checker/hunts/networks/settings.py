@@ -21,7 +21,7 @@ from roamcheck.checker.verdicts.failures import summarize
 from roamcheck.model.network import Network
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of, top_level
 from roamcheck.nodes.errors import ModelError, RoamcheckError
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 GRAPH = "graph"  # the parameter
 # A least size up to this is what the protocol needs, as for a quorum, and shrinking keeps it.

@@ -30,9 +30,9 @@ from roamcheck.checker.support.winding_up import shrinking
 from roamcheck.checker.verdicts.verdict import Reachable, Violated
 from roamcheck.model.network import ALL
 from roamcheck.nodes.errors import ModelError, ReplayMismatch, UsageError
-from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.values.set_order import AgreeingOrders
 from roamcheck.nodes.violation import Violation
+from roamcheck.nodes.warning_codes import CodedWarning
 
 from .counterexamples.shrinking import QUICKLY_COMPILED, SMALL
 from .monitors.judgement import generalized

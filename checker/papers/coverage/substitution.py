@@ -15,7 +15,7 @@ from typing import Any
 
 from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.spec.protocols import MODULES
 
 Function = tuple[str, str]  # (module name, function name)

@@ -22,7 +22,7 @@ from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.verdicts.verdict import ExitCode, Violated
 from roamcheck.model.papers.scenario import Scenario
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.spec.properties import is_required
 
 CHUNK_SIZE = 32  # scenarios per job sent to a worker

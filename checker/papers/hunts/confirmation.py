@@ -25,8 +25,8 @@ from roamcheck.checker.verdicts.verdict import (
     Violated,
 )
 from roamcheck.model.interface import Disabled, Model, State, fire, state_after
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.papers.scenario import Scenario
-from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.errors import RoamcheckError
 
 from .runs import BrokerRun

@@ -12,9 +12,9 @@ from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.core.system import ModelBuilder
 from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.hunts.evidence import AT_STEP_LIMIT, RunFacts, Unfinished
 from roamcheck.checker.hunts.interface import Finding, FindingFiles, SeedHunter, SiftedRun
 from roamcheck.checker.hunts.long_bursts import LENGTH, Threshold, find_threshold
+from roamcheck.checker.hunts.totals import AT_STEP_LIMIT, RunFacts, Unfinished
 from roamcheck.checker.papers.provenance import found_with
 from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.support.facts import Fact
@@ -25,7 +25,7 @@ from roamcheck.model.interface import Model
 from roamcheck.model.papers.scenario import Scenario, to_toml
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.guards.purity import Guards
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .blame import BLAMES, Blame, blame_keeper, judge_base, own_failures, recorded_run, run_outcome
 from .causes import cause_by_moves, cause_of

@@ -16,6 +16,7 @@ from typing import Any
 from roamcheck.checker.hunts.interface import Failure
 from roamcheck.model.compiler.layout import ENVIRONMENT_SLOT, Channel
 from roamcheck.model.network import Net
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.papers.overlay import OverlayView
 from roamcheck.model.papers.own_properties import (
     Subject,
@@ -29,7 +30,6 @@ from roamcheck.model.papers.properties import (
     subscriber_predicate,
     universe_of,
 )
-from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec import properties as p
 from roamcheck.spec.copying import replace

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import fields
 from typing import Any
 
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.nodes.interface import Note
 from roamcheck.spec.messages import EVENT_MESSAGES, unwrapped
 from roamcheck.spec.own import own_fields, strings_in

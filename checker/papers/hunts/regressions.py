@@ -15,7 +15,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
-from roamcheck.checker.hunts.evidence import Peaks
+from roamcheck.checker.hunts.totals import Peaks
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 
 from .blame import own_failures, recorded_run, run_outcome

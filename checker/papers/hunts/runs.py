@@ -6,13 +6,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from roamcheck.checker.hunts.evidence import Peaks
 from roamcheck.checker.hunts.interface import Failure, HuntRun
 from roamcheck.checker.hunts.long_bursts import is_long
+from roamcheck.checker.hunts.totals import Peaks
 from roamcheck.checker.verdicts.unreached import MissedRange
 from roamcheck.model.papers.scenario.data import MOVES
 from roamcheck.nodes.limits.reading import Limit
-from roamcheck.nodes.notices import CodedWarning
+from roamcheck.nodes.warning_codes import CodedWarning
 
 # (action, subject, object), where the action is that of the model's step:
 #

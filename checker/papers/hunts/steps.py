@@ -18,7 +18,7 @@ from roamcheck.model.interface import Disabled, Step, StepContext, evaluate_step
 from roamcheck.model.papers import build, moves
 from roamcheck.model.papers.action import ScenarioAction
 from roamcheck.model.papers.initial import initial_client
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.nodes.interface import Note
 from roamcheck.spec.state import Send
 

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.layout import Inputs, SlotName
 from roamcheck.model.counters.marking import Marking
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.nodes.counters.ledger import Ledger, counting
 from roamcheck.nodes.interface import Note
 from roamcheck.nodes.recording import Recorder, recorded, traced

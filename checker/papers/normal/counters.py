@@ -10,7 +10,7 @@ from __future__ import annotations
 from roamcheck.checker.engines.normal_form import Renumbering
 from roamcheck.model.counters.marking import marked_fields
 from roamcheck.model.counters.renumbering import numbers_in, renumbered
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.nodes.counters.forms import normal_forms
 from roamcheck.nodes.counters.ledger import Ledger, Resolution
 from roamcheck.nodes.counting import counter

@@ -15,7 +15,7 @@ from roamcheck.checker.engines.normal_form import NormalForm
 from roamcheck.model.counters.growing_cycles import can_grow
 from roamcheck.model.interface import Model, State, Step, fire
 from roamcheck.model.papers.build import build
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.nodes.counters.rewriting import Rewriter
 
 from .calls import RecordingLayout

@@ -8,7 +8,7 @@ from functools import partial
 from itertools import permutations
 from typing import Any
 
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.values.identity import SET, identity
 from roamcheck.spec.copying import replace

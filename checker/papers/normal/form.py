@@ -10,7 +10,7 @@ from typing import Any
 
 from roamcheck.checker.engines.normal_form import NOT_LOADED, Rule
 from roamcheck.model.interface import Slot
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.nodes.values.identity import identity
 from roamcheck.spec.copying import replace

@@ -13,7 +13,7 @@ from functools import partial
 from typing import Any, get_args
 
 from roamcheck.model.interface import State
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.nodes.analysis.origins import is_roamcheck
 from roamcheck.nodes.counters.ledger import Ledger, Resolution, Watched
 from roamcheck.nodes.counters.number import Number, number_at

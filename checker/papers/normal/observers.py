@@ -14,8 +14,8 @@ from typing import Any, NoReturn
 
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.model.network import Net
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.papers.own_properties import make_net
-from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.errors import ModelError
 from roamcheck.spec.messages import Pub
 from roamcheck.spec.own import Link

@@ -15,7 +15,7 @@ from typing import Any
 from roamcheck.checker.support.forks import ForkedFunction
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.model.interface import SCENARIO_SEMANTICS
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.spec.messages import kind
 from roamcheck.spec.pubsub import party
 from roamcheck.spec.state import Broker

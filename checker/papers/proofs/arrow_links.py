@@ -16,7 +16,7 @@ from types import ModuleType
 from typing import Any, NamedTuple, cast
 
 from roamcheck.checker.papers.solver import Undecided
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec.messages import (
     LOST,

@@ -16,9 +16,9 @@ from typing import Any, cast
 from roamcheck.checker.papers.solver import Undecided
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Disabled, Model, Slot, State, Step, StepContext, fire
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.papers.overlay import Overlay
 from roamcheck.model.papers.properties import predicates
-from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec import properties as p
 from roamcheck.spec.messages import (

@@ -21,10 +21,10 @@ from roamcheck.model.interface import Disabled, Footprint, Model, Slot, State, S
 from roamcheck.model.papers.budget import ScenarioBudget
 from roamcheck.model.papers.build import build
 from roamcheck.model.papers.initial import initial_broker
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.papers.overlay import Overlay
 from roamcheck.model.papers.properties import universe_of
 from roamcheck.model.papers.scenario import from_data
-from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.spec.messages import (
     NOBODY,
     Bmig,

@@ -28,9 +28,9 @@ from roamcheck.model.interface import (
     Value,
     fire,
 )
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.papers.overlay import Overlay, link
 from roamcheck.model.papers.scenario import MESSAGE_KINDS
-from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec.messages import (

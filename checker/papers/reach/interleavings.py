@@ -31,7 +31,7 @@ from roamcheck.model.interface import (
     fire,
     footprint_in_state,
 )
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.spec.messages import Message, kind
 
 from .conditions import (

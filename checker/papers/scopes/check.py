@@ -29,7 +29,7 @@ from roamcheck.checker.verdicts.verdict import Holds, NotApplicable, Progress, V
 from roamcheck.model.papers.own_properties import NO_SUBJECT
 from roamcheck.model.papers.properties import NOTHING_DUE, SUBSCRIBER_PREDICATES
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.spec.properties import delivered
 
 from .result import ResultOfScopes, ScopeResult

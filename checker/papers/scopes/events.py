@@ -20,8 +20,8 @@ from roamcheck.model.interface import (
     State,
 )
 from roamcheck.model.papers.build import build
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.papers.scenario.data import ScenarioEvent
-from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec.own import own_fields
 from roamcheck.spec.state import Broker

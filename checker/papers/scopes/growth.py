@@ -10,7 +10,7 @@ from typing import Any
 from roamcheck.checker.engines.compiled.tables.model_tables import Tables
 from roamcheck.checker.papers.normal.numbers import declarations, renumbered
 from roamcheck.model.papers.build import slot_label
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.nodes.analysis.origins import is_roamcheck
 from roamcheck.spec.messages import INFINITE
 from roamcheck.spec.own import own_fields

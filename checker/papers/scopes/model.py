@@ -37,19 +37,19 @@ from roamcheck.model.interface import Disabled, Footprint, Slot, State, Step, St
 from roamcheck.model.papers import moves
 from roamcheck.model.papers.action import ScenarioAction
 from roamcheck.model.papers.build import action_steps, build, is_idle
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.papers.overlay import Overlay
-from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.counters.ledger import Ledger, counting
 from roamcheck.nodes.guards.functions import FunctionGuards
-from roamcheck.nodes.notices import CodedWarning
+from roamcheck.nodes.warning_codes import CodedWarning
 from roamcheck.spec.state import Broker
 
 from .allowance import NOTHING, Allowance, AllowanceRules
 from .events import PUBLISHER, EventNames, memory_property
+from .layout import ScopeLayout
 from .publishing import publication_steps
 from .scopes import Scope, Sizes, moves_of
 from .views import with_views
-from .world import ScopeLayout
 
 # A link that acknowledges, or leaves its sender in doubt, may return an event that has arrived. So
 # each failure of a link can double the copies of an event, and the states never end.

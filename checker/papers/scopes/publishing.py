@@ -29,7 +29,7 @@ from roamcheck.model.interface import (
     fire,
 )
 from roamcheck.model.papers.build import action_steps
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 
 from .allowance import Allowance
 from .events import PUBLISHER, EventNames

@@ -10,7 +10,7 @@ from roamcheck.checker.papers.hunts.result import HuntResult
 from roamcheck.checker.papers.normal.form import Reduction
 from roamcheck.checker.scopes.verdict import ListsScopes, SearchedScope
 from roamcheck.checker.support.text import plural
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .scopes import Scope
 

@@ -14,7 +14,7 @@ from operator import attrgetter
 from typing import Any
 
 from roamcheck.model.interface import Predicate, Projection, Property, PropertyKind
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.spec.messages import Message
 from roamcheck.spec.repaired.arrow import reversed_subscribers
 from roamcheck.spec.repaired.state import ArrowBroker

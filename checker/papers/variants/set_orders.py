@@ -26,9 +26,9 @@ from roamcheck.nodes.analysis.syntax_trees import Function, parse_functions
 from roamcheck.nodes.guards.holes import Scope, find_order_holes
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.guards.sets.flow import ITERATING, SetUse
-from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.values.identity import canonical
 from roamcheck.nodes.values.sets import DERIVING_METHODS
+from roamcheck.nodes.warning_codes import CodedWarning
 from roamcheck.spec.fields import field_hints
 from roamcheck.spec.repaired import mftr_alg1_turns
 from roamcheck.spec.repaired.state import ArrowBroker

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from contextvars import ContextVar
 
 from roamcheck.model.interface import State, Step, step_input
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.spec.messages import KINDS, Pub, kind
 from roamcheck.spec.protocols import Protocol
 from roamcheck.spec.state import Broker, Send

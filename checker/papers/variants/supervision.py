@@ -14,9 +14,9 @@ from typing import Any
 
 from roamcheck.nodes.counting import COUNTING
 from roamcheck.nodes.errors import ModelError, RoamcheckError
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.nodes.values.identity import PLAIN
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.spec.copying import replace
 from roamcheck.spec.messages import KINDS, EventId, SubscriberId
 from roamcheck.spec.own import OwnProperty, own_fields, strings_in

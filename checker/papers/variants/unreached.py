@@ -7,7 +7,7 @@ from typing import Any
 
 from roamcheck.checker.core.networks.unreached import missed_lines
 from roamcheck.checker.verdicts.unreached import Unreached
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.nodes.analysis.origins import is_roamcheck
 from roamcheck.nodes.handler_code import handler_functions
 from roamcheck.nodes.recording import Recorder

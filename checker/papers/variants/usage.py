@@ -14,12 +14,12 @@ from types import CodeType
 from typing import Any, NamedTuple, TypeVar, cast
 
 from roamcheck.checker.verdicts.unreached import Unreached, far_limit
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.nodes.handler_code import HandlerFunction, handler_functions
 from roamcheck.nodes.limits.gauge import Gauge, executed_lines
 from roamcheck.nodes.limits.reading import read_limits
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.recording import Recorder, recorded, traced
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .linking import LinkedVariant
 from .unreached import VariantLines, called_methods, step_functions

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
-from roamcheck.nodes.notices import CodedWarning
+from roamcheck.nodes.warning_codes import CodedWarning
 
 PROVED = "proved"
 BOUNDED = "holds (bounded)"

@@ -46,10 +46,10 @@ from roamcheck.nodes.counters.rewriting import parts_of
 from roamcheck.nodes.errors import ModelError, RoamcheckError
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.handlers import HANDLERS, has_method
-from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.objects.class_layout import is_native
 from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.values.identity import attributes
+from roamcheck.nodes.warning_codes import CodedWarning
 
 from .forms import Everyone, Form
 from .solver import all_of, any_of

@@ -12,7 +12,6 @@ from time import monotonic, process_time
 from typing import Any
 
 from roamcheck.checker.graphs.readers.reading import read_topology
-from roamcheck.checker.hunts.evidence import distinct
 from roamcheck.checker.hunts.networks.coverage.graph_use import fitted, graph_warnings
 from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.checker.hunts.networks.system import (
@@ -21,11 +20,12 @@ from roamcheck.checker.hunts.networks.system import (
     load_network_hunt,
     system_for,
 )
+from roamcheck.checker.hunts.totals import distinct
 from roamcheck.checker.support.options import require_integer
 from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.nodes.guards.barrier import as_callback
-from roamcheck.nodes.notices import CodedWarning
+from roamcheck.nodes.warning_codes import CodedWarning
 
 from .answers import (
     BOUNDED,

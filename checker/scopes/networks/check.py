@@ -29,7 +29,7 @@ from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.checker.verdicts.verdict import Holds, HoldsWithin, Progress, Unknown
 from roamcheck.model.scoped import has_timers
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .confirmation import GraphTrace
 from .findings import finding_of

@@ -12,9 +12,9 @@ from dataclasses import fields, replace
 from functools import partial
 from typing import Any
 
-from roamcheck.checker.hunts.evidence import distinct
 from roamcheck.checker.hunts.networks.search import GraphResult, GraphSearch
 from roamcheck.checker.hunts.networks.system import GraphSystem
+from roamcheck.checker.hunts.totals import distinct
 from roamcheck.checker.scopes.ladder import Ladder
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.options import EngineOptions
@@ -23,7 +23,7 @@ from roamcheck.checker.support.time_limit import TimeLimit, TimeLimitReached
 from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.model.scoped import paces_itself
 from roamcheck.nodes.errors import ModelError, UsageError
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .check import ResultOfGraphScopes
 from .confirmation import GraphTrace

@@ -27,8 +27,8 @@ from roamcheck.checker.support.text import plural
 from roamcheck.model.network import ALL
 from roamcheck.model.scoped import paces_itself, scoped
 from roamcheck.nodes.errors import ModelError, UsageError
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.records import record
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .groups import Grouping, every_graph
 

@@ -7,8 +7,8 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from roamcheck.checker.hunts.evidence import HuntTotals
 from roamcheck.checker.hunts.sizes import counted
+from roamcheck.checker.hunts.totals import HuntTotals
 from roamcheck.checker.papers.hunts.costs import estimate
 from roamcheck.checker.papers.variants.variant import is_variant_file
 from roamcheck.checker.support.storage.filenames import safe_stem
@@ -21,7 +21,7 @@ from roamcheck.checker.sweeps.report.delivery import summarize_delivery, with_fl
 from roamcheck.checker.sweeps.report.limits import READINGS
 from roamcheck.checker.sweeps.schema import ViolationEntry
 from roamcheck.checker.verdicts.gate import Gate
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .changes import Checked
 from .pairs import BASE, VARIANT, Pairs, pair_up

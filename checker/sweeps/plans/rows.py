@@ -33,7 +33,7 @@ from roamcheck.checker.sweeps.seeds import validate_seeds
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.nodes.errors import ModelError, RoamcheckError
-from roamcheck.nodes.notices import CodedWarning
+from roamcheck.nodes.warning_codes import CodedWarning
 
 from .assumptions import stated_phrases
 from .warm import MemoryLimit, WarmSearch

@@ -11,9 +11,9 @@ from typing import NamedTuple
 from roamcheck.checker.core.traces.elapsed import format_seconds
 from roamcheck.checker.core.wording.display import display_heading
 from roamcheck.checker.hunts.cause_wording import cause_sentence
-from roamcheck.checker.hunts.evidence import Peaks, RunSize
 from roamcheck.checker.hunts.long_bursts import Threshold
 from roamcheck.checker.hunts.sizes import drawn_bounds, refused_note
+from roamcheck.checker.hunts.totals import Peaks, RunSize
 from roamcheck.checker.papers.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.papers.hunts.cost_wording import cost_sentence
 from roamcheck.checker.papers.hunts.hunt import long_run_note, misses_long_runs

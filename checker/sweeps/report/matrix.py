@@ -14,14 +14,14 @@ from typing import NamedTuple
 
 import pyarrow as pa
 
-from roamcheck.checker.hunts.evidence import distinct
+from roamcheck.checker.hunts.totals import distinct
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.plans.hunts.results import tally
 from roamcheck.checker.sweeps.schema import JobRow, ViolationEntry, stored_warnings
 from roamcheck.checker.sweeps.stores.parquet import table_rows
 from roamcheck.checker.sweeps.stores.store import MODELS, Store
 from roamcheck.checker.verdicts.gate import warnings_json
-from roamcheck.nodes.notices import CodedWarning
+from roamcheck.nodes.warning_codes import CodedWarning
 
 from .overview import FAILING, Row
 

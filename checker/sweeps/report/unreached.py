@@ -11,7 +11,7 @@ import pyarrow as pa
 
 from roamcheck.checker.sweeps.stores.store import Store
 from roamcheck.checker.verdicts.unreached import Unreached
-from roamcheck.nodes.notices import Code
+from roamcheck.nodes.warning_codes import Code
 
 from .migration import reporting_damage
 

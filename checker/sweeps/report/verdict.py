@@ -29,7 +29,7 @@ from roamcheck.checker.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.verdicts.gate import Gate, warnings_json
 from roamcheck.checker.verdicts.unreached import Unreached
 from roamcheck.nodes.errors import RoamcheckError
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .migration import reporting_damage, sweep_manifest
 from .overview import FAILING, SETTINGS

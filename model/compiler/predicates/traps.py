@@ -19,7 +19,7 @@ from roamcheck.model.compiler.faults.rest import RestMove
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Disabled, Model, Pruned, State, failed_constraint, fire
 from roamcheck.nodes.errors import HandlerError
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 MAX_STATES = 20_000  # of one trap; the reference semantics is slow
 MAX_KNOWN = 100_000  # bounds the memory of a long sample

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.quoting import show
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.spec.heartbeats import priority
 
 from .data import Scenario

@@ -5,8 +5,8 @@ from __future__ import annotations
 import math
 from collections.abc import Collection, Iterator, Mapping
 
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.quoting import show
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.spec.filters import matches, satisfiable
 
 from .data import Scenario, ScenarioMove

@@ -32,9 +32,9 @@ from typing import Any
 from roamcheck.model.compiler.faults.registry import crash_noticed
 from roamcheck.nodes.class_node import CURRENT, Effects, handler_effects
 from roamcheck.nodes.learned import FORMER_SOCKETS
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.sends import Close, Send
 from roamcheck.nodes.support.overriding import override
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.runtime.addresses import (
     Resolver,
     ip_version,

@@ -27,8 +27,8 @@ from typing import Any, NoReturn
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.class_node import CURRENT, handler_effects
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.overriding import override
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.runtime.fidelity import is_faithful
 from roamcheck.programs.runtime.frames import function_name, place_in, running_frames
 from roamcheck.programs.runtime.precision import precision_of

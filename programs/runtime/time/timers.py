@@ -15,7 +15,7 @@ import sys
 from asyncio import TimerHandle
 from typing import NamedTuple
 
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.runtime.frames import running_functions
 from roamcheck.programs.runtime.precision import Precision
 

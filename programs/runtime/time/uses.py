@@ -23,7 +23,7 @@ from types import FrameType
 
 from roamcheck.nodes.analysis.origins import GENERAL_PACKAGES, Origin, location, origin_of
 from roamcheck.nodes.learned import WATCHED_DATES
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.runtime.precision import Precision
 
 from .dates import is_date

@@ -33,8 +33,8 @@ from roamcheck.checker.verdicts.verdict import (
     Verdict,
 )
 from roamcheck.model.interface import Model, Property, PropertyKind, StepKind
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.support.overriding import override
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.live.planned.plans import End
 from roamcheck.programs.timing import LONG_DELAYS
 

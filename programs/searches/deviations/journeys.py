@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.live.ending import FURTHEST
 from roamcheck.programs.live.planned.execution import Execution
 from roamcheck.programs.live.planned.plans import End, Plan

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcheck.checker.verdicts.gate import Gate
-from roamcheck.nodes.notices import Code, CodedWarning, Effect
+from roamcheck.nodes.warning_codes import Code, CodedWarning, Effect
 
 EVERYTHING = {"its subject", "another property", "a reached goal", "a hunt"}
 OBJECTED = {

@@ -4,7 +4,7 @@ import pytest
 
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.verdicts.gate import Gate, short_warning
-from roamcheck.nodes.notices import Code, CodedWarning, Effect
+from roamcheck.nodes.warning_codes import Code, CodedWarning, Effect
 
 VACUOUS = CodedWarning(Code.VACUOUS, "p is never tested", "p")
 MISTAKE = CodedWarning(Code.UNUSED_HANDLER, "on_ping never runs")

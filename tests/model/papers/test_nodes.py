@@ -12,7 +12,7 @@ from roamcheck.checker.papers.config import ScenarioConfig
 from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.model.interface import Model, StepKind, fire
 from roamcheck.model.papers.build import build
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.nodes.interface import NodeState
 from roamcheck.spec.messages import Pub, PubFor, Sub
 from roamcheck.spec.protocols import PROTOCOLS

@@ -50,7 +50,7 @@ from roamcheck.checker.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.nodes.errors import RoamcheckError
-from roamcheck.nodes.notices import Code
+from roamcheck.nodes.warning_codes import Code
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 if TYPE_CHECKING:

@@ -45,7 +45,7 @@ from roamcheck.checker.sweeps.report.overview import Counts, Row
 from roamcheck.checker.sweeps.report.verdict import SweepVerdict
 from roamcheck.checker.sweeps.stores.store import SCOPES
 from roamcheck.checker.verdicts.gate import NOT_STRICT
-from roamcheck.nodes.notices import Code
+from roamcheck.nodes.warning_codes import Code
 
 if TYPE_CHECKING:
     from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict

@@ -24,7 +24,6 @@ from roamcheck.checker.core.networks.warnings import (
     unrequested_failures,
 )
 from roamcheck.checker.graphs.topology import Topology
-from roamcheck.checker.hunts.evidence import RunSize
 from roamcheck.checker.hunts.networks.execution.actions import MOVE_MAKERS, Key, shape_of
 from roamcheck.checker.hunts.networks.execution.launcher import ModelCode
 from roamcheck.checker.hunts.networks.execution.running_network import RunningNetwork
@@ -38,14 +37,15 @@ from roamcheck.checker.hunts.networks.runs import (
     Shortfall,
 )
 from roamcheck.checker.hunts.networks.settings import NetworkHunt
+from roamcheck.checker.hunts.totals import RunSize
 from roamcheck.model.compiler.budget import RENEW
 from roamcheck.model.compiler.faults.registry import idle_options
 from roamcheck.model.compiler.layout import BUDGET
 from roamcheck.model.compiler.network_layout import NOTED_RETURN, is_history, unused_link_up
 from roamcheck.model.network import Network
 from roamcheck.nodes.learned import NOTHING_LEARNED
-from roamcheck.nodes.notices import Code, CodedWarning
 from roamcheck.nodes.snapshot import node_class
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 # By action, the name that the model has for it.
 MOVE_NAMES = {action: make.__name__ for action, make in MOVE_MAKERS.items()} | {

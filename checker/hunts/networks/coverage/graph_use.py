@@ -28,7 +28,7 @@ from roamcheck.checker.support.output import output_hidden
 from roamcheck.checker.support.text import plural
 from roamcheck.model.network import Network
 from roamcheck.nodes.errors import RoamcheckError, UsageError
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 PROBED_SIZES = 8
 

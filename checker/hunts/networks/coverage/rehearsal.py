@@ -40,9 +40,9 @@ from roamcheck.nodes.guards.holes import LIBRARY_SET, Scope, describe
 from roamcheck.nodes.guards.set_slots import diverted_iterations
 from roamcheck.nodes.guards.sets.flow import SetUse
 from roamcheck.nodes.learned import READS_CLOCK
-from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.set_order import AgreeingOrders
+from roamcheck.nodes.warning_codes import CodedWarning
 
 NODES = 3  # if the hunt allows it; with two, a property of two named nodes would cover all
 PART_NODES = 16  # of a large topology; under the guards, each node takes milliseconds to start

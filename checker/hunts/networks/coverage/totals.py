@@ -7,8 +7,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from roamcheck.checker.core.traces.elapsed import format_seconds
-from roamcheck.checker.hunts.evidence import RunSize
 from roamcheck.checker.hunts.networks.runs import Exercise
+from roamcheck.checker.hunts.totals import RunSize
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.text import plural
 from roamcheck.model.compiler.durations import MICROSECONDS

@@ -15,7 +15,7 @@ from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards import holes
 from roamcheck.nodes.guards.determinism import is_generated, is_predictable, is_pure_builtin
 from roamcheck.nodes.guards.reachability import Scan
-from roamcheck.nodes.notices import CodedWarning
+from roamcheck.nodes.warning_codes import CodedWarning
 
 CAUSES: dict[str, str] = {
     holes.OWN_SET: "a set may be iterated at {}",

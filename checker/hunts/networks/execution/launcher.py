@@ -62,8 +62,8 @@ from roamcheck.nodes.errors import RoamcheckError, pass_interruption
 from roamcheck.nodes.guards.holes import Places, Unreadable
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.learned import CLOCK_SEED, Learned
-from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.values.set_order import SOME_ORDERS, sample_warning
+from roamcheck.nodes.warning_codes import CodedWarning
 
 from .actions import shape_of
 from .guard_reasons import class_change, why_guarded

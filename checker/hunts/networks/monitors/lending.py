@@ -21,12 +21,12 @@ from roamcheck.checker.core.live.live_nodes import LiveObjects, LiveState, Wire
 from roamcheck.model.classes.property_writes import lost_write, repeat_reads
 from roamcheck.model.compiler.predicates.projections import PropertyReads
 from roamcheck.nodes.analysis.field_reads import ABSENT, NodeReads, field_getter, fields_behind
-from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.objects.freezing import fingerprint, freeze
 from roamcheck.nodes.objects.thawing import thaw
 from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.nodes.values.identity import PLAIN, is_atomic, node_identity
 from roamcheck.nodes.values.sets import CHOICE_SETS
+from roamcheck.nodes.warning_codes import CodedWarning
 
 Getter = Callable[[Any], tuple[Any, ...]]
 UNCHANGING = frozenset({type(None), bool, int, float, str, bytes, type(ABSENT)})

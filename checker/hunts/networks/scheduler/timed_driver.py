@@ -29,7 +29,7 @@ from roamcheck.checker.hunts.networks.runs import (
 )
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.compiler.faults.common_clock import MARGIN
-from roamcheck.nodes.notices import CodedWarning
+from roamcheck.nodes.warning_codes import CodedWarning
 
 from .driver import Driver, Turns
 from .event_loop import EventLoop

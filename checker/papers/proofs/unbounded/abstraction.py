@@ -16,8 +16,8 @@ from typing import Any, NamedTuple
 
 from roamcheck.model import interface as real
 from roamcheck.model.compiler.layout import HALF_OPEN, SlotName
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.papers.overlay import Overlay
-from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.spec import messages
 from roamcheck.spec.messages import BmigOnce, Filters, Mig, Pub, PubFor, SubscriberId, Turn
 from roamcheck.spec.repaired.state import ArrowBroker

@@ -37,8 +37,8 @@ from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.failures import summarize
 from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.model.interface import Model
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.papers.scenario import Scenario
-from roamcheck.model.papers.world import ScenarioLayout
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.spec.readings import PRINTED, Readings
 

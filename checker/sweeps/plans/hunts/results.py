@@ -11,11 +11,11 @@ from typing import NamedTuple
 
 import pyarrow as pa
 
-from roamcheck.checker.hunts.evidence import HuntTotals, Peaks, RunFacts, RunSize
 from roamcheck.checker.hunts.interface import SHRUNK_PER_KIND
 from roamcheck.checker.hunts.long_bursts import growth_note
 from roamcheck.checker.hunts.networks.runs import Shortfall
 from roamcheck.checker.hunts.networks.search import Convergence
+from roamcheck.checker.hunts.totals import HuntTotals, Peaks, RunFacts, RunSize
 from roamcheck.checker.support.storage.filenames import safe_stem
 from roamcheck.checker.support.storage.files import write_text
 from roamcheck.checker.sweeps.schema import JOBS, JobRow, Row, stored_warnings
@@ -23,7 +23,7 @@ from roamcheck.checker.sweeps.stores.local_store import FINDINGS, LocalStore
 from roamcheck.checker.sweeps.stores.parquet import table_rows
 from roamcheck.checker.sweeps.stores.store import Store
 from roamcheck.checker.verdicts.exit_code import ExitCode, worst
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 KIND_COLUMNS = ("number", "failed_property", "failed_conjunct", "suspected")
 COLUMNS = (

@@ -11,9 +11,9 @@ from itertools import groupby
 from typing import Generic, cast
 
 from roamcheck import __version__
-from roamcheck.checker.hunts.evidence import HuntTotals, RunFacts, identity
 from roamcheck.checker.hunts.interface import F, Failure, HuntRun, R, SeedHunter
 from roamcheck.checker.hunts.long_bursts import LENGTH
+from roamcheck.checker.hunts.totals import HuntTotals, RunFacts, identity
 from roamcheck.checker.papers.hunts.findings import ScenarioHunter, SeedFinding
 from roamcheck.checker.papers.hunts.hunt import Hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
@@ -35,7 +35,7 @@ from roamcheck.checker.sweeps.schema import JobRow, Row, VerdictEntry
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.model.papers.scenario import to_toml
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.notices import CodedWarning
+from roamcheck.nodes.warning_codes import CodedWarning
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 

@@ -20,8 +20,8 @@ from roamcheck.checker.sweeps.schema import JobRow
 from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.notices import CodedWarning
 from roamcheck.nodes.support.class_caches import forget_classes
+from roamcheck.nodes.warning_codes import CodedWarning
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 

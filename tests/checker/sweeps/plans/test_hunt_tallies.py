@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcheck.checker.hunts.evidence import HuntTotals, RunFacts
 from roamcheck.checker.hunts.networks.search import Convergence
+from roamcheck.checker.hunts.totals import HuntTotals, RunFacts
 from roamcheck.checker.sweeps.plans.hunts.results import (
     BLOCK_SEEDS,
     Kind,

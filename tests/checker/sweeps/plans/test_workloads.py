@@ -3,7 +3,7 @@
 import pytest
 
 from roamcheck import UsageError, variant
-from roamcheck.checker.hunts.evidence import RunFacts
+from roamcheck.checker.hunts.totals import RunFacts
 from roamcheck.checker.sweeps.plans.hunts.delivery import make_workload, plain_rate, plan_delivery
 from roamcheck.checker.sweeps.plans.scenarios.jobs import Axes
 from roamcheck.spec.algorithms import alg6_bmig

@@ -12,7 +12,7 @@ from roamcheck.checker.sweeps.report.verdict import (
 )
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.gate import Gate
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 HOLDS = {"outcome": "holds", "exit_code": 0}
 VIOLATED = {"outcome": "violated", "exit_code": 1}

@@ -10,11 +10,11 @@ import pytest
 
 import roamcheck as api
 from roamcheck import IN_RANGE, Network, Node, Walk
-from roamcheck.checker.hunts.evidence import HuntTotals, RunFacts
+from roamcheck.checker.hunts.totals import HuntTotals, RunFacts
 from roamcheck.checker.sweeps.plans.hunts.verdict import judge_hunts
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.checker.verdicts.gate import Gate
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from support.commands import roamcheck
 
 BROKERS = ["--protocol=mft-pubsub-r", "--brokers=2-3", "--moves=6"]

@@ -14,7 +14,7 @@ from roamcheck.checker.engines.compiled import memory
 from roamcheck.checker.engines.compiled.graphs import recording
 from roamcheck.checker.engines.compiled.storage.store import StoreError
 from roamcheck.checker.engines.context import SearchContext
-from roamcheck.checker.engines.liveness import lookout
+from roamcheck.checker.engines.liveness import early_cycles as lookout
 from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.verdicts.findings import Findings
 from roamcheck.checker.verdicts.verdict import Unknown

@@ -22,7 +22,7 @@ from roamcheck.model.compiler.execution import StepExecution
 from roamcheck.model.compiler.layout import Accesses, Channel, SlotName
 from roamcheck.model.interface import SCENARIO_SEMANTICS
 from roamcheck.model.network import Change
-from roamcheck.model.papers.world import ScenarioLayout
+from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.spec.messages import BrokerId
 
 

@@ -17,7 +17,7 @@ from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.unreached import MissedRange, Unreached, far_limit, missed_by_both
 from roamcheck.model.compiler.durations import format_microseconds
 from roamcheck.nodes.limits.reading import Limit
-from roamcheck.nodes.notices import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 # So many runs all miss what happens in every third with a chance below 1%.
 ENOUGH_SUPPORT = 12

@@ -7,6 +7,7 @@ escapes what its reader would otherwise execute.
 from __future__ import annotations
 
 import csv
+import logging
 import re
 import unicodedata
 import warnings
@@ -18,7 +19,6 @@ from pathlib import Path
 from string import ascii_letters
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.app.cli.terminal import report
 from roamcheck.checker.support.extras import install_hint
 from roamcheck.checker.support.storage.files import write_bytes, write_text
 from roamcheck.checker.support.text import escape_controls
@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 Cell = str | float | None
 Table = Sequence[Sequence[Cell]]  # the first row names the columns
 # By extension, the metadata to leave out. Dates and versions would make equal figures differ.
+LOG = logging.getLogger("roamcheck")
 FORMATS: dict[str, dict[str, None]] = {
     "svg": {"Date": None},
     "png": {"Software": None},
@@ -77,7 +78,7 @@ def write_exhibits(
         paths = write_figures(folder, {name: each.plot for name, each in exhibits.items()}, formats)
     except EngineSetupError as error:
         paths = []
-        report.warn(f"note: no {'/'.join(formats).upper()} was written, since {error}")
+        LOG.warning("note: no %s was written, since %s", "/".join(formats).upper(), error)
         for stale in (folder / f"{name}.{kind}" for name in exhibits for kind in formats):
             with suppress(OSError):  # an earlier run's figure would contradict the new table
                 stale.unlink()

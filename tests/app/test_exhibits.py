@@ -87,13 +87,13 @@ def test_a_comparison_without_measures_has_every_file(tmp_path):
     assert len(write_files(replace(RESULT, verdict="undecided", measures=()), tmp_path)) == 5
 
 
-def test_without_matplotlib_only_the_figure_is_missing(tmp_path, monkeypatch, capsys):
+def test_without_matplotlib_only_the_figure_is_missing(tmp_path, monkeypatch, caplog):
     (tmp_path / "compare.pdf").write_text("of an earlier run")
     monkeypatch.setitem(sys.modules, "matplotlib", None)
     paths = write_files(RESULT, tmp_path)
     assert {*paths} == {*tmp_path.iterdir()}
     assert {path.suffix for path in paths} == {".html", ".csv", ".tex", ".txt"}
-    assert capsys.readouterr().err.count("matplotlib:") == 1
+    assert caplog.text.count("matplotlib:") == 1
 
 
 def test_only_the_first_traces_are_drawn_and_each_has_its_command(tmp_path):

@@ -8,7 +8,6 @@ from pathlib import Path
 from textwrap import wrap
 from typing import TYPE_CHECKING
 
-from roamcheck.app.cli.terminal import report
 from roamcheck.app.pages.exhibits import Exhibit, Table, inline_svg, plot_text, write_exhibits
 from roamcheck.checker.papers.hunts.cost_wording import with_margin
 from roamcheck.checker.support.storage.files import write_text
@@ -41,9 +40,7 @@ def write_files(result: Comparison, folder: Path) -> list[Path]:
     svg = ""
     with suppress(EngineSetupError):  # `write_exhibits` has said why there is no figure
         svg = inline_svg(plot) if result.measures else ""
-    with report.redirect_model_output():
-        page = render_comparison(result, table, svg)
-    write_text(folder / "compare.html", page)
+    write_text(folder / "compare.html", render_comparison(result, table, svg))
     return [folder / "compare.html", *paths]
 
 

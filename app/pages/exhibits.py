@@ -29,8 +29,8 @@ if TYPE_CHECKING:
 
 Cell = str | float | None
 Table = Sequence[Sequence[Cell]]  # the first row names the columns
-# By extension, the metadata to leave out. Dates and versions would make equal figures differ.
 LOG = logging.getLogger("roamcheck")
+# By extension, the metadata to leave out. Dates and versions would make equal figures differ.
 FORMATS: dict[str, dict[str, None]] = {
     "svg": {"Date": None},
     "png": {"Software": None},

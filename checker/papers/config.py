@@ -70,7 +70,7 @@ class ScenarioConfig:
         """Return why property `name` is not defined for the protocol, or None if it is."""
         return not_applicable(PROPERTIES[name], self.definition) if name in PROPERTIES else None
 
-    def world(self, algorithms: Mapping[str, ModuleType] | None = None) -> ScenarioLayout:
+    def layout(self, algorithms: Mapping[str, ModuleType] | None = None) -> ScenarioLayout:
         """Return the nodes and state layout. `algorithms` substitutes mutated or traced modules."""
         # Deprecated readings remove mechanisms of the repaired protocol by editing its source.
         if self.readings.removed:
@@ -110,7 +110,7 @@ class ScenarioConfig:
 
     def model(self, algorithms: Mapping[str, ModuleType] | None = None) -> Model:
         """Build the transition system."""
-        return build(self.world(algorithms), self.properties)
+        return build(self.layout(algorithms), self.properties)
 
 
 def make_config(

@@ -112,20 +112,20 @@ class CausalGraph:
     message_nodes: dict[int, int] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
-        world = self.config.world()
+        layout = self.config.layout()
         # `brokers` and `channels` are sets of slots, and `clients` is a set of names.
-        self.brokers = {*world.broker.values()}
-        self.channels = {*world.channel.values()}
-        self.from_brokers = {slot for (u, _), slot in world.channel.items() if u in world.broker}
-        self.protocol = world.protocol
-        self.clients = {*world.subscriber, *world.publisher}
+        self.brokers = {*layout.broker.values()}
+        self.channels = {*layout.channel.values()}
+        self.from_brokers = {slot for (u, _), slot in layout.channel.items() if u in layout.broker}
+        self.protocol = layout.protocol
+        self.clients = {*layout.subscriber, *layout.publisher}
         # Returned messages have separate slots.
         self.slots = sorted(
-            self.brokers | self.channels | {world.slot[name] for name in world.return_slots}
+            self.brokers | self.channels | {layout.slot[name] for name in layout.return_slots}
         )
         # Delivered messages that their sender may yet treat as undelivered.
         self.in_doubt_slots = {
-            world.slot["in doubt", *channel] for channel in world.doubtful_channels
+            layout.slot["in doubt", *channel] for channel in layout.doubtful_channels
         }
 
     def build_edges(self, observe: Observe | None) -> None:
@@ -297,7 +297,7 @@ def worst_case_cost(
     """
     require_countable_messages(config)
     search = MemoizedSearch(
-        build(config.world(), ()), max_states=max_states, max_depth=None, first=False
+        build(config.layout(), ()), max_states=max_states, max_depth=None, first=False
     )
     explored = search.explore(observe)
     if explored.failed is not None:

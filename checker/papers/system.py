@@ -178,15 +178,15 @@ class ScenarioSystem(System):
         system = replace(self, config=config)
         if config.assume.radio == "reliable":
             system = system.assuming(radio="silent")
-        world = system.new_world()
+        layout = system.new_layout()
         for key in keys or ():
-            if unknown := {*([key] if isinstance(key, str) else key)} - world.nodes.keys():
-                nodes = ", ".join(world.nodes)
+            if unknown := {*([key] if isinstance(key, str) else key)} - layout.nodes.keys():
+                nodes = ", ".join(layout.nodes)
                 raise UsageError(f"loss: there is no node {min(unknown)!r}, only {nodes}")
-            if not any(key in (channel, *channel) for channel in world.channels):
+            if not any(key in (channel, *channel) for channel in layout.channels):
                 reason = "it is never linked, or only by instant client links"
                 raise UsageError(f"loss: {key!r} covers no channel: {reason}")
-        covered = (c for c in world.channels if keys is None or not {c, *c}.isdisjoint(keys))
+        covered = (c for c in layout.channels if keys is None or not {c, *c}.isdisjoint(keys))
         return replace(system, random_losses=frozenset(covered))
 
     def on_sockets(self) -> Self:
@@ -208,13 +208,13 @@ class ScenarioSystem(System):
 
     # ---- roles -----------------------------------------------------------------------------------
 
-    def new_world(self) -> ScenarioLayout:
+    def new_layout(self) -> ScenarioLayout:
         """Build the scenario's nodes and state layout, with the mutant applied if there is one."""
         if self.mutant is None:
-            return self.config.world(self.algorithms)
+            return self.config.layout(self.algorithms)
         from .mutants import apply  # parses the mutant registry
 
-        return self.config.world(apply(self.mutant, self.algorithms))
+        return self.config.layout(apply(self.mutant, self.algorithms))
 
     def imports(self) -> AbstractContextManager[object]:
         variant = self.config.variant
@@ -278,30 +278,30 @@ class ScenarioBuilder(ModelBuilder):
         system.require_applicable()
         if self.coverage is not None:
             system = replace(system, algorithms=self.coverage.algorithms)
-        world = system.new_world()
-        build_model = partial(build, world, system.config.properties)
-        if world.is_variant and self.watches_usage:
+        layout = system.new_layout()
+        build_model = partial(build, layout, system.config.properties)
+        if layout.is_variant and self.watches_usage:
             from .variants.usage import VariantUsage, gauge_limits
 
-            gauge_limits(world)
-            self.usage = VariantUsage(world)
+            gauge_limits(layout)
+            self.usage = VariantUsage(layout)
         # Subscribers attach while the initial state is built, which may run a replacement.
-        with model_errors(system.name) if world.is_variant else nullcontext():
+        with model_errors(system.name) if layout.is_variant else nullcontext():
             model = build_model() if self.usage is None else self.usage.watch(build_model)
         if system.random_losses is not None:
-            lossy = {world.slot[channel] for channel in system.random_losses}
+            lossy = {layout.slot[channel] for channel in system.random_losses}
             steps = (
                 replace(step, cost=None) if step.action == "lose" else step
                 for step in model.steps
                 if step.action != "lose" or step.footprint.takes in lossy
             )
             model = replace(model, steps=tuple(steps))
-        return replace(model, can_repeat=self.can_repeat), world
+        return replace(model, can_repeat=self.can_repeat), layout
 
     def can_repeat(self, model: Model, steps: Sequence[Step], first: State, last: State) -> bool:
         from .normal.cycles import can_repeat
 
-        return can_repeat(self.system.new_world, steps, first, last)
+        return can_repeat(self.system.new_layout, steps, first, last)
 
     def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
         with self.system.imports(), tracer_restored():
@@ -340,8 +340,8 @@ class ScenarioBuilder(ModelBuilder):
             self.guards.verify()
 
     def measures(self) -> tuple[Measure, ...]:
-        _, world = self.compiled
-        return measures(world)
+        _, layout = self.compiled
+        return measures(layout)
 
     def observations(self) -> list[tuple[str, ...]]:
         if self.usage is None or self.guards is None:
@@ -514,8 +514,8 @@ class ScenarioDeployment(Deployment):
 
 def node_config(system: ScenarioSystem) -> NodeConfig:
     """Return the configuration for running the nodes as processes, without auxiliary state."""
-    world = system.new_world()
-    world.family = replace(world.family, notes=False)  # notes exist only in the checker
-    state = zip(world.names, initial_state(world), strict=True)
-    initial = {name: world.wrap_node(name, value) for name, value in state}
-    return NodeConfig(world, [initial], log_codec(world), format_error=format_error)
+    layout = system.new_layout()
+    layout.family = replace(layout.family, notes=False)  # notes exist only in the checker
+    state = zip(layout.names, initial_state(layout), strict=True)
+    initial = {name: layout.wrap_node(name, value) for name, value in state}
+    return NodeConfig(layout, [initial], log_codec(layout), format_error=format_error)

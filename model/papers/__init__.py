@@ -1,5 +1,5 @@
 """Compile a scenario for a published protocol into a transition system.
 
-`world` lays out the slots, `moves` and `rounds` define the environment's actions, `properties`
+`layout` assigns the slots, `moves` and `rounds` define the environment's actions, `properties`
 binds the protocol's properties, and `build` assembles the `Model`.
 """

@@ -27,10 +27,10 @@ class ScenarioAction:
     deferred_reason: str = ""  # the unmet condition if a receiver returns LATER
 
 
-def ends_to_await(world: ScenarioLayout, b: BrokerId, *to: BrokerId) -> tuple[Channel, ...]:
+def ends_to_await(layout: ScenarioLayout, b: BrokerId, *to: BrokerId) -> tuple[Channel, ...]:
     """Return the link ends that must have detected any disconnect before b moves or crashes.
 
     An end is (node, peer). They are broker b's end of each link that it can have, and the far end
     of its link to each broker in `to`, which it is about to join.
     """
-    return (*((b, v) for v in world.linkable[b]), *((v, b) for v in to))
+    return (*((b, v) for v in layout.linkable[b]), *((v, b) for v in to))

@@ -44,45 +44,45 @@ from .rounds import HeartbeatRounds, OverlayStep
 # ---- steps -----------------------------------------------------------------------------------
 
 
-def steps(world: ScenarioLayout) -> Iterator[Step]:
+def steps(layout: ScenarioLayout) -> Iterator[Step]:
     """Yield all steps of the scenario, in a fixed order.
 
     `return_channels` queue undelivered messages for their sender. On `doubtful_channels` a sender
     may not know whether its last message arrived. `half_open_ends` can notice a disconnect late. A
     `framed` protocol acknowledges and retransmits its messages.
     """
-    for channel in world.channels:
-        yield from world.factory.deliver(channel)
-    for channel in world.return_channels:
-        yield from world.factory.return_message(channel)
-    for channel in world.doubtful_channels:
-        yield from acknowledge(world, channel)
-        yield from doubt(world, channel)
-    for u, v in world.half_open_ends:
-        role = "broker" if u in world.broker else world.client_role(u)
-        yield from world.factory.detect_disconnect((u, v), ((role, u), ("to", v)))
-    for step in overlay_steps(world):
-        yield from action_steps(world, step.action, step.cost, step.only_when_quiescent, step.kind)
-    for channel in world.channels if world.framed else ():
-        yield from retransmit(world, channel)
-    for move, cost, when_quiescent in moves(world):
-        yield from action_steps(world, move, cost, when_quiescent)
-    for channel in world.channels if world.assume.radio != "reliable" else ():
-        yield from lose(world, channel)
-    for channel in world.channels if world.framed and world.scenario.free.repeats else ():
-        yield from retransmit(world, channel, early=True)
+    for channel in layout.channels:
+        yield from layout.factory.deliver(channel)
+    for channel in layout.return_channels:
+        yield from layout.factory.return_message(channel)
+    for channel in layout.doubtful_channels:
+        yield from acknowledge(layout, channel)
+        yield from doubt(layout, channel)
+    for u, v in layout.half_open_ends:
+        role = "broker" if u in layout.broker else layout.client_role(u)
+        yield from layout.factory.detect_disconnect((u, v), ((role, u), ("to", v)))
+    for step in overlay_steps(layout):
+        yield from action_steps(layout, step.action, step.cost, step.only_when_quiescent, step.kind)
+    for channel in layout.channels if layout.framed else ():
+        yield from retransmit(layout, channel)
+    for move, cost, when_quiescent in moves(layout):
+        yield from action_steps(layout, move, cost, when_quiescent)
+    for channel in layout.channels if layout.assume.radio != "reliable" else ():
+        yield from lose(layout, channel)
+    for channel in layout.channels if layout.framed and layout.scenario.free.repeats else ():
+        yield from retransmit(layout, channel, early=True)
 
 
-def overlay_steps(world: ScenarioLayout) -> Iterator[OverlayStep]:
+def overlay_steps(layout: ScenarioLayout) -> Iterator[OverlayStep]:
     """Yield the overlay's own steps: heartbeat rounds, or re-rooting after a merge."""
-    if world.scenario.overlay is not None:
-        yield from HeartbeatRounds(world).steps()
-    elif world.protocol.migrate is not None:
-        yield from (OverlayStep(turn(world, b), StepKind.PROTOCOL) for b in world.broker)
+    if layout.scenario.overlay is not None:
+        yield from HeartbeatRounds(layout).steps()
+    elif layout.protocol.migrate is not None:
+        yield from (OverlayStep(turn(layout, b), StepKind.PROTOCOL) for b in layout.broker)
 
 
 def action_steps(
-    world: ScenarioLayout,
+    layout: ScenarioLayout,
     move: ScenarioAction,
     cost: Cost | None,
     when_quiescent: bool = False,
@@ -92,19 +92,19 @@ def action_steps(
 
     `cost` charges the scenario's budget. With `when_quiescent`, the steps wait until no node has
     pending work. `move.max_change` bounds all its effects, and is None if it is never enabled. A
-    world without brokers models only the overlay (the broker topology, in the slot
+    layout without brokers models only the overlay (the broker topology, in the slot
     ENVIRONMENT_SLOT).
     """
     if move.max_change is None:
         # The action is never enabled, so its effect in any state is the reason why.
-        disabled = Disabled(str(move.effect(world.initial_overlay)), permanent=True)
+        disabled = Disabled(str(move.effect(layout.initial_overlay)), permanent=True)
         return iter([Step(move.action, move.arguments, kind, lambda slots: disabled)])
-    if not world.broker:
-        return iter([overlay_only_step(world, move, cost, when_quiescent, kind)])
+    if not layout.broker:
+        return iter([overlay_only_step(layout, move, cost, when_quiescent, kind)])
     # A protocol step `serves` the overlay: it is fair and works off the overlay's pending work. A
     # client's move may involve any broker to which that client can attach.
     branches = change_steps(
-        world.factory,
+        layout.factory,
         move.action,
         move.arguments,
         kind,
@@ -114,18 +114,18 @@ def action_steps(
         serves=ENVIRONMENT_SLOT if kind is StepKind.PROTOCOL else None,
         awaited_ends=move.awaited_ends,
         deferred_reason=move.deferred_reason,
-        max_accesses=world.change_accesses(
+        max_accesses=layout.change_accesses(
             move.max_change,
             ()
             if move.input_slot == ENVIRONMENT_SLOT
-            else world.possible_brokers(str(move.input_slot)),
+            else layout.possible_brokers(str(move.input_slot)),
         ),
     )
     return (replace(step, only_when_quiescent=when_quiescent) for step in branches)
 
 
 def overlay_only_step(
-    world: ScenarioLayout,
+    layout: ScenarioLayout,
     move: ScenarioAction,
     cost: Cost | None,
     when_quiescent: bool,
@@ -136,7 +136,7 @@ def overlay_only_step(
     The overlay is the broker topology, held in the slot ENVIRONMENT_SLOT. `cost` charges the
     scenario's budget. With `when_quiescent`, the step waits until nothing else is pending.
     """
-    ground = world.slot[ENVIRONMENT_SLOT]
+    ground = layout.slot[ENVIRONMENT_SLOT]
 
     def act(slots: StepContext) -> Disabled | None:
         change = move.effect(slots[ground])
@@ -145,7 +145,7 @@ def overlay_only_step(
         slots[ground] = change.environment
         return None
 
-    slot_cost = None if cost is None else (world.slot[BUDGET], cost)
+    slot_cost = None if cost is None else (layout.slot[BUDGET], cost)
     # `serves` names the slot whose pending work a protocol step performs.
     serves = ground if kind is StepKind.PROTOCOL else None
     footprint = Footprint(reads=(ground,))
@@ -161,7 +161,7 @@ def overlay_only_step(
     )
 
 
-def acknowledge(world: ScenarioLayout, channel: Channel) -> Iterator[Step]:
+def acknowledge(layout: ScenarioLayout, channel: Channel) -> Iterator[Step]:
     """Yield the step in which a channel's sender learns that its last message was handled.
 
     It exists only under the assumption in-flight = doubtful.
@@ -171,12 +171,12 @@ def acknowledge(world: ScenarioLayout, channel: Channel) -> Iterator[Step]:
     ends = (("from", z), ("to", u))
     # Dequeuing the message from the "in doubt" slot is the whole effect.
     learn = lambda slots, _: iter([Outcome({}, {})])  # noqa: E731
-    yield from world.factory.make_steps(
+    yield from layout.factory.make_steps(
         "acknowledge", ends, StepKind.PROTOCOL, learn, takes=slot, serves=slot
     )
 
 
-def doubt(world: ScenarioLayout, channel: Channel) -> Iterator[Step]:
+def doubt(layout: ScenarioLayout, channel: Channel) -> Iterator[Step]:
     """Yield the step in which a sender treats an already handled message as undelivered.
 
     Under the assumption in-flight = doubtful, this happens if the link fails before the
@@ -189,24 +189,24 @@ def doubt(world: ScenarioLayout, channel: Channel) -> Iterator[Step]:
             yield Disabled(f"{u} has lost its link to {z}")
             return
         # `head` is the message in doubt. u's handler gets it back as if z had never seen it.
-        execution = StepExecution(world, slots)
+        execution = StepExecution(layout, slots)
         execution.call(u, "returned", z, head)
         yield from (after.outcome() for after in execution.deliver_synchronous())
 
     ends = (("from", z), ("to", u))
     slot = ("in doubt", *channel)
-    yield from world.factory.make_steps(
+    yield from layout.factory.make_steps(
         "doubt",
         ends,
         StepKind.PROTOCOL,
         act,
-        accesses=world.handler_accesses(u),
+        accesses=layout.handler_accesses(u),
         takes=slot,
         serves=slot,
     )
 
 
-def retransmit(world: ScenarioLayout, channel: Channel, early: bool = False) -> Iterator[Step]:
+def retransmit(layout: ScenarioLayout, channel: Channel, early: bool = False) -> Iterator[Step]:
     """Yield the step in which u resends the frames that v has not acknowledged.
 
     `timeout` needs a loss and an empty link. The `early` variant, `repeat`, is a premature timeout.
@@ -215,12 +215,12 @@ def retransmit(world: ScenarioLayout, channel: Channel, early: bool = False) -> 
     reverse = channel[::-1]
 
     def act(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
-        execution = StepExecution(world, slots)
+        execution = StepExecution(layout, slots)
         # `line` is u's link-layer state for v. A loss sets its `due` flag, and `Due` below clears
         # it.
         line = slots[u].line(v)
         is_pending = line.unacknowledged if early else line.due
-        if not is_pending or (u not in world.broker and not slots[u].linked(v)):
+        if not is_pending or (u not in layout.broker and not slots[u].linked(v)):
             reason = f"{u} waits for {v} to acknowledge something"
             yield Disabled(reason if early else f"something on the link from {u} to {v} was lost")
         # HALF_OPEN flags a link failure that u has not noticed. Reasons state the unmet condition.
@@ -241,12 +241,12 @@ def retransmit(world: ScenarioLayout, channel: Channel, early: bool = False) -> 
     )
     reads: list[SlotName] = [u, (HALF_OPEN, *channel)] if early else [u, channel, (v, u)]
     serves = None if early else u
-    yield from world.factory.make_steps(
+    yield from layout.factory.make_steps(
         action, ends, kind, act, accesses=(reads, [channel]), serves=serves, cost=cost
     )
 
 
-def lose(world: ScenarioLayout, channel: Channel) -> Iterator[Step]:
+def lose(layout: ScenarioLayout, channel: Channel) -> Iterator[Step]:
     """Yield the step that loses the head of a channel.
 
     Under radio = detected, a sending broker learns of the loss. On an acknowledged link, the loss
@@ -255,15 +255,15 @@ def lose(world: ScenarioLayout, channel: Channel) -> Iterator[Step]:
     u, v = channel
     # The kinds of message that may be lost; empty means all. A `framed` protocol acknowledges and
     # retransmits, so it needs no report of a loss.
-    lossy = world.assume.lossy
-    is_reported = world.assume.radio == "detected" and u in world.broker and world.protocol.queues
-    is_reported = is_reported and not world.framed
+    lossy = layout.assume.lossy
+    is_reported = layout.assume.radio == "detected" and u in layout.broker
+    is_reported = is_reported and layout.protocol.queues and not layout.framed
 
     def act(slots: SlotValues, head: Any) -> Iterator[Outcome | Disabled]:
         # Frame and Earlier are wrappers; `lossy` refers to the message inside.
         inner = head.message if isinstance(head, Frame | Earlier) else head
         message_kind = kind(inner)
-        if message_kind not in MESSAGE_KINDS and world.protocol.carries_event(inner):
+        if message_kind not in MESSAGE_KINDS and layout.protocol.carries_event(inner):
             message_kind = "PUB"  # or else a scenario that loses events would lose none
         # HALF_OPEN flags a link failure that u has not noticed. Reasons state the unmet condition.
         if slots.get((HALF_OPEN, *channel)):
@@ -271,8 +271,8 @@ def lose(world: ScenarioLayout, channel: Channel) -> Iterator[Step]:
         elif lossy and message_kind not in lossy:
             yield Disabled(f"{message_kind} may be lost")
         else:
-            execution = StepExecution(world, slots)
-            if world.framed:
+            execution = StepExecution(layout, slots)
+            if layout.framed:
                 # If an acknowledgement is lost, its receiver is the one that must resend.
                 sender, other = channel if isinstance(head, Frame) else channel[::-1]
                 execution.call(sender, "noted", Due(other, True))
@@ -280,15 +280,15 @@ def lose(world: ScenarioLayout, channel: Channel) -> Iterator[Step]:
                 execution.return_to_sender(u, v, head)
             yield from (after.outcome() for after in execution.deliver_synchronous())
 
-    reads: list[SlotName] = [u, v] if world.framed else []  # either end's timer may be armed
+    reads: list[SlotName] = [u, v] if layout.framed else []  # either end's timer may be armed
     appends: list[SlotName] = []
     if is_reported:
-        reads, appends = world.handler_accesses(u)
+        reads, appends = layout.handler_accesses(u)
     # The slots read, and those appended to. "back" queues messages that return to u.
     accesses = [(HALF_OPEN, *channel), *reads], [("back", *channel), *appends]
     ends = (("from", u), ("to", v))
     cost = MoveCost(free_budget="losses")
-    yield from world.factory.make_steps(
+    yield from layout.factory.make_steps(
         "lose", ends, StepKind.LOSS, act, accesses=accesses, takes=channel, cost=cost
     )
 
@@ -296,7 +296,7 @@ def lose(world: ScenarioLayout, channel: Channel) -> Iterator[Step]:
 # ---- the model -----------------------------------------------------------------------------------
 
 
-def slot_label(world: ScenarioLayout, name: SlotName) -> str:
+def slot_label(layout: ScenarioLayout, name: SlotName) -> str:
     """Return a slot's name as traces store it.
 
     A name is a node, a channel (sender, receiver), a triple (tag, node, peer), ENVIRONMENT_SLOT for
@@ -315,18 +315,18 @@ def slot_label(world: ScenarioLayout, name: SlotName) -> str:
     return "(overlay)" if name == ENVIRONMENT_SLOT else "(environment)"
 
 
-def append_function(world: ScenarioLayout, name: SlotName) -> Callable[..., Value]:
+def append_function(layout: ScenarioLayout, name: SlotName) -> Callable[..., Value]:
     """Return the function that appends to a slot.
 
     Appending to a node, whose name is a string, calls its handlers. An "in doubt" slot keeps only
     the last delivered message, until its sender learns that it arrived. The rest are FIFO queues.
     """
     if isinstance(name, str):
-        return partial(world.append_to_node, name)
-    return partial(keep_latest_event, world) if name[0] == "in doubt" else extend
+        return partial(layout.append_to_node, name)
+    return partial(keep_latest_event, layout) if name[0] == "in doubt" else extend
 
 
-def is_idle(world: ScenarioLayout, slot: Slot, value: Value) -> bool:
+def is_idle(layout: ScenarioLayout, slot: Slot, value: Value) -> bool:
     """Return whether a slot holds no pending work.
 
     A queue (tuple) must be empty, and a disconnect flag (bool) clear. A node is busy only if its
@@ -336,44 +336,44 @@ def is_idle(world: ScenarioLayout, slot: Slot, value: Value) -> bool:
         return value.idle
     if isinstance(value, tuple | bool):
         return not value
-    return not (world.framed and world.names[slot] in world.nodes and has_armed_timer(value))
+    return not (layout.framed and layout.names[slot] in layout.nodes and has_armed_timer(value))
 
 
-def is_budget_spent(world: ScenarioLayout, values: tuple[Value, ...]) -> bool:
+def is_budget_spent(layout: ScenarioLayout, values: tuple[Value, ...]) -> bool:
     """Return whether every listed move has fired and every mandatory budget is used up."""
     (budget,) = values
     assert isinstance(budget, ScenarioBudget)
-    fired = len(budget.fired) == len(world.scenario.moves)
-    return fired and budget.spent(world.rules.readings.losses_left)
+    fired = len(budget.fired) == len(layout.scenario.moves)
+    return fired and budget.spent(layout.rules.readings.losses_left)
 
 
-def build(world: ScenarioLayout, properties: Collection[str] | None = None) -> Model:
+def build(layout: ScenarioLayout, properties: Collection[str] | None = None) -> Model:
     """Return the transition system with the named properties (default: all that apply)."""
-    all_steps = tuple(steps(world))
-    own = (each.name for each in world.protocol.properties)
+    all_steps = tuple(steps(layout))
+    own = (each.name for each in layout.protocol.properties)
     names = (*PROPERTIES, *own) if properties is None else tuple(properties)
     return Model(
-        name=world.scenario.name,
+        name=layout.scenario.name,
         layout=Layout(
             tuple(
-                SlotSpec(slot_label(world, name), append_function(world, name))
-                for name in world.names
+                SlotSpec(slot_label(layout, name), append_function(layout, name))
+                for name in layout.names
             )
         ),
-        initial_states=(initial_state(world),),
+        initial_states=(initial_state(layout),),
         steps=all_steps,
-        properties=(*bind_properties(world, names), *bind_own(world, names)),
-        idle=partial(is_idle, world),
-        budget=(world.budget,),
-        spent=partial(is_budget_spent, world),
+        properties=(*bind_properties(layout, names), *bind_own(layout, names)),
+        idle=partial(is_idle, layout),
+        budget=(layout.budget,),
+        spent=partial(is_budget_spent, layout),
         hints=ReductionHints(
-            dynamic_footprints=world.factory.dynamic_footprints,
-            append_bounds=append_bounds(world, all_steps),
-            commute=partial(commute, world),
+            dynamic_footprints=layout.factory.dynamic_footprints,
+            append_bounds=append_bounds(layout, all_steps),
+            commute=partial(commute, layout),
         ),
         # Fairness does not force a node to notice a failed link, which these slots flag.
-        unfair_slots=frozenset(world.slot[HALF_OPEN, *channel] for channel in world.half_open_ends),
-        bound=period_bound(world.scenario),
+        unfair_slots=frozenset(layout.slot[HALF_OPEN, *end] for end in layout.half_open_ends),
+        bound=period_bound(layout.scenario),
     )
 
 
@@ -391,6 +391,6 @@ def has_armed_timer(value: Any) -> bool:
     return hasattr(value, "line") and value.line.due
 
 
-def keep_latest_event(world: ScenarioLayout, value: Value, messages: tuple[Any, ...]) -> Value:
+def keep_latest_event(layout: ScenarioLayout, value: Value, messages: tuple[Any, ...]) -> Value:
     """Return the message that awaits acknowledgement: the last one, if it carries an event."""
-    return messages[-1:] if world.protocol.carries_event(messages[-1]) else ()
+    return messages[-1:] if layout.protocol.carries_event(messages[-1]) else ()

@@ -17,20 +17,20 @@ from .layout import ScenarioLayout
 from .overlay import Overlay
 
 
-def commute(world: ScenarioLayout, slot: Slot, first: Step, second: Step) -> bool:
+def commute(layout: ScenarioLayout, slot: Slot, first: Step, second: Step) -> bool:
     """Return whether two steps' updates of `slot` give the same result in either order.
 
     On the budget they do if their costs are independent. On a subscriber they do if both only
     append, and one appends only ghost records of the events that it is owed.
     """
-    if slot == world.budget:
+    if slot == layout.budget:
         # A step's cost is (the budget's slot, its MoveCost).
         costs = [step.cost[1] for step in (first, second) if step.cost is not None]
         return len(costs) == 2 and costs[0].is_independent_of(costs[1])  # type: ignore[attr-defined]
-    if world.is_variant or slot not in world.subscriber.values():
+    if layout.is_variant or slot not in layout.subscriber.values():
         return False
-    has_obligations = appends_only_obligations(world, slot, first) or appends_only_obligations(
-        world, slot, second
+    has_obligations = appends_only_obligations(layout, slot, first) or appends_only_obligations(
+        layout, slot, second
     )
     return has_obligations and only_appends(slot, first) and only_appends(slot, second)
 
@@ -41,7 +41,7 @@ def only_appends(slot: Slot, step: Step) -> bool:
     return slot in footprint.appends and slot not in (*footprint.reads, footprint.takes)
 
 
-def appends_only_obligations(world: ScenarioLayout, slot: Slot, step: Step) -> bool:
+def appends_only_obligations(layout: ScenarioLayout, slot: Slot, step: Step) -> bool:
     """Return whether the step can append only delivery obligations to this subscriber's slot.
 
     An obligation is a ghost record that an event must arrive. Nothing else is appended if the step
@@ -49,22 +49,22 @@ def appends_only_obligations(world: ScenarioLayout, slot: Slot, step: Step) -> b
     """
     arguments = dict(step.arguments)
     if step.action == "publish":
-        brokers = world.possible_brokers(arguments["publisher"])
-    elif step.action == "deliver" and arguments["from"] in world.event_source:
+        brokers = layout.possible_brokers(arguments["publisher"])
+    elif step.action == "deliver" and arguments["from"] in layout.event_source:
         brokers = (BrokerId(arguments["to"]),)
     else:
         return False
     # A broker delivers within the step only over a synchronous (`instant`) link, and only to the
     # clients that can attach to it (its `visitors`).
-    return not world.instant or all(
-        world.subscriber.get(SubscriberId(client)) != slot
+    return not layout.instant or all(
+        layout.subscriber.get(SubscriberId(client)) != slot
         for b in brokers
-        for client in world.visitors[b]
+        for client in layout.visitors[b]
     )
 
 
 def append_bounds(
-    world: ScenarioLayout, steps: tuple[Step, ...]
+    layout: ScenarioLayout, steps: tuple[Step, ...]
 ) -> dict[StepKey, tuple[Slot, Callable[[Any], Any]]]:
     """Return, by step, the slots to which it can send; a hint for partial-order reduction.
 
@@ -75,22 +75,22 @@ def append_bounds(
     """
     bounds: dict[StepKey, tuple[Slot, Callable[[Any], Any]]] = {}
     # A variant's broker may disagree with the overlay about its neighbours.
-    if world.detects_separately or world.is_variant:
+    if layout.detects_separately or layout.is_variant:
         return bounds
     for step in steps:
         if (
             step.action in ("deliver", "return")
-            and (b := dict(step.arguments)["to"]) in world.broker
+            and (b := dict(step.arguments)["to"]) in layout.broker
         ):
             bounds[step.action, step.arguments] = (
-                world.overlay,
-                partial(reachable_slots, world, BrokerId(b)),
+                layout.overlay,
+                partial(reachable_slots, layout, BrokerId(b)),
             )
     return bounds
 
 
-def reachable_slots(world: ScenarioLayout, b: BrokerId, overlay: Overlay) -> frozenset[Slot]:
+def reachable_slots(layout: ScenarioLayout, b: BrokerId, overlay: Overlay) -> frozenset[Slot]:
     """Return all slots except the channels from b to brokers that are not its neighbours."""
     neighbours = overlay.neighbours(b)
-    cut_off = {world.channel[b, n] for n in world.linkable[b] if n not in neighbours}
-    return frozenset(range(len(world.names))) - cut_off
+    cut_off = {layout.channel[b, n] for n in layout.linkable[b] if n not in neighbours}
+    return frozenset(range(len(layout.names))) - cut_off

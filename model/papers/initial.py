@@ -27,43 +27,44 @@ from .layout import ScenarioLayout
 from .overlay import Overlay
 
 
-def initial_state(world: ScenarioLayout) -> State:
+def initial_state(layout: ScenarioLayout) -> State:
     """Return the scenario's only initial state.
 
     In a `settled` scenario, subscriptions have already reached every broker. Otherwise each
     subscriber attaches now, and its first messages are in flight.
     """
-    scenario = world.scenario
-    overlay = world.initial_overlay
-    slots: dict[SlotName, Any] = dict.fromkeys(world.names, ())
-    slots |= {(HALF_OPEN, *end): False for end in world.half_open_ends}
+    scenario = layout.scenario
+    overlay = layout.initial_overlay
+    slots: dict[SlotName, Any] = dict.fromkeys(layout.names, ())
+    slots |= {(HALF_OPEN, *end): False for end in layout.half_open_ends}
     slots |= {ENVIRONMENT_SLOT: overlay, BUDGET: ScenarioBudget((), free_budget(scenario))}
-    clients = [initial_client(world, p.name, p.at) for p in scenario.publishers]
+    clients = [initial_client(layout, p.name, p.at) for p in scenario.publishers]
     attaching = [(s.name, s.at) for s in scenario.subscribers if s.at and not scenario.settled]
     for s in scenario.subscribers:
-        clients.append(initial_client(world, s.name, s.at if scenario.settled else None, s.filters))
+        at = s.at if scenario.settled else None
+        clients.append(initial_client(layout, s.name, at, s.filters))
     slots |= {client.me: client for client in clients}
-    if world.broker:  # a model of only the overlay has none
-        slots |= {i.me: i for i in initial_brokers(world, overlay, clients)}
+    if layout.broker:  # a model of only the overlay has none
+        slots |= {i.me: i for i in initial_brokers(layout, overlay, clients)}
     for subscriber, b in attaching:
-        slots[b] = world.acts.change(slots[b], "joined_by", subscriber)
+        slots[b] = layout.acts.change(slots[b], "joined_by", subscriber)
     execution = StepExecution(
-        world, {name: world.wrap_node(name, value) for name, value in slots.items()}
+        layout, {name: layout.wrap_node(name, value) for name, value in slots.items()}
     )
     for subscriber, b in attaching:
         execution.call(subscriber, "opened", b, None)
         (execution,) = execution.deliver_synchronous()
     # The messages that attaching has sent are still in `appended`; add them to their queues.
     return tuple(
-        (*world.unwrap_node(execution.values[name]), *execution.appended[name])
+        (*layout.unwrap_node(execution.values[name]), *execution.appended[name])
         if name in execution.appended
-        else world.unwrap_node(execution.values[name])
-        for name in world.names
+        else layout.unwrap_node(execution.values[name])
+        for name in layout.names
     )
 
 
 def initial_client(
-    world: ScenarioLayout, name: str, at: str | None, filters: Iterable[str] = ()
+    layout: ScenarioLayout, name: str, at: str | None, filters: Iterable[str] = ()
 ) -> Subscriber | Publisher:
     """Return a client that has received nothing. If it is `at` a broker, it has subscribed there.
 
@@ -71,25 +72,25 @@ def initial_client(
     """
     home = BrokerId(at) if at else None
     is_attached = home is not None
-    if name in world.publisher:
-        publisher = LayeredPublisher if world.layered else Publisher
+    if name in layout.publisher:
+        publisher = LayeredPublisher if layout.layered else Publisher
         return publisher(PublisherId(name), home, is_attached, published=())
     wants = tuple(sorted(map(FilterId, set(filters))))
-    sent = len(wants) if is_attached and world.rules.timestamps else 0
-    subscriber = LayeredSubscriber if world.layered else world.protocol.subscriber or Subscriber
+    sent = len(wants) if is_attached and layout.rules.timestamps else 0
+    subscriber = LayeredSubscriber if layout.layered else layout.protocol.subscriber or Subscriber
     return subscriber(
         SubscriberId(name), home, is_attached, wants, sent, asked=wants, owed=(), received=()
     )
 
 
-def initial_broker(world: ScenarioLayout, overlay: Overlay, b: BrokerId) -> Broker:
+def initial_broker(layout: ScenarioLayout, overlay: Overlay, b: BrokerId) -> Broker:
     """Return a broker with its initial neighbours and clients, and empty tables."""
     subscribers = tuple(
-        sorted(SubscriberId(s.name) for s in world.scenario.subscribers if s.at == b)
+        sorted(SubscriberId(s.name) for s in layout.scenario.subscribers if s.at == b)
     )
-    publishers = tuple(sorted(PublisherId(p.name) for p in world.scenario.publishers if p.at == b))
-    return world.acts.change(
-        world.protocol.broker,
+    publishers = tuple(sorted(PublisherId(p.name) for p in layout.scenario.publishers if p.at == b))
+    return layout.acts.change(
+        layout.protocol.broker,
         "fresh",
         b,
         overlay.neighbours(b),
@@ -100,7 +101,7 @@ def initial_broker(world: ScenarioLayout, overlay: Overlay, b: BrokerId) -> Brok
 
 
 def initial_brokers(
-    world: ScenarioLayout, overlay: Overlay, clients: Sequence[Subscriber | Publisher]
+    layout: ScenarioLayout, overlay: Overlay, clients: Sequence[Subscriber | Publisher]
 ) -> Iterator[Broker]:
     """Yield the brokers as they are once the subscriptions have reached their whole components."""
     clients = sorted(clients, key=lambda client: client.me)
@@ -112,11 +113,11 @@ def initial_brokers(
     for s in subscribers:
         if s.broker is None or not s.wants:
             continue
-        name = s.me if world.rules.names_subscribers else NOBODY
+        name = s.me if layout.rules.names_subscribers else NOBODY
         hops: dict[Interface, int] = {s.me: 0}
         for b, towards_home in overlay.tree(s.broker).items():
             z = next_hops[b][s.me] = towards_home or s.me
-            hops[b] = hops[z] + 1 if world.protocol.hops else 1
+            hops[b] = hops[z] + 1 if layout.protocol.hops else 1
             routing[b] += entries(s.wants, z, name)
             if s.sent:
                 stamps[b].append(stamp_row(s.me, s.sent, hops[b]))
@@ -124,10 +125,10 @@ def initial_brokers(
     for b, parent in overlay.parents:
         local = tuple([s.me for s in subscribers if s.broker == b])
         sources = tuple([p.me for p in publishers if p.broker == b])
-        cls = world.protocol.broker
-        i = world.acts.change(cls, "fresh", b, neighbours.get(b, ()), local, sources, parent)
+        cls = layout.protocol.broker
+        i = layout.acts.change(cls, "fresh", b, neighbours.get(b, ()), local, sources, parent)
         table = tuple(sorted(dict.fromkeys(routing[b])))  # entries without a name can coincide
-        yield world.acts.change(i, "settled", table, tuple(stamps[b]), next_hops[b])
+        yield layout.acts.change(i, "settled", table, tuple(stamps[b]), next_hops[b])
 
 
 # A hunt starts a network for each seed, and looking these up is faster than making them.

@@ -1,4 +1,4 @@
-"""Bind the heuristics of `spec/measures.py` to a world's slots, for guided search."""
+"""Bind the heuristics of `spec/measures.py` to a layout's slots, for guided search."""
 
 from __future__ import annotations
 
@@ -15,23 +15,23 @@ from .layout import ScenarioLayout
 from .overlay import Overlay, OverlayView
 
 
-def measures(world: ScenarioLayout) -> tuple[Measure, ...]:
+def measures(layout: ScenarioLayout) -> tuple[Measure, ...]:
     """Return the heuristics for guided search that apply to the protocol.
 
     Each needs something that not all protocols keep: routing entries that name their subscriber,
     hop counts in timestamps, or event queues. All but "queued" are summed over the subscribers.
     """
-    brokers = tuple(world.broker.values())
-    slots = (world.overlay, *brokers, *world.subscriber.values())
+    brokers = tuple(layout.broker.values())
+    slots = (layout.overlay, *brokers, *layout.subscriber.values())
     applicable = []
-    if world.rules.names_subscribers:
+    if layout.rules.names_subscribers:
         applicable += [
-            Measure("staleness", slots, _summed(world, m.staleness)),
-            Measure("disagreement", slots, _summed(world, m.disagreement)),
+            Measure("staleness", slots, _summed(layout, m.staleness)),
+            Measure("disagreement", slots, _summed(layout, m.disagreement)),
         ]
-    if world.protocol.hops and world.rules.timestamps:
-        applicable.append(Measure("hop-count-error", slots, _summed(world, m.hop_count_error)))
-    if world.rules.queues:
+    if layout.protocol.hops and layout.rules.timestamps:
+        applicable.append(Measure("hop-count-error", slots, _summed(layout, m.hop_count_error)))
+    if layout.rules.queues:
         applicable.append(
             Measure("queued", brokers, lambda values: m.queued(cast(tuple[Broker, ...], values)))
         )
@@ -39,10 +39,10 @@ def measures(world: ScenarioLayout) -> tuple[Measure, ...]:
 
 
 def _summed(
-    world: ScenarioLayout, measure: Callable[[View, Subscriber], int]
+    layout: ScenarioLayout, measure: Callable[[View, Subscriber], int]
 ) -> Callable[[tuple[Value, ...]], float]:
     """Return the sum over subscribers, as a function of (overlay, *brokers, *subscribers)."""
-    names: tuple[BrokerId, ...] = tuple(world.broker)
+    names: tuple[BrokerId, ...] = tuple(layout.broker)
 
     def value(values: tuple[Value, ...]) -> float:
         brokers = cast(tuple[Broker, ...], values[1 : 1 + len(names)])

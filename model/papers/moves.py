@@ -24,132 +24,132 @@ from .overlay import Overlay
 from .rounds import HeartbeatRounds
 
 
-def moves(world: ScenarioLayout) -> Iterator[tuple[ScenarioAction, MoveCost, bool]]:
+def moves(layout: ScenarioLayout) -> Iterator[tuple[ScenarioAction, MoveCost, bool]]:
     """Yield scripted, then unscripted environment actions: (action, cost, needs quiescence)."""
-    for move in world.scenario.moves:
+    for move in layout.scenario.moves:
         # A listed attach also ends the subscriber's free client move, if it is on one.
         attaching = (move.subscriber or "") if move.do == "attach" else ""
-        action = listed_action(world, move)
+        action = listed_action(layout, move)
         arguments = (*action.arguments, ("move", move.id))
         cost = MoveCost(move.id, move.after, stops_roaming=attaching)
         yield replace(action, arguments=arguments), cost, move.when == "quiescent"
-    for action, cost in free_moves(world):
+    for action, cost in free_moves(layout):
         yield action, cost, False
 
 
-def listed_action(world: ScenarioLayout, move: ScenarioMove) -> ScenarioAction:
+def listed_action(layout: ScenarioLayout, move: ScenarioMove) -> ScenarioAction:
     """Return the action of a move that the scenario lists."""
     client = move.subscriber or move.publisher
     broker = move.broker
     to = move.to
     match move.do:
         case "publish":
-            return publish(world, str(move.event))
+            return publish(layout, str(move.event))
         case "subscribe" | "unsubscribe":
             return change_filter(move.do, str(client), str(move.filter))
         case "attach":
-            return attach(world, str(client), BrokerId(str(to)), move.replay)
+            return attach(layout, str(client), BrokerId(str(to)), move.replay)
         case "detach":
-            return detach(world, str(client))
+            return detach(layout, str(client))
         case "link-up" | "link-down":
             assert move.link is not None
             u, v = map(BrokerId, move.link)
-            has_heartbeats = world.scenario.overlay is not None
+            has_heartbeats = layout.scenario.overlay is not None
             # With heartbeats, the move changes radio range. Otherwise it can only be a link-down.
             return (
-                HeartbeatRounds(world).link_move(move.do, u, v)
+                HeartbeatRounds(layout).link_move(move.do, u, v)
                 if has_heartbeats
-                else link_down(world, u, v)
+                else link_down(layout, u, v)
             )
         case "migrate":
-            return migrate(world, BrokerId(str(broker)), BrokerId(str(to)))
+            return migrate(layout, BrokerId(str(broker)), BrokerId(str(to)))
         case "merge":
-            return merge(world, BrokerId(str(broker)), BrokerId(str(to)))
+            return merge(layout, BrokerId(str(broker)), BrokerId(str(to)))
     # The only remaining kind of move.
-    return crash(world, BrokerId(str(broker)), volatile=move.state == "volatile")
+    return crash(layout, BrokerId(str(broker)), volatile=move.state == "volatile")
 
 
-def free_moves(world: ScenarioLayout) -> Iterator[tuple[ScenarioAction, MoveCost]]:
+def free_moves(layout: ScenarioLayout) -> Iterator[tuple[ScenarioAction, MoveCost]]:
     """Yield each unscripted environment action that the `[free]` table allows, with its cost.
 
     Events that a listed move publishes are left out.
     """
-    budgets = world.scenario.free
-    pairs = list(permutations(world.broker, 2))
-    reserved = {move.event for move in world.scenario.moves}
+    budgets = layout.scenario.free
+    pairs = list(permutations(layout.broker, 2))
+    reserved = {move.event for move in layout.scenario.moves}
     if budgets.publish:
-        for event in world.scenario.events:
+        for event in layout.scenario.events:
             if event.name not in reserved:
-                yield publish(world, event.name), MoveCost(free_budget="publish")
-    yield from free_subscriber_moves(world)
+                yield publish(layout, event.name), MoveCost(free_budget="publish")
+    yield from free_subscriber_moves(layout)
     if budgets.link_failures:
-        for u, v in combinations(world.broker, 2):
-            if v in world.linkable[u]:
-                yield link_down(world, u, v), MoveCost(free_budget="link-failures")
+        for u, v in combinations(layout.broker, 2):
+            if v in layout.linkable[u]:
+                yield link_down(layout, u, v), MoveCost(free_budget="link-failures")
     if budgets.broker_moves:
         yield from (
-            (migrate(world, b, to), MoveCost(free_budget="broker-moves")) for b, to in pairs
+            (migrate(layout, b, to), MoveCost(free_budget="broker-moves")) for b, to in pairs
         )
     if budgets.link_changes:
-        yield from HeartbeatRounds(world).free_link_moves()
+        yield from HeartbeatRounds(layout).free_link_moves()
     if budgets.merges:
-        yield from ((merge(world, b, to), MoveCost(free_budget="merges")) for b, to in pairs)
-    brokers = [BrokerId(b) for b in world.scenario.brokers]
+        yield from ((merge(layout, b, to), MoveCost(free_budget="merges")) for b, to in pairs)
+    brokers = [BrokerId(b) for b in layout.scenario.brokers]
     if budgets.crashes:
         yield from (
-            (crash(world, b, volatile=False), MoveCost(free_budget="crashes")) for b in brokers
+            (crash(layout, b, volatile=False), MoveCost(free_budget="crashes")) for b in brokers
         )
     if budgets.volatile_crashes:
         yield from (
-            (crash(world, b, volatile=True), MoveCost(free_budget="volatile-crashes"))
+            (crash(layout, b, volatile=True), MoveCost(free_budget="volatile-crashes"))
             for b in brokers
         )
 
 
-def free_subscriber_moves(world: ScenarioLayout) -> Iterator[tuple[ScenarioAction, MoveCost]]:
+def free_subscriber_moves(layout: ScenarioLayout) -> Iterator[tuple[ScenarioAction, MoveCost]]:
     """Yield the unscripted actions of subscribers, with their costs.
 
     A client move is charged when the subscriber detaches, and the attach that follows is free.
     """
-    budgets = world.scenario.usable_budgets()
-    late = world.scenario.late_subscribers()
-    for s in world.subscriber:
+    budgets = layout.scenario.usable_budgets()
+    late = layout.scenario.late_subscribers()
+    for s in layout.subscriber:
         if budgets.client_moves:
-            yield detach(world, s), MoveCost(free_budget="client-moves", starts_roaming=s)
+            yield detach(layout, s), MoveCost(free_budget="client-moves", starts_roaming=s)
         if budgets.client_moves or s in late:
-            for b in world.broker:
-                yield attach(world, s, b), MoveCost(stops_roaming=s, is_late=s in late)
+            for b in layout.broker:
+                yield attach(layout, s, b), MoveCost(stops_roaming=s, is_late=s in late)
         for do in ("subscribe", "unsubscribe"):
             if getattr(budgets, do):
-                for f, _ in world.scenario.filters:
+                for f, _ in layout.scenario.filters:
                     yield change_filter(do, s, f), MoveCost(free_budget=do)
 
 
 # ---- clients -------------------------------------------------------------------------------------
 
 
-def detached_reason(world: ScenarioLayout, client: str) -> str:
+def detached_reason(layout: ScenarioLayout, client: str) -> str:
     """Return the unmet condition of a move that needs the client to be attached.
 
     It is permanent if the client can never attach again.
     """
     reason = f"{client} is attached"
-    return reason if may_attach(world.scenario, client) else PermanentReason(reason)
+    return reason if may_attach(layout.scenario, client) else PermanentReason(reason)
 
 
-def publish(world: ScenarioLayout, event: str, by: str | None = None) -> ScenarioAction:
+def publish(layout: ScenarioLayout, event: str, by: str | None = None) -> ScenarioAction:
     """Return the action in which the event's publisher, or client `by`, hands it to its broker.
 
     `effect` receives the publisher's current links. `max_change` bounds all possible effects. The
     publisher defers an event that it has already published.
     """
-    p = by or next(e.publisher for e in world.scenario.events if e.name == event)
+    p = by or next(e.publisher for e in layout.scenario.events if e.name == event)
     change = Change(tells=((p, event),))
     return ScenarioAction(
         action="publish",
         arguments=(("publisher", p), ("event", event)),
         input_slot=p,
-        effect=lambda links: change if links else detached_reason(world, p),
+        effect=lambda links: change if links else detached_reason(layout, p),
         max_change=change,
         deferred_reason=PermanentReason(f"{event} has not been published yet"),
     )
@@ -174,18 +174,18 @@ def change_filter(do: str, s: str, f: str) -> ScenarioAction:
 
 
 def attach(
-    world: ScenarioLayout, c: str, b: BrokerId, replay: bool | None = None
+    layout: ScenarioLayout, c: str, b: BrokerId, replay: bool | None = None
 ) -> ScenarioAction:
     """Return the action in which client c connects to broker b and reacts, in one step.
 
     `replay` says whether a subscriber wants its missed events; None uses the configured default.
     """
-    wanted = world.rules.readings.replay != "unwanted" if replay is None else replay
+    wanted = layout.rules.readings.replay != "unwanted" if replay is None else replay
     # The third item reaches the client's `opened` handler, where ANEW declines the replay.
     change = Change(opens=((c, b, None if wanted else ANEW),))
     return ScenarioAction(
         action="attach",
-        arguments=((world.client_role(c), c), ("to", b)),
+        arguments=((layout.client_role(c), c), ("to", b)),
         input_slot=c,
         effect=lambda links: f"{c} is detached" if links else change,
         max_change=change,
@@ -193,7 +193,7 @@ def attach(
     )
 
 
-def detach(world: ScenarioLayout, c: str) -> ScenarioAction:
+def detach(layout: ScenarioLayout, c: str) -> ScenarioAction:
     """detach(c): the client's link goes down.
 
     `effect` receives the brokers to which the client is linked. `falls` lists the links that go
@@ -201,26 +201,26 @@ def detach(world: ScenarioLayout, c: str) -> ScenarioAction:
     """
     return ScenarioAction(
         action="detach",
-        arguments=((world.client_role(c), c),),
+        arguments=((layout.client_role(c), c),),
         input_slot=c,
         effect=lambda links: (
-            Change(falls=tuple((c, b) for b in links)) if links else detached_reason(world, c)
+            Change(falls=tuple((c, b) for b in links)) if links else detached_reason(layout, c)
         ),
-        max_change=Change(falls=tuple((c, b) for b in world.possible_brokers(c))),
+        max_change=Change(falls=tuple((c, b) for b in layout.possible_brokers(c))),
     )
 
 
 # ---- the overlay ---------------------------------------------------------------------------------
 
 
-def link_down(world: ScenarioLayout, u: BrokerId, v: BrokerId) -> ScenarioAction:
+def link_down(layout: ScenarioLayout, u: BrokerId, v: BrokerId) -> ScenarioAction:
     """Return the action in which the overlay link between brokers u and v fails.
 
     Either end may notice first. If the two can never be linked, `max_change` is None and the action
     is never enabled.
     """
     down = f"the link {u}–{v} is up"
-    down = down if may_come_up(world.scenario, u, v) else PermanentReason(down)
+    down = down if may_come_up(layout.scenario, u, v) else PermanentReason(down)
 
     def effect(overlay: Overlay) -> Change | str:
         return (
@@ -229,7 +229,7 @@ def link_down(world: ScenarioLayout, u: BrokerId, v: BrokerId) -> ScenarioAction
             else down
         )
 
-    max_change = Change(cuts=((u, v),)) if v in world.linkable[u] else None
+    max_change = Change(cuts=((u, v),)) if v in layout.linkable[u] else None
     return ScenarioAction(
         action="link-down",
         arguments=(("link", f"{u}–{v}"),),
@@ -239,7 +239,7 @@ def link_down(world: ScenarioLayout, u: BrokerId, v: BrokerId) -> ScenarioAction
     )
 
 
-def migrate(world: ScenarioLayout, b: BrokerId, to: BrokerId) -> ScenarioAction:
+def migrate(layout: ScenarioLayout, b: BrokerId, to: BrokerId) -> ScenarioAction:
     """Return the action in which broker b leaves its parent, if linked, and joins `to`.
 
     b cannot join its own subtree ("branch"). Under the reading merges = wait, it also waits while
@@ -254,7 +254,7 @@ def migrate(world: ScenarioLayout, b: BrokerId, to: BrokerId) -> ScenarioAction:
             return f"{to} is not the parent of {b} already"
         if to in overlay.branch(b):
             return f"{to} is not in the branch of {b}"
-        if world.rules.readings.merges == "wait" and overlay.would_cross(b, to):
+        if layout.rules.readings.merges == "wait" and overlay.would_cross(b, to):
             return f"no other merge is still turning next hops where {to} is"
         # An opened link is (the broker that moves, its new parent, its former parent).
         opens = ((b, to, parent),)
@@ -266,10 +266,10 @@ def migrate(world: ScenarioLayout, b: BrokerId, to: BrokerId) -> ScenarioAction:
         )
 
     parents = (
-        other for other in possible_parents(world.scenario, b, world.linkable[b]) if other != to
+        other for other in possible_parents(layout.scenario, b, layout.linkable[b]) if other != to
     )
     max_change = Change(falls=tuple((b, old) for old in parents), opens=((b, to, None),))
-    awaited_ends = ends_to_await(world, b, to)
+    awaited_ends = ends_to_await(layout, b, to)
     return ScenarioAction(
         action="migrate",
         arguments=(("broker", b), ("to", to)),
@@ -280,7 +280,7 @@ def migrate(world: ScenarioLayout, b: BrokerId, to: BrokerId) -> ScenarioAction:
     )
 
 
-def merge(world: ScenarioLayout, u: BrokerId, v: BrokerId) -> ScenarioAction:
+def merge(layout: ScenarioLayout, u: BrokerId, v: BrokerId) -> ScenarioAction:
     """merge(u, v): a link joins two components.
 
     u, on the side whose leader yields, migrates to v. Later `turn` steps reverse the next hops on
@@ -288,14 +288,14 @@ def merge(world: ScenarioLayout, u: BrokerId, v: BrokerId) -> ScenarioAction:
     """
     # The unmet condition. If no link can go down, components never split again.
     joined = f"{u} and {v} are in different components"
-    joined = joined if may_lose_link(world.scenario) else PermanentReason(joined)
+    joined = joined if may_lose_link(layout.scenario) else PermanentReason(joined)
 
     def effect(overlay: Overlay) -> Change | str:
         if v in overlay.component(u):
             return joined
         both = {*overlay.component(u), *overlay.component(v)}
         # Under merges = wait, an unfinished merge in either component blocks this one.
-        if world.rules.readings.merges == "wait" and any(
+        if layout.rules.readings.merges == "wait" and any(
             path[0] in both for path in overlay.turning
         ):
             return "no earlier merge is still turning next hops there"
@@ -307,7 +307,7 @@ def merge(world: ScenarioLayout, u: BrokerId, v: BrokerId) -> ScenarioAction:
         return Change(opens=((u, v, overlay.parent(u)),), environment=after)
 
     max_change = Change(opens=((u, v, None),))
-    awaited_ends = ends_to_await(world, u, v)
+    awaited_ends = ends_to_await(layout, u, v)
     return ScenarioAction(
         action="merge",
         arguments=(("broker", u), ("to", v)),
@@ -318,7 +318,7 @@ def merge(world: ScenarioLayout, u: BrokerId, v: BrokerId) -> ScenarioAction:
     )
 
 
-def crash(world: ScenarioLayout, b: BrokerId, volatile: bool) -> ScenarioAction:
+def crash(layout: ScenarioLayout, b: BrokerId, volatile: bool) -> ScenarioAction:
     """crash(b): all its links go down at once.
 
     A durable crash keeps its state. A volatile one clears it, along with its undelivered messages.
@@ -327,10 +327,10 @@ def crash(world: ScenarioLayout, b: BrokerId, volatile: bool) -> ScenarioAction:
     `max_change` bounds all possible effects.
     """
     # An overlay that is maintained by heartbeats must also drop its radio links.
-    if world.scenario.overlay is not None:
-        return HeartbeatRounds(world).crash(b, volatile)
+    if layout.scenario.overlay is not None:
+        return HeartbeatRounds(layout).crash(b, volatile)
     forgets = (b,) if volatile else ()
-    clients = world.visitors[b]
+    clients = layout.visitors[b]
 
     def effect(overlay: Overlay) -> Change:
         neighbours = overlay.neighbours(b)
@@ -342,7 +342,7 @@ def crash(world: ScenarioLayout, b: BrokerId, volatile: bool) -> ScenarioAction:
         return Change(falls=falls, environment=after, forgets=forgets)
 
     max_change = Change(
-        falls=tuple((b, z) for z in (*clients, *world.linkable[b])), forgets=forgets
+        falls=tuple((b, z) for z in (*clients, *layout.linkable[b])), forgets=forgets
     )
     arguments = (("broker", b), ("state", "volatile" if volatile else "durable"))
     return ScenarioAction(
@@ -351,20 +351,21 @@ def crash(world: ScenarioLayout, b: BrokerId, volatile: bool) -> ScenarioAction:
         input_slot=ENVIRONMENT_SLOT,
         effect=effect,
         max_change=max_change,
-        awaited_ends=ends_to_await(world, b),
+        awaited_ends=ends_to_await(layout, b),
     )
 
 
-def turn(world: ScenarioLayout, b: BrokerId) -> ScenarioAction:
+def turn(layout: ScenarioLayout, b: BrokerId) -> ScenarioAction:
     """Return the action that points broker b's next hop at the new leader after two trees merge.
 
     Depending on the `reroot` option, b also runs the migration algorithm.
     """
     # The ablation "reroot-is-nothing" drops the rule that reversing a link is not a migration.
-    migrates = world.protocol.reroot_migrates and world.rules.readings.reroot == "every-changed-hop"
-    migrates |= "reroot-is-nothing" in world.rules.readings.removed
+    readings = layout.rules.readings
+    migrates = layout.protocol.reroot_migrates and readings.reroot == "every-changed-hop"
+    migrates |= "reroot-is-nothing" in readings.removed
     reason = "the heartbeat of a new leader has reached its neighbour"
-    reason = reason if may_merge(world.scenario) else PermanentReason(reason)
+    reason = reason if may_merge(layout.scenario) else PermanentReason(reason)
 
     def effect(overlay: Overlay) -> Change | str:
         turns = overlay.next_turns()
@@ -379,7 +380,7 @@ def turn(world: ScenarioLayout, b: BrokerId) -> ScenarioAction:
     # `max_change` only bounds the slots accessed, which depend on b alone. The two parents are
     # placeholders. Without merges it is None: the action is never enabled.
     follows = ((b, b, None),) if migrates else ()
-    max_change = Change(follows=follows) if may_merge(world.scenario) else None
+    max_change = Change(follows=follows) if may_merge(layout.scenario) else None
     return ScenarioAction(
         action="turn",
         arguments=(("broker", b),),

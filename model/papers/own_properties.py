@@ -63,7 +63,7 @@ def touching(ranges: list[list[Subject]], changed: Collection[Subject]) -> list[
 
 
 def arguments_of(
-    world: ScenarioLayout,
+    layout: ScenarioLayout,
     chosen: Sequence[Subject],
     value: Callable[[Any], Any],
     net: Callable[[], Net],
@@ -81,7 +81,7 @@ def arguments_of(
         i, j = value(u), value(v)
         if v not in i.neighbours or u not in j.neighbours:
             return None
-        if world.framed:  # a lost frame counts as in flight, because it will be retransmitted
+        if layout.framed:  # a lost frame counts as in flight, because it will be retransmitted
             arguments.append(Link(i, j, i.unreceived_by(j), j.unreceived_by(i)))
         else:
             arguments.append(Link(i, j, value((u, v)), value((v, u))))
@@ -89,14 +89,14 @@ def arguments_of(
 
 
 def violation_of(
-    world: ScenarioLayout, own: OwnProperty, chosen: Sequence[Subject], result: bool | str
+    layout: ScenarioLayout, own: OwnProperty, chosen: Sequence[Subject], result: bool | str
 ) -> Violation:
     """Describe a call that has given False or a text."""
     values: dict[str, str] = {}
     for subject in filter(None, chosen):
-        role = "broker" if subject in world.broker else "link"
-        if isinstance(subject, str) and subject not in world.broker:
-            role = world.client_role(subject)
+        role = "broker" if subject in layout.broker else "link"
+        if isinstance(subject, str) and subject not in layout.broker:
+            role = layout.client_role(subject)
         while role in values:
             role = f"other {role}"
         values[role] = subject if isinstance(subject, str) else "–".join(subject)
@@ -122,31 +122,32 @@ def make_net(
     return Net(by_name, frozenset(links), frozenset(), in_flight)
 
 
-def bind_own(world: ScenarioLayout, names: Collection[str]) -> Iterator[Property]:
-    for own in world.protocol.properties:
+def bind_own(layout: ScenarioLayout, names: Collection[str]) -> Iterator[Property]:
+    for own in layout.protocol.properties:
         if own.name in names:
-            links = ((u, v) for u, v in world.channel if u in world.broker and v in world.broker)
-            subjects = choices(own, world.broker, world.subscriber, world.publisher, links)
-            predicates = tuple(predicate(world, own, chosen) for chosen in subjects)
+            links = ((u, v) for u, v in layout.channel if u in layout.broker and v in layout.broker)
+            subjects = choices(own, layout.broker, layout.subscriber, layout.publisher, links)
+            predicates = tuple(predicate(layout, own, chosen) for chosen in subjects)
             kind = PropertyKind.EVERY_STATE if own.is_invariant else PropertyKind.QUIESCENT
             yield Property(
                 own.name, kind, predicates, vacuity_note=None if predicates else NO_SUBJECT
             )
 
 
-def predicate(world: ScenarioLayout, own: OwnProperty, chosen: tuple[Subject, ...]) -> Predicate:
+def predicate(layout: ScenarioLayout, own: OwnProperty, chosen: tuple[Subject, ...]) -> Predicate:
     read: list[Any] = []
     for subject in chosen:
         if subject is None:
-            read += [*world.nodes, *world.channel]
+            read += [*layout.nodes, *layout.channel]
         else:
             read += [*subject, subject, subject[::-1]] if isinstance(subject, tuple) else [subject]
     names = tuple(dict.fromkeys(read))
-    return Predicate(tuple(world.slot[n] for n in names), partial(check, world, own, chosen, names))
+    reads = tuple(layout.slot[n] for n in names)
+    return Predicate(reads, partial(check, layout, own, chosen, names))
 
 
 def check(
-    world: ScenarioLayout,
+    layout: ScenarioLayout,
     own: OwnProperty,
     chosen: tuple[Subject, ...],
     names: Sequence[Any],
@@ -155,8 +156,9 @@ def check(
     slots = dict(zip(names, values, strict=True))
 
     def net() -> Net:
-        return make_net({n: slots[n] for n in world.nodes}, ((c, slots[c]) for c in world.channel))
+        nodes = {n: slots[n] for n in layout.nodes}
+        return make_net(nodes, ((c, slots[c]) for c in layout.channel))
 
-    arguments = arguments_of(world, chosen, slots.__getitem__, net)
-    result = arguments is None or world.decide(own, arguments)
-    return None if result is True else violation_of(world, own, chosen, result)
+    arguments = arguments_of(layout, chosen, slots.__getitem__, net)
+    result = arguments is None or layout.decide(own, arguments)
+    return None if result is True else violation_of(layout, own, chosen, result)

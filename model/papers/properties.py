@@ -1,4 +1,4 @@
-"""Bind the properties of `spec/properties.py` to a world's slots."""
+"""Bind the properties of `spec/properties.py` to a layout's slots."""
 
 from __future__ import annotations
 
@@ -46,15 +46,15 @@ OVERLAY_PREDICATES: dict[str, Callable[[HeartbeatOverlay], Violation | None]] = 
 }
 
 
-def bind_properties(world: ScenarioLayout, names: tuple[str, ...]) -> Iterator[Property]:
+def bind_properties(layout: ScenarioLayout, names: tuple[str, ...]) -> Iterator[Property]:
     """Yield the named properties that apply to the protocol, in the registry's order."""
     for info in p.PROPERTIES.values():
-        if info.name in names and p.not_applicable(info, world.protocol) is None:
+        if info.name in names and p.not_applicable(info, layout.protocol) is None:
             # A delivery property is vacuous unless some state owes a subscriber an event.
             premise = (
                 tuple(
                     Predicate((slot,), _has_delivery_obligation)
-                    for slot in world.subscriber.values()
+                    for slot in layout.subscriber.values()
                 )
                 if SUBSCRIBER_PREDICATES.get(info.name) is p.delivered
                 else ()
@@ -63,7 +63,7 @@ def bind_properties(world: ScenarioLayout, names: tuple[str, ...]) -> Iterator[P
             yield Property(
                 name=info.name,
                 kind=PROPERTY_KINDS[info.scope],
-                predicates=tuple(predicates(world, info.name)),
+                predicates=tuple(predicates(layout, info.name)),
                 required=info.required,
                 violation_persists=info.violation_persists,
                 premise=premise,
@@ -71,101 +71,101 @@ def bind_properties(world: ScenarioLayout, names: tuple[str, ...]) -> Iterator[P
             )
 
 
-def predicates(world: ScenarioLayout, name: str) -> Iterator[Predicate]:
+def predicates(layout: ScenarioLayout, name: str) -> Iterator[Predicate]:
     """Yield the predicates of the named property, each over as few slots as possible.
 
-    `world.broker`, `subscriber`, `channel` and `returned` map names to slot indices. Each check
+    `layout.broker`, `subscriber`, `channel` and `returned` map names to slot indices. Each check
     receives the values of its slots in the order given. "eventual-quiescence" is about termination
     alone, so it has no predicate.
     """
     match name:
         case "well-formed":
-            universe = universe_of(world)
-            for slot in world.broker.values():
-                yield Predicate((slot,), partial(_broker_well_formed, world, universe))
-            for slot in (*world.channel.values(), *world.returned.values()):
+            universe = universe_of(layout)
+            for slot in layout.broker.values():
+                yield Predicate((slot,), partial(_broker_well_formed, layout, universe))
+            for slot in (*layout.channel.values(), *layout.returned.values()):
                 yield Predicate(
-                    (slot,), partial(_channel_well_formed, world, universe), per_message=True
+                    (slot,), partial(_channel_well_formed, layout, universe), per_message=True
                 )
         case "one-next-hop":
-            for slot in world.broker.values():
+            for slot in layout.broker.values():
                 yield Predicate((slot,), _one_next_hop)
         case "timestamp-bound":
-            for broker in world.broker.values():
-                for subscriber in world.subscriber.values():
+            for broker in layout.broker.values():
+                for subscriber in layout.subscriber.values():
                     # appends to a subscriber do not change its timestamp
                     yield Predicate(
                         (broker, subscriber), _timestamp_bound, ignores_appends=(subscriber,)
                     )
         case "arrow":
-            for u, v in world.channel:
+            for u, v in layout.channel:
                 # One predicate for each link between brokers; `u < v` skips its second direction.
-                if u in world.broker and v in world.broker and u < v:
+                if u in layout.broker and v in layout.broker and u < v:
                     b = BrokerId(u)
                     c = BrokerId(v)
                     yield Predicate(
                         (
-                            world.broker[b],
-                            world.broker[c],
-                            world.channel[u, v],
-                            world.channel[v, u],
+                            layout.broker[b],
+                            layout.broker[c],
+                            layout.channel[u, v],
+                            layout.channel[v, u],
                         ),
-                        partial(_arrow, world.framed),
+                        partial(_arrow, layout.framed),
                     )
         case "no-duplicate":
-            for slot in world.subscriber.values():
+            for slot in layout.subscriber.values():
                 yield Predicate((slot,), _no_duplicate)
         case "no-replay":
-            for slot in world.subscriber.values():
+            for slot in layout.subscriber.values():
                 yield Predicate((slot,), _no_replay)
         case "same-matching":
-            for (z, i), slot in world.channel.items():
-                if i in world.broker:
-                    slots = (world.broker[BrokerId(i)], slot)
-                    yield Predicate(slots, partial(_same_matching, world, z))
+            for (z, i), slot in layout.channel.items():
+                if i in layout.broker:
+                    slots = (layout.broker[BrokerId(i)], slot)
+                    yield Predicate(slots, partial(_same_matching, layout, z))
         case "no-phantom":
-            for slot in world.subscriber.values():
-                yield Predicate(_with_event_sources(world, slot), partial(_no_phantom, world))
+            for slot in layout.subscriber.values():
+                yield Predicate(_with_event_sources(layout, slot), partial(_no_phantom, layout))
         case "publisher-order":
-            for slot in world.subscriber.values():
-                yield Predicate(_with_event_sources(world, slot), _publisher_order)
+            for slot in layout.subscriber.values():
+                yield Predicate(_with_event_sources(layout, slot), _publisher_order)
         # Routing entries that name no subscriber can be checked only for all of them at once.
-        case "routing-converged" if not world.rules.names_subscribers:
-            reads = (world.overlay, *world.broker.values(), *world.subscriber.values())
-            yield Predicate(reads, partial(_static_converged, world))
+        case "routing-converged" if not layout.rules.names_subscribers:
+            reads = (layout.overlay, *layout.broker.values(), *layout.subscriber.values())
+            yield Predicate(reads, partial(_static_converged, layout))
         case "eventual-quiescence":
             return
         case _ if name in OVERLAY_PREDICATES:
-            yield Predicate((world.overlay,), partial(_check_overlay, OVERLAY_PREDICATES[name]))
+            yield Predicate((layout.overlay,), partial(_check_overlay, OVERLAY_PREDICATES[name]))
         case _:
-            for slot in world.subscriber.values():
+            for slot in layout.subscriber.values():
                 yield Predicate(
-                    (slot, world.overlay, *world.broker.values()),
-                    partial(_check_subscriber, world, subscriber_predicate(world, name)),
+                    (slot, layout.overlay, *layout.broker.values()),
+                    partial(_check_subscriber, layout, subscriber_predicate(layout, name)),
                 )
 
 
-def subscriber_predicate(world: ScenarioLayout, name: str) -> SubscriberPredicate:
+def subscriber_predicate(layout: ScenarioLayout, name: str) -> SubscriberPredicate:
     """Return a property of quiescent states. It may have to ask a variant where events wait."""
     predicate: Any = SUBSCRIBER_PREDICATES[name]
-    if world.protocol.holds_events_elsewhere and predicate in (p.delivered, p.no_stranded_event):
-        return partial(predicate, held=world.acts.held)
+    if layout.protocol.holds_events_elsewhere and predicate in (p.delivered, p.no_stranded_event):
+        return partial(predicate, held=layout.acts.held)
     return SUBSCRIBER_PREDICATES[name]
 
 
-def _with_event_sources(world: ScenarioLayout, subscriber: int) -> tuple[int, ...]:
+def _with_event_sources(layout: ScenarioLayout, subscriber: int) -> tuple[int, ...]:
     """Return a subscriber's slot, then those of the other clients that publish."""
-    return tuple(dict.fromkeys((subscriber, *world.event_source.values())))
+    return tuple(dict.fromkeys((subscriber, *layout.event_source.values())))
 
 
-def universe_of(world: ScenarioLayout) -> p.DeclaredNames:
+def universe_of(layout: ScenarioLayout) -> p.DeclaredNames:
     """Return all names that the scenario declares."""
     return p.DeclaredNames(
-        world.broker_names(),
-        frozenset(world.subscriber),
-        frozenset(world.publisher),
-        frozenset(FilterId(name) for name, _ in world.scenario.filters),
-        frozenset(EventId(event.name) for event in world.scenario.events),
+        layout.broker_names(),
+        frozenset(layout.subscriber),
+        frozenset(layout.publisher),
+        frozenset(FilterId(name) for name, _ in layout.scenario.filters),
+        frozenset(EventId(event.name) for event in layout.scenario.events),
     )
 
 
@@ -199,15 +199,15 @@ def _no_replay(values: Values) -> Violation | None:
     return p.no_replay(values[0])
 
 
-def _same_matching(world: ScenarioLayout, z: Any, values: Values) -> Violation | None:
+def _same_matching(layout: ScenarioLayout, z: Any, values: Values) -> Violation | None:
     """Check `same_matching` on a broker and the first message of its channel from z."""
     i, messages = values
-    return p.same_matching(i, z, messages[0], world.rules) if messages else None
+    return p.same_matching(i, z, messages[0], layout.rules) if messages else None
 
 
-def _no_phantom(world: ScenarioLayout, values: Values) -> Violation | None:
+def _no_phantom(layout: ScenarioLayout, values: Values) -> Violation | None:
     """Check `no_phantom`. `values` holds a subscriber, then the other clients that publish."""
-    return p.no_phantom(values[0], values, world.rules)
+    return p.no_phantom(values[0], values, layout.rules)
 
 
 def _publisher_order(values: Values) -> Violation | None:
@@ -229,32 +229,32 @@ def _arrow(framed: bool, values: Values) -> Violation | None:
 
 
 def _broker_well_formed(
-    world: ScenarioLayout, universe: p.DeclaredNames, values: Values
+    layout: ScenarioLayout, universe: p.DeclaredNames, values: Values
 ) -> Violation | None:
     """Check the one broker in `values` against `universe`, the scenario's declared names."""
-    return p.well_formed_broker(values[0], universe, world.rules)
+    return p.well_formed_broker(values[0], universe, layout.rules)
 
 
 def _channel_well_formed(
-    world: ScenarioLayout, universe: p.DeclaredNames, values: Values
+    layout: ScenarioLayout, universe: p.DeclaredNames, values: Values
 ) -> Violation | None:
     """Check the one channel in `values` against `universe`, the scenario's declared names."""
-    return p.well_formed_channel(values[0], universe, world.rules)
+    return p.well_formed_channel(values[0], universe, layout.rules)
 
 
-def _view(world: ScenarioLayout, overlay: Overlay, brokers: tuple[Broker, ...]) -> OverlayView:
-    return OverlayView(overlay, dict(zip(world.broker, brokers, strict=True)))
+def _view(layout: ScenarioLayout, overlay: Overlay, brokers: tuple[Broker, ...]) -> OverlayView:
+    return OverlayView(overlay, dict(zip(layout.broker, brokers, strict=True)))
 
 
 def _check_subscriber(
-    world: ScenarioLayout, predicate: SubscriberPredicate, values: Values
+    layout: ScenarioLayout, predicate: SubscriberPredicate, values: Values
 ) -> Violation | None:
     """Apply `predicate` to `values`, which is (subscriber, overlay, *brokers)."""
-    return predicate(_view(world, values[1], values[2:]), values[0])
+    return predicate(_view(layout, values[1], values[2:]), values[0])
 
 
-def _static_converged(world: ScenarioLayout, values: Values) -> Violation | None:
+def _static_converged(layout: ScenarioLayout, values: Values) -> Violation | None:
     """Check that routing tables without subscriber names hold exactly the subscribed filters."""
     # `values` is (overlay, *brokers, *subscribers); this is where the brokers end.
-    brokers = 1 + len(world.broker)
-    return p.routing_converged_static(_view(world, values[0], values[1:brokers]), values[brokers:])
+    brokers = 1 + len(layout.broker)
+    return p.routing_converged_static(_view(layout, values[0], values[1:brokers]), values[brokers:])

@@ -35,24 +35,24 @@ class OverlayStep(NamedTuple):
 
 
 class HeartbeatRounds:
-    """Builds the actions of a heartbeat overlay under a world's readings."""
+    """Builds the actions of a heartbeat overlay under a layout's readings."""
 
-    def __init__(self, world: ScenarioLayout) -> None:
+    def __init__(self, layout: ScenarioLayout) -> None:
         """Collect the brokers, their possible radio channels and the overlay's settings.
 
         `readings` are the chosen interpretations of the papers, and `rules` the scenario's overlay
         table. With `patient`, a broker waits half a round for its current next hop before it
         accepts a heartbeat from another neighbour.
         """
-        assert world.scenario.overlay is not None
-        self.world = world
-        self.readings = world.rules.readings
-        self.rules = world.scenario.overlay
-        self.brokers = [BrokerId(b) for b in world.scenario.brokers]
-        self.channels = [(u, v) for u in self.brokers for v in world.linkable[u]]
+        assert layout.scenario.overlay is not None
+        self.layout = layout
+        self.readings = layout.rules.readings
+        self.rules = layout.scenario.overlay
+        self.brokers = [BrokerId(b) for b in layout.scenario.brokers]
+        self.channels = [(u, v) for u in self.brokers for v in layout.linkable[u]]
         self.patient = self.readings.next_hop == "patient"
         # Whether messages may still be in flight between former neighbours.
-        self.drains = bool(world.broker) and self.readings.old_link != "falls"
+        self.drains = bool(layout.broker) and self.readings.old_link != "falls"
 
     def steps(self) -> Iterator[OverlayStep]:
         """Yield the overlay's own steps, excluding the scenario's moves.
@@ -208,7 +208,7 @@ class HeartbeatRounds:
                 return f"{b} has missed more than {self.rules.misses} of its leader's rounds"
             # 0 is the current round. The `last` next hop matters only to pub/sub brokers.
             after = i.stands(0)
-            after = after if self.world.broker else replace(after, last=None)
+            after = after if self.layout.broker else replace(after, last=None)
             return self.next_hop_change(overlay, overlay.with_member(after), b)
 
         return ScenarioAction(
@@ -276,7 +276,7 @@ class HeartbeatRounds:
         has regained radio range of its old next hop, and rejoins it as if it were new.
         """
         # A model of the overlay alone has no pub/sub brokers to notify.
-        if not self.world.broker:
+        if not self.layout.broker:
             return Change(environment=after)
         hop = after.member(b).hop
         old = overlay.member(b).hop
@@ -301,9 +301,9 @@ class HeartbeatRounds:
         already up (`follows`).
         """
         # A model of the overlay alone has no pub/sub brokers to notify.
-        if not self.world.broker:
+        if not self.layout.broker:
             return Change()
-        dropped = tuple([(b, v) for v in self.world.linkable[b]])
+        dropped = tuple([(b, v) for v in self.layout.linkable[b]])
         falls, parts = (dropped, ()) if self.readings.old_link == "falls" else ((), dropped)
         # The third item, the former parent, does not affect the footprint.
         joins = () if u is None else ((b, u, None),)
@@ -311,7 +311,7 @@ class HeartbeatRounds:
 
     def awaited_ends(self, b: BrokerId, *to: BrokerId) -> tuple[tuple[str, str], ...]:
         """Return the link ends that must have detected any disconnect before b changes parent."""
-        return ends_to_await(self.world, b, *to) if self.world.broker else ()
+        return ends_to_await(self.layout, b, *to) if self.layout.broker else ()
 
     # ---- moves -----------------------------------------------------------------------------------
 
@@ -334,21 +334,21 @@ class HeartbeatRounds:
                 if up
                 else tuple([other for other in overlay.radio if other != pair])
             )
-            if up and self.world.broker and self.readings.short_break == "migrates":
+            if up and self.layout.broker and self.readings.short_break == "migrates":
                 rejoining = [
                     i.me for i in overlay.members if i.hop is not None and link(i.me, i.hop) == pair
                 ]
                 overlay = replace(overlay, healed=tuple(sorted({*overlay.healed, *rejoining})))
             after = overlay.with_radio(radio)
-            changes = self.world.broker and (pair in overlay.links) != (pair in after.links)
+            changes = self.layout.broker and (pair in overlay.links) != (pair in after.links)
             if up:
                 return Change(meets=(pair,) if changes else (), environment=after)
             return Change(cuts=(pair,) if changes or self.drains else (), environment=after)
 
         max_change = Change()
-        if self.world.broker:
+        if self.layout.broker:
             max_change = Change(meets=(pair,)) if up else Change(cuts=(pair,))
-        awaited_ends = ((u, v), (v, u)) if up and self.world.broker else ()
+        awaited_ends = ((u, v), (v, u)) if up and self.layout.broker else ()
         return ScenarioAction(
             action=do,
             arguments=(("link", f"{u}–{v}"),),
@@ -363,10 +363,10 @@ class HeartbeatRounds:
 
         Its links to clients and tree neighbours go down (`falls`). A volatile crash also clears its
         pub/sub state (`forgets`). `max_change` bounds all possible effects. Without pub/sub brokers
-        (`world.broker`), only the overlay changes.
+        (`layout.broker`), only the overlay changes.
         """
-        world = self.world
-        clients = self.world.visitors[b]
+        layout = self.layout
+        clients = self.layout.visitors[b]
 
         def effect(overlay: HeartbeatOverlay) -> Change:
             after = overlay.with_radio(
@@ -375,7 +375,7 @@ class HeartbeatRounds:
             if volatile:
                 # It has no next hop, and round -1 means that it has yet to begin the current one.
                 after = after.with_member(Member(b, b, None, -1))
-            peers = (*clients, *overlay.neighbours(b)) if world.broker else ()
+            peers = (*clients, *overlay.neighbours(b)) if layout.broker else ()
             falls = tuple((b, z) for z in peers)
             # With `drains`, radio links outside the tree may still carry messages, so cut them too.
             others = tuple(
@@ -384,12 +384,12 @@ class HeartbeatRounds:
             cuts = others if self.drains else ()
             return Change(falls=falls, environment=after, cuts=cuts, forgets=forgets)
 
-        forgets = (b,) if volatile and world.broker else ()
-        cuts = tuple(link(b, z) for z in world.linkable[b]) if self.drains else ()
-        falls = tuple((b, z) for z in (*clients, *world.linkable[b]))
+        forgets = (b,) if volatile and layout.broker else ()
+        cuts = tuple(link(b, z) for z in layout.linkable[b]) if self.drains else ()
+        falls = tuple((b, z) for z in (*clients, *layout.linkable[b]))
         max_change = Change(falls=falls, cuts=cuts, forgets=forgets)
         arguments = (("broker", b), ("state", "volatile" if volatile else "durable"))
-        max_change = max_change if world.broker else Change()
+        max_change = max_change if layout.broker else Change()
         return ScenarioAction(
             action="crash",
             arguments=arguments,
@@ -402,5 +402,5 @@ class HeartbeatRounds:
     def free_link_moves(self) -> Iterator[tuple[ScenarioAction, MoveCost]]:
         """Yield a link-down and a link-up move for every possible link."""
         for u, v in combinations(self.brokers, 2):
-            for do in ("link-down", "link-up") if v in self.world.linkable[u] else ():
+            for do in ("link-down", "link-up") if v in self.layout.linkable[u] else ():
                 yield self.link_move(do, u, v), MoveCost(free_budget="link-changes")

@@ -100,15 +100,15 @@ def perform_action(_: object) -> object:
     return ACT
 
 
-def scenario_runtime_moves(world: ScenarioLayout) -> Iterator[RuntimeMove]:
+def scenario_runtime_moves(layout: ScenarioLayout) -> Iterator[RuntimeMove]:
     """Yield the scenario's moves and its overlay's own steps."""
     steps = [
         (move.action, move.kind, move.cost, move.only_when_quiescent)
-        for move in overlay_steps(world)
+        for move in overlay_steps(layout)
     ]
     steps += [
         (move, StepKind.ENVIRONMENT, cost, when_quiescent)
-        for move, cost, when_quiescent in moves(world)
+        for move, cost, when_quiescent in moves(layout)
     ]
     for move, kind, cost, when_quiescent in steps:
         # An action without a `max_change` is never enabled.

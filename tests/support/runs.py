@@ -59,7 +59,7 @@ class Run:
         config = ideal_config(
             from_data(data, "test"), protocol=protocol, readings=readings, reading=reading
         )
-        self.world = config.world(algorithms)
+        self.layout = config.layout(algorithms)
         self.model: Model = config.model(algorithms)
         self.state: State = self.model.initial_states[0]
 

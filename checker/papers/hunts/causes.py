@@ -65,13 +65,13 @@ def functions_run(system: ScenarioSystem, run: BrokerRun) -> tuple[str, ...]:
     """
     if system.config.variant is None:
         return ()
-    model, world = system.builder().compiled
+    model, layout = system.builder().compiled
     try:
         state_after(model, 0, model_steps(model, run.steps))
     except Exception as error:  # the last step may be one that raises
         if not SCENARIO_SEMANTICS.is_failure(error):
             raise
-    return cast("LinkedVariant", world.algorithms).called_functions()
+    return cast("LinkedVariant", layout.algorithms).called_functions()
 
 
 def cause_by_moves(run: BrokerRun) -> Cause:

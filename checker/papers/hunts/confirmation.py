@@ -43,7 +43,7 @@ MAX_CALM_STEPS = 500  # in each of them
 BaseOutcome = Literal["holds", "lacks", "survives", "fails", "undecided"]
 
 
-def verdict_of(model: Model, world: ScenarioLayout, run: BrokerRun, failure: Failure) -> Verdict:
+def verdict_of(model: Model, layout: ScenarioLayout, run: BrokerRun, failure: Failure) -> Verdict:
     """Return a run's failure as a path of the model, yet to be replayed. Raises ReplayMismatch.
 
     A run that did not come to rest is a violation only if the model has a fair cycle.
@@ -60,7 +60,7 @@ def verdict_of(model: Model, world: ScenarioLayout, run: BrokerRun, failure: Fai
     if lassos := [path.counterexample(PROPERTY) for path in paths if PROPERTY in path.violations]:
         return Violated(min(lassos, key=lambda lasso: lasso.length))
     start = calm_start(run)
-    for key in cycle_keys(world):
+    for key in cycle_keys(layout):
         if (lasso := lasso_within(model, key, steps, start)) is not None:
             return Violated(lasso)
     calm_steps = len(steps) - start

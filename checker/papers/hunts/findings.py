@@ -269,14 +269,14 @@ def finding_of(hunter: Hunter, run: BrokerRun, scope: str) -> SeedFinding:
 
 
 def confirmed(
-    builder: ModelBuilder, run: BrokerRun, strategy: str, model: Model, world: Any
+    builder: ModelBuilder, run: BrokerRun, strategy: str, model: Model, layout: Any
 ) -> Result:
     """Return the result of replaying the run with `fire`."""
     names = [failure.property for failure in run.failures]
     stats = Stats(transitions=len(run.steps), depth=len(run.steps), complete=False, examples=1)
     unchecked = {prop.name: Unknown("not checked") for prop in model.properties}
     try:
-        verdicts = {each.property: verdict_of(model, world, run, each) for each in run.failures}
+        verdicts = {each.property: verdict_of(model, layout, run, each) for each in run.failures}
         result = make_result(builder, strategy, model, unchecked | verdicts, stats)
     except ReplayMismatch as mismatch:
         why = f"the hunt's run does not replay: {mismatch}"

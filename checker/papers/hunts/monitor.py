@@ -52,19 +52,19 @@ NEVER_AT_REST = ("eventual-quiescence", "eventual-delivery")
 class Checks:
     """The properties of a hunt, and what all its runs need to evaluate them."""
 
-    def __init__(self, world: ScenarioLayout, names: Collection[str]) -> None:
+    def __init__(self, layout: ScenarioLayout, names: Collection[str]) -> None:
         self.names = frozenset(names)
         self.at_rest = {
-            name: subscriber_predicate(world, name) for name in AT_REST if name in names
+            name: subscriber_predicate(layout, name) for name in AT_REST if name in names
         }
-        self.world = world
-        own = [each for each in world.protocol.properties if each.name in names]
+        self.layout = layout
+        own = [each for each in layout.protocol.properties if each.name in names]
         self.own_invariants = [each for each in own if each.is_invariant]
         self.own_at_rest = [each for each in own if not each.is_invariant]
-        self.rules = world.rules
-        self.is_framed = world.framed
-        self.declared = universe_of(world)
-        self.is_well_formed = p.message_validator(self.declared, world.rules.names_subscribers)
+        self.rules = layout.rules
+        self.is_framed = layout.framed
+        self.declared = universe_of(layout)
+        self.is_well_formed = p.message_validator(self.declared, layout.rules.names_subscribers)
         # The rows for one subscriber that have passed. They are the same in broker after broker.
         self.valid_rows: set[object] = set()
         # While `VariantReach` watches a run, it gets each node's new state and its last, if known.
@@ -100,7 +100,7 @@ class Monitor:
             for node in (*self.brokers.values(), *self.subscribers.values()):
                 checks.observe(node, None)
         self.check_own(checks.own_invariants)
-        if not checks.world.protocol.has_own_broker:
+        if not checks.layout.protocol.has_own_broker:
             self.check_own(checks.own_at_rest)
             return
         for i in self.brokers.values():
@@ -170,21 +170,21 @@ class Monitor:
 
     def check_calls(self, own: OwnProperty, batch: Iterable[tuple[Subject, ...]]) -> None:
         """Call a property for each choice of subjects. The first violation names the nodes."""
-        world = self.checks.world
+        layout = self.checks.layout
         calls = {}
         for chosen in batch:
-            if (arguments := arguments_of(world, chosen, self.value, self.net)) is not None:
+            if (arguments := arguments_of(layout, chosen, self.value, self.net)) is not None:
                 calls[chosen] = arguments
-        results = world.acts.properties[own.name](*calls.values())
+        results = layout.acts.properties[own.name](*calls.values())
         for chosen, result in zip(calls, results, strict=True):
             if result is not True:
-                self.require(own.name, violation_of(world, own, chosen, result))
+                self.require(own.name, violation_of(layout, own, chosen, result))
 
     def value(self, name: str | Channel) -> Any:
         return self.slots[name].own if isinstance(name, str) else self.slots.get(name, ())
 
     def net(self) -> Net:
-        channels = [item for item in self.slots.items() if item[0] in self.checks.world.channel]
+        channels = [item for item in self.slots.items() if item[0] in self.checks.layout.channel]
         nodes = (*self.brokers, *self.subscribers, *self.publishers)
         return make_net({name: self.slots[name].own for name in nodes}, channels)
 
@@ -284,7 +284,7 @@ class Monitor:
         waiting = [s for s in attached if s.owed and not set(s.received).issuperset(s.owed)]
         queued = {s for i in self.brokers.values() for s, _ in i.queues}
         self.has_backlog = bool(waiting or queued)
-        if self.checks.world.protocol.holds_events_elsewhere:
+        if self.checks.layout.protocol.holds_events_elsewhere:
             queued = {s.me for s in attached}
         suspects = {
             "delivered": waiting,

@@ -49,7 +49,7 @@ class Metered(InPlace):
     def __init__(self, rules: StepRules, slots: Slots) -> None:
         super().__init__(rules, slots)
         self.transmitted: list[Any] = []
-        self.payloads = Payloads(self.world)
+        self.payloads = Payloads(self.layout)
 
     def call_unrouted(
         self, node: str, event: str, *arguments: Any, connection: int | None = None

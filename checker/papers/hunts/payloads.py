@@ -22,9 +22,9 @@ MessageField = tuple[type, str]
 
 
 class Payloads:
-    def __init__(self, world: ScenarioLayout) -> None:
-        self.events = world.rules.matching
-        self.carriers = {(cls, "event") for cls in (*EVENT_MESSAGES, *world.protocol.returns)}
+    def __init__(self, layout: ScenarioLayout) -> None:
+        self.events = layout.rules.matching
+        self.carriers = {(cls, "event") for cls in (*EVENT_MESSAGES, *layout.protocol.returns)}
         self.learned_from: dict[tuple[str, str], MessageField] = {}  # by node and event
         # By field, those from which its senders had their events.
         self.sources: defaultdict[MessageField, set[MessageField]] = defaultdict(set)

@@ -35,20 +35,20 @@ class VariantReach:
     """Watches only the runs of seeds, since what shrinking reaches has not been hunted."""
 
     def __init__(self, hunter: Hunter) -> None:
-        self.world = world = hunter.world
+        self.layout = layout = hunter.layout
         self.checks = hunter.checks
-        self.gauge = ChangeGauge(hunter.hunt.limits, world.protocol)
+        self.gauge = ChangeGauge(hunter.hunt.limits, layout.protocol)
         self.earlier_near: set[int] = set()
-        self.variant = cast(LinkedVariant, world.algorithms)
-        lines = VariantLines(world)
+        self.variant = cast(LinkedVariant, layout.algorithms)
+        lines = VariantLines(layout)
         self.watched = lines.functions
         self.recorder: Recorder = lines
         self.earlier_lines: set[tuple[str, int]] = set()  # those reached before the latest run
-        self.functions = step_functions(world)
+        self.functions = step_functions(layout)
         self.uncalled = {*self.functions}
-        classes = world.protocol.broker, world.protocol.subscriber
+        classes = layout.protocol.broker, layout.protocol.subscriber
         self.callees = {name: callee_keys([f, *classes]) for name, f in self.functions.items()}
-        self.method_callees = callee_keys(called_methods(world))
+        self.method_callees = callee_keys(called_methods(layout))
         self.update()
 
     def update(self) -> None:
@@ -79,7 +79,7 @@ class VariantReach:
             if self.pending & self.callees[name]:
                 variant.copies[name] = partial(self.call, function)
         if self.pending & self.method_callees:  # any bundled handler may call those
-            vars(self.world)["react"] = partial(recorded, recorder, self.world.react)
+            vars(self.layout)["react"] = partial(recorded, recorder, self.layout.react)
             vars(variant)["call"] = self.guarded_call
         try:
             with tracer_restored():
@@ -87,7 +87,7 @@ class VariantReach:
         finally:
             self.checks.observe = None
             variant.copies.update(self.functions)
-            vars(self.world).pop("react", None)
+            vars(self.layout).pop("react", None)
             vars(variant).pop("call", None)
             recorder.stop_monitoring()
         self.uncalled -= variant.called  # unlike lines, this is known under a debugger too

@@ -36,48 +36,48 @@ COMPILED: dict[str, Callable[[ScenarioLayout, Channel], Iterator[Step]]] = {
 
 
 class StepRules:
-    """The definitions of a world's steps, which all runs share."""
+    """The definitions of a layout's steps, which all runs share."""
 
-    def __init__(self, world: ScenarioLayout) -> None:
-        self.world = world
-        self.move = lru_cache(CACHED_STEPS)(partial(define_move, world))
-        self.compiled = lru_cache(CACHED_STEPS)(partial(compile_step, world))
+    def __init__(self, layout: ScenarioLayout) -> None:
+        self.layout = layout
+        self.move = lru_cache(CACHED_STEPS)(partial(define_move, layout))
+        self.compiled = lru_cache(CACHED_STEPS)(partial(compile_step, layout))
         # A step may read a subscriber that the run does not have.
         self.absent = {
-            s: world.wrap_node(s, initial_client(world, s, None)) for s in world.subscriber
+            s: layout.wrap_node(s, initial_client(layout, s, None)) for s in layout.subscriber
         }
 
 
-def define_move(world: ScenarioLayout, step: tuple[str, Any, Any]) -> ScenarioAction:
+def define_move(layout: ScenarioLayout, step: tuple[str, Any, Any]) -> ScenarioAction:
     action, subject, target = step
     match action:
         case "publish":
-            return moves.publish(world, target, by=subject)
+            return moves.publish(layout, target, by=subject)
         case "subscribe" | "unsubscribe":
             return moves.change_filter(action, subject, target)
         case "attach":
-            return moves.attach(world, subject, target)
+            return moves.attach(layout, subject, target)
         case "detach":
-            return moves.detach(world, subject)
+            return moves.detach(layout, subject)
         case "link-down":
-            return moves.link_down(world, subject, target)
+            return moves.link_down(layout, subject, target)
         case "migrate":
-            return moves.migrate(world, subject, target)
+            return moves.migrate(layout, subject, target)
         case "merge":
-            return moves.merge(world, subject, target)
+            return moves.merge(layout, subject, target)
         case "crash":
-            return moves.crash(world, subject, volatile=target == "volatile")
-    return moves.turn(world, subject)
+            return moves.crash(layout, subject, volatile=target == "volatile")
+    return moves.turn(layout, subject)
 
 
-def compile_step(world: ScenarioLayout, step: RunStep) -> Step | None:
-    """Return the model's step, or None if the world has no such step."""
+def compile_step(layout: ScenarioLayout, step: RunStep) -> Step | None:
+    """Return the model's step, or None if the layout has no such step."""
     action = step[0]
     channel = step[1:]
-    is_possible = {"lose": world.assume.radio != "reliable", "repeat": world.framed}
-    if channel not in world.slot or not is_possible.get(action, True):
+    is_possible = {"lose": layout.assume.radio != "reliable", "repeat": layout.framed}
+    if channel not in layout.slot or not is_possible.get(action, True):
         return None
-    return next(COMPILED[action](world, channel))
+    return next(COMPILED[action](layout, channel))
 
 
 class InPlace(StepExecution):
@@ -87,12 +87,12 @@ class InPlace(StepExecution):
     or flags it may have changed, and `sent` the messages that it has added to queues.
     """
 
+    layout: ScenarioLayout
     values: Slots
 
     def __init__(self, rules: StepRules, slots: Slots) -> None:
-        super().__init__(rules.world, rules.absent | slots)
+        super().__init__(rules.layout, rules.absent | slots)
         self.rules = rules
-        self.world = rules.world
         self.called: dict[str, None] = {}  # ordered, since a set would depend on the hash seed
         self.ends: list[Channel] = []
         self.sent: list[Any] = []
@@ -105,7 +105,7 @@ class InPlace(StepExecution):
         self.sent = []
         if action == "deliver":
             message = self.dequeue((u, v))
-            if self.world.doubtful_channels and u in self.world.broker:
+            if self.layout.doubtful_channels and u in self.layout.broker:
                 self.append(("in doubt", u, v), message)
             self.call(v, "receive", u, message)
         elif action == "notice":
@@ -132,14 +132,14 @@ class InPlace(StepExecution):
     ) -> Sequence[Any]:
         """As in the base class, for nodes that are always present, running and deterministic."""
         self.called[node] = None
-        ((self.values[node], sends),) = self.world.react(node, self.values[node], event, arguments)
+        ((self.values[node], sends),) = self.layout.react(node, self.values[node], event, arguments)
         return sends  # type: ignore[no-any-return]
 
     def send(self, node: str, sends: Sequence[Any]) -> None:
         for send in sends:
             if type(send) is Send or type(send) is tuple:
                 self.transmit(node, send[0], send[1])
-            elif type(send) is Note and send.to in self.world.subscriber:
+            elif type(send) is Note and send.to in self.layout.subscriber:
                 self.append(send.to, ("noted", send.word))
             else:
                 super().send(node, (send,))
@@ -147,7 +147,7 @@ class InPlace(StepExecution):
     def reset(self, name: str) -> None:
         super().reset(name)
         self.called[name] = None
-        self.ends += [(name, slot[2]) for slot in self.world.volatile_slots(name)]
+        self.ends += [(name, slot[2]) for slot in self.layout.volatile_slots(name)]
 
     def dequeue(self, name: Any) -> Any:
         queue = self.values[name]
@@ -165,7 +165,7 @@ class InPlace(StepExecution):
                 continue
             self.ends.append(name[-2:])
             if name[0] == "in doubt":
-                values[name] = build.keep_latest_event(self.world, (), tuple(items))
+                values[name] = build.keep_latest_event(self.layout, (), tuple(items))
             else:
                 values[name] = (*values.get(name, ()), *items)
                 self.sent += items
@@ -195,7 +195,7 @@ class InPlace(StepExecution):
         compiled = self.rules.compiled(step)
         if compiled is None:
             return None
-        names = self.world.names
+        names = self.layout.names
         footprint = compiled.footprint
         queue = (None,) if footprint.takes is None else self.values.get(names[footprint.takes])
         if not queue:
@@ -210,7 +210,7 @@ class InPlace(StepExecution):
         effect = self.evaluate(step)
         if compiled is None or effect is None:
             return False
-        names = self.world.names
+        names = self.layout.names
         self.ends.append(step[1:])
         if compiled.footprint.takes is not None:
             self.dequeue(names[compiled.footprint.takes])
@@ -218,7 +218,7 @@ class InPlace(StepExecution):
             name = names[slot]
             # These steps overwrite only nodes.
             if isinstance(name, str) and value is not self.value(name):
-                self.values[name] = self.world.wrap_node(name, value)
+                self.values[name] = self.layout.wrap_node(name, value)
                 self.called[name] = None
         self.appended = {names[slot]: list(items) for slot, items in effect.sent.items()}
         return True

@@ -14,14 +14,14 @@ from .names import Renaming
 READS_FORMER = "depends on a subscriber's former broker"
 
 
-def reacts_so(world: RecordingLayout, call: LocalCall, expected: Reaction) -> bool:
+def reacts_so(layout: RecordingLayout, call: LocalCall, expected: Reaction) -> bool:
     """Make a call that a real run could make in place of one of the search.
 
     It is recorded, so the other premises are tested on it too. They would otherwise miss the second
     half of `m.previous == i.me and m.t == 1000`.
     """
     try:
-        return world.record(*call)[1] == expected
+        return layout.record(*call)[1] == expected
     except MemoryError:
         raise
     except Exception:  # the search without the reduction shows whether a real run raises it
@@ -31,12 +31,12 @@ def reacts_so(world: RecordingLayout, call: LocalCall, expected: Reaction) -> bo
 class FormerBrokerTest:
     """Repeats a call with each broker in place of the forgotten one."""
 
-    def __init__(self, world: RecordingLayout) -> None:
-        self.world = world
-        self.choices = [Renaming({SOME_BROKER: b}) for b in world.broker]
+    def __init__(self, layout: RecordingLayout) -> None:
+        self.layout = layout
+        self.choices = [Renaming({SOME_BROKER: b}) for b in layout.broker]
 
     def __call__(self, call: LocalCall, expected: Reaction) -> str | None:
-        count = self.world.shared.text_of(call).count(SOME_BROKER)
+        count = self.layout.shared.text_of(call).count(SOME_BROKER)
         if count == 0:
             return None
         # Two may stand for different brokers, and the properties read a broker's tables.
@@ -44,7 +44,7 @@ class FormerBrokerTest:
             return "keeps or passes on a subscriber's former broker"
         for chosen in self.choices:
             real = LocalCall(chosen(call.own), call.event, chosen(call.arguments))
-            if not reacts_so(self.world, real, Reaction(*map(chosen, expected))):
+            if not reacts_so(self.layout, real, Reaction(*map(chosen, expected))):
                 return READS_FORMER
         return None
 
@@ -52,8 +52,8 @@ class FormerBrokerTest:
 class VisitTest:
     """Expects that the publisher's coming, presence and going change only a broker's links."""
 
-    def __init__(self, world: RecordingLayout) -> None:
-        self.world = world
+    def __init__(self, layout: RecordingLayout) -> None:
+        self.layout = layout
         self.visited: set[int] = set()  # the brokers' states, by address
 
     def __call__(self, call: LocalCall, expected: Reaction) -> str | None:
@@ -62,28 +62,28 @@ class VisitTest:
             return None
         if not own.publishers and call.event != "restart" and not self.is_about_publisher(call):
             present = Reaction(self.with_publisher(expected.own), expected.sends)
-            if not reacts_so(self.world, call._replace(own=self.with_publisher(own)), present):
+            if not reacts_so(self.layout, call._replace(own=self.with_publisher(own)), present):
                 return PremiseWarning("depends on whether the publisher is attached")
         if not all(map(self.ignores_visit, (own, expected.own))):
             return PremiseWarning("has a state that the publisher's arrival or departure changes")
         return None
 
     def is_about_publisher(self, call: LocalCall) -> bool:
-        return call.arguments[0] in self.world.publisher
+        return call.arguments[0] in self.layout.publisher
 
     def with_publisher(self, i: Broker) -> Broker:
-        return replace(i, publishers=tuple(self.world.publisher))
+        return replace(i, publishers=tuple(self.layout.publisher))
 
     def ignores_visit(self, i: Broker) -> bool:
         if id(i) in self.visited:
             return True
-        (p,) = self.world.publisher
+        (p,) = self.layout.publisher
         present = self.with_publisher(i)
         absent = ArrowBroker.unlinked(i, p) if isinstance(i, ArrowBroker) else Broker.unlinked(i, p)
-        if not reacts_so(self.world, LocalCall(present, "link_down", (p,)), Reaction(absent)):
+        if not reacts_so(self.layout, LocalCall(present, "link_down", (p,)), Reaction(absent)):
             return False
         arrived = Reaction(self.with_publisher(absent))
-        if not reacts_so(self.world, LocalCall(absent, "link_up", (p,)), arrived):
+        if not reacts_so(self.layout, LocalCall(absent, "link_up", (p,)), arrived):
             return False
         self.visited.add(id(i))
         return True

@@ -18,9 +18,9 @@ from roamcheck.nodes.counting import counter
 COARSEST = Resolution(floor=0)
 
 
-def may_count(world: ScenarioLayout) -> bool:
+def may_count(layout: ScenarioLayout) -> bool:
     """Return whether a variant reaches `counter`. A missed one stays an int, which is safe."""
-    if (guards := getattr(world.algorithms, "guards", None)) is None:
+    if (guards := getattr(layout.algorithms, "guards", None)) is None:
         return False
     scan = guards.shared.scan
     for value in scan.visited.values():

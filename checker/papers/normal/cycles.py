@@ -26,15 +26,15 @@ from .premises import Premises
 NUMBERS = (Reduction.RANKS, Reduction.FRAMES)
 
 
-def with_least_numbers(world: ScenarioLayout, state: State) -> State:
-    numbers = NumberRules(world, NUMBERS, Marks())
+def with_least_numbers(layout: ScenarioLayout, state: State) -> State:
+    numbers = NumberRules(layout, NUMBERS, Marks())
     return NormalForm(rules=[*numbers.rules()], marks=numbers.marks).of(state)
 
 
-def cycle_keys(world: ScenarioLayout) -> Iterator[Callable[[State], State]]:
+def cycle_keys(layout: ScenarioLayout) -> Iterator[Callable[[State], State]]:
     """Yield the functions that may give the two ends of such a cycle the same value."""
-    yield partial(with_least_numbers, world)
-    if may_count(world):
+    yield partial(with_least_numbers, layout)
+    if may_count(layout):
         yield lambda state: Rewriter(lambda n: 0, leaf=int).rewrite(tuple(state))
 
 
@@ -44,26 +44,27 @@ def same_steps(model: Model, steps: Sequence[Step]) -> list[Step]:
 
 
 def can_repeat(
-    new_world: Callable[[], ScenarioLayout], steps: Sequence[Step], first: State, last: State
+    new_layout: Callable[[], ScenarioLayout], steps: Sequence[Step], first: State, last: State
 ) -> bool:
     """Return whether `steps`, which lead from `first` to `last`, can be taken for ever."""
-    world = RecordingLayout(new_world())
+    layout = RecordingLayout(new_layout())
     # What holds for the least gaps holds for all, but not the reverse.
-    least = with_least_numbers(world, first)
-    if least != with_least_numbers(world, last):
-        if not may_count(world):
+    least = with_least_numbers(layout, first)
+    if least != with_least_numbers(layout, last):
+        if not may_count(layout):
             return False
-        model = build(new_world(), properties=())
+        model = build(new_layout(), properties=())
         return can_grow(model, same_steps(model, steps), first, last)
-    model = build(world, properties=())
-    world.calls.clear()  # those of the initial state
-    world.reactions.clear()
+    model = build(layout, properties=())
+    layout.calls.clear()  # those of the initial state
+    layout.reactions.clear()
     state = least
     for step in same_steps(model, steps):
         after = fire(model, step, state)
         if not isinstance(after, tuple):
             return False
         state = after
-    if with_least_numbers(world, state) != least:
+    if with_least_numbers(layout, state) != least:
         return False
-    return not any(Premises(world, new_world()).failures(NUMBERS if world.framed else NUMBERS[:1]))
+    premises = Premises(layout, new_layout())
+    return not any(premises.failures(NUMBERS if layout.framed else NUMBERS[:1]))

@@ -34,18 +34,18 @@ class EventTest:
 
     def __init__(
         self,
-        world: ScenarioLayout,
+        layout: ScenarioLayout,
         react: React,
         aliases: Mapping[str, str],
         finished: Sequence[str],
         text_of: Callable[[LocalCall], str],
     ) -> None:
-        self.world = world
+        self.layout = layout
         self.react = react
         self.text_of = text_of
         self.usage = Usage()
         self.events = [*aliases]
-        opaque: dict[str, Any] = {e: EventName(self.usage, e) for e in world.rules.matching}
+        opaque: dict[str, Any] = {e: EventName(self.usage, e) for e in layout.rules.matching}
         self.hidden = Renaming({e: opaque[alias] for e, alias in aliases.items()})
         self.finished: Any = opaque[finished[0]] if finished else None
         self.alias = Renaming(aliases)
@@ -65,7 +65,7 @@ class EventTest:
         if problem is not None:
             return problem if self.has_witness(call, expected) else PremiseWarning(problem)
         if isinstance(own, Publisher) and not own.attached and expected.own is not None:
-            for b in self.world.broker:
+            for b in self.layout.broker:
                 if self.react(call._replace(own=replace(own, broker=b))) != expected:
                     return "depends on its former broker"
         return None
@@ -96,7 +96,7 @@ class EventTest:
         try:
             result = run()
             if result == expected() and usage.misuse is None:
-                if not self.world.is_variant:
+                if not self.layout.is_variant:
                     return None
                 # A set that the call was given has hashed its events before.
                 may_look_up = usage.has_hashed or SET in identity(inputs)
@@ -120,7 +120,7 @@ class EventTest:
         return None
 
     def made_up_name(self, run: Callable[[], object]) -> str | None:
-        keys = {*map(id, self.world.rules.matching)}
+        keys = {*map(id, self.layout.rules.matching)}
         texts = (v for v in values_at_hand(run) if isinstance(v, str) and id(v) not in keys)
         name = min((name for text in texts for name in listed(EVENT_NAME, text)), default=None)
         return None if name is None else f"may look for the name {name!r} among events"
@@ -131,7 +131,7 @@ class EventTest:
         if not event_records(own):
             return self.react(LocalCall(own, call.event, arguments))
         kind = type(own)
-        if self.world.is_variant and kind not in self.watching:
+        if self.layout.is_variant and kind not in self.watching:
             self.watching[kind] = watching_class(kind, record_fields(kind), self.finished)
         own = recast(own, self.watching.get(kind, kind), with_past(own, [self.finished]))
         after, sends = self.react(LocalCall(own, call.event, arguments))

@@ -58,12 +58,12 @@ class NumberRules:
     """
 
     def __init__(
-        self, world: ScenarioLayout, reductions: Collection[Reduction], mark: Marks
+        self, layout: ScenarioLayout, reductions: Collection[Reduction], mark: Marks
     ) -> None:
-        self.world = world
+        self.layout = layout
         self.mark = mark
-        self.subscribers = [*world.subscriber] if Reduction.RANKS in reductions else []
-        self.ends = [*world.channels] if Reduction.FRAMES in reductions and world.framed else []
+        self.subscribers = [*layout.subscriber] if Reduction.RANKS in reductions else []
+        self.ends = [*layout.channels] if Reduction.FRAMES in reductions and layout.framed else []
 
     def rules(self) -> Iterator[Rule]:
         mark = self.mark
@@ -100,14 +100,14 @@ class NumberRules:
         return self.renumbered(slot, value, lambda owner, n: n - (owner == whose and n > gap))
 
     def renumbered(self, slot: Slot, value: Any, change: Change) -> Any:
-        name: Any = self.world.names[slot]
+        name: Any = self.layout.names[slot]
         end = name[-2:] if type(value) is tuple else NOWHERE
-        return renumbered(value, change, subscriber_at(self.world, end), end)
+        return renumbered(value, change, subscriber_at(self.layout, end), end)
 
 
-def subscriber_at(world: ScenarioLayout, end: Sequence[str]) -> str:
+def subscriber_at(layout: ScenarioLayout, end: Sequence[str]) -> str:
     """Return the subscriber whose numbers a message on this link has, unless it names another."""
-    return next((node for node in end if node in world.subscriber), "")
+    return next((node for node in end if node in layout.subscriber), "")
 
 
 def with_all_lines(i: ArrowBroker) -> ArrowBroker:
@@ -145,9 +145,13 @@ class EventRules:
     """
 
     def __init__(
-        self, world: ScenarioLayout, events: Sequence[str], mark: Marks, properties: Collection[str]
+        self,
+        layout: ScenarioLayout,
+        events: Sequence[str],
+        mark: Marks,
+        properties: Collection[str],
     ) -> None:
-        self.world = world
+        self.layout = layout
         self.events = events
         self.mark = mark
         self.properties = properties
@@ -172,7 +176,7 @@ class EventRules:
             if isinstance(value, Publisher) and value.broker is not None and not value.attached:
                 found |= mark["has left"]
         elif records:
-            in_play += [e for s in self.world.subscriber for e in self.world.acts.held(value, s)]
+            in_play += [e for s in self.layout.subscriber for e in self.layout.acts.held(value, s)]
         for e in (*in_play, *events_in(without_events(value, self.events), self.events)):
             found |= mark[e, "in play"]
         return found
@@ -192,7 +196,7 @@ class EventRules:
             "eventual-delivery": due,
             "no-duplicate": received if no_duplicate(client) else (),
             "no-replay": received if no_replay(client) else (),
-            "no-phantom": received if no_phantom(client, (source,), self.world.rules) else (),
+            "no-phantom": received if no_phantom(client, (source,), self.layout.rules) else (),
             "publisher-order": received[1:],  # so an event goes only if it is first in both lists
         }
 

@@ -83,9 +83,9 @@ class NumberTest:
     noun: str
     floor: int | None
 
-    def __init__(self, world: ScenarioLayout, react: React) -> None:
+    def __init__(self, layout: ScenarioLayout, react: React) -> None:
         self.react = react
-        self.world = world
+        self.layout = layout
         self.ledger = FixedLedger(Resolution(floor=self.floor))
         self.watching = FixedLedger(Resolution(floor=self.floor, watched=Watched.TABLES))
         self.context: tuple[Any, ...] = ()  # what `hide` must know of the current call
@@ -100,7 +100,7 @@ class NumberTest:
         return own
 
     def changed(self, change: Change, value: Any, end: End) -> Any:
-        return renumbered(value, change, subscriber_at(self.world, end), end)
+        return renumbered(value, change, subscriber_at(self.layout, end), end)
 
     def hidden(self, value: Any, end: End = NOWHERE) -> Any:
         key = id(value), end, self.context
@@ -110,7 +110,7 @@ class NumberTest:
                 # A variant's counters have taken one path for all their values, so the least do.
                 value = Rewriter(int).rewrite(value)
             hidden = self.known[key] = self.changed(self.hide, self.completed(value), end)
-            if self.world.is_variant and SET in identity(value) and not self.has_sets:
+            if self.layout.is_variant and SET in identity(value) and not self.has_sets:
                 sets = [part for part in parts_of(hidden) if type(part) is frozenset]
                 self.has_sets = holds_number(sets)
         return self.known[key]
@@ -122,7 +122,7 @@ class NumberTest:
 
     def unasked_use(self, run: Callable[[], object]) -> str | None:
         """Repeat the latest call under a watch, if it may have used a table or `type`."""
-        if not (self.ledger.wanted or self.has_sets) or not self.world.is_variant:
+        if not (self.ledger.wanted or self.has_sets) or not self.layout.is_variant:
             return None
         self.watching.attempt(run)
         problem = self.refusal(self.watching)
@@ -179,7 +179,7 @@ class RankTest(NumberTest):
     def hide(self, owner: Owner, n: int) -> Any:
         # What a subscriber adds to its latest number stays on that level.
         base = min(n, self.context[1]) if owner in self.context[:1] else n
-        if base <= 1 or owner not in self.world.subscriber:
+        if base <= 1 or owner not in self.layout.subscriber:
             return n
         return number_at((str(owner), base - 1, n))
 
@@ -207,16 +207,16 @@ def declared_numbers(value: Any, subscriber: str = "") -> list[tuple[Owner, int]
     return numbers
 
 
-def early_number(world: ScenarioLayout, starts: Iterable[State]) -> str | None:
+def early_number(layout: ScenarioLayout, starts: Iterable[State]) -> str | None:
     """Say if a first state has a sequence number that its subscriber has yet to reach.
 
     The gap below that number would be closed, and the subscriber would reach it too soon.
     """
     for state in starts:
-        nodes: dict[Any, Any] = {name: state[world.slot[name]] for name in world.nodes}
+        nodes: dict[Any, Any] = {name: state[layout.slot[name]] for name in layout.nodes}
         for name, node in nodes.items():
             numbers = declared_numbers(node)
-            if any(s in world.subscriber and n > max(1, nodes[s].sent) for s, n in numbers):
+            if any(s in layout.subscriber and n > max(1, nodes[s].sent) for s, n in numbers):
                 return f"{name} starts with a sequence number that no subscriber has sent"
     return None
 
@@ -235,7 +235,7 @@ class FrameTest(NumberTest):
 
     def __call__(self, call: LocalCall, expected: Reaction) -> str | None:
         own, event, arguments = call
-        links = party(own, self.world.family).links
+        links = party(own, self.layout.family).links
         self.context = ()
         if event in LINK_OPENS:
             links |= {arguments[0]}
@@ -245,6 +245,6 @@ class FrameTest(NumberTest):
         elif event == "restart":
             links = frozenset()
         # The model lets a link come up only after both ends have dropped its old numbers.
-        if expected.own is not None and party(expected.own, self.world.family).links != links:
+        if expected.own is not None and party(expected.own, self.layout.family).links != links:
             return "changes its own links"
         return super().__call__(call, expected)

@@ -59,14 +59,14 @@ class ObserverTests:
     def __init__(
         self,
         recorded: RecordingLayout,
-        world: ScenarioLayout,
+        layout: ScenarioLayout,
         renamings: Sequence[Renaming],
         events: EventTest,
         ranks: NumberTest,
         frames: NumberTest,
     ) -> None:
         self.recorded = recorded
-        self.world = world
+        self.layout = layout
         self.renamings = renamings
         self.events = events
         self.tests: dict[Reduction, Callable[[Observation], str | None]] = {
@@ -94,7 +94,7 @@ class ObserverTests:
 
     def agrees(self, call: Observation, arguments: Sequence[Any]) -> bool:
         try:
-            return (self.world.decide(call.own, tuple(arguments)) is True) == call.holds
+            return (self.layout.decide(call.own, tuple(arguments)) is True) == call.holds
         except ModelError:
             return False
 
@@ -108,7 +108,7 @@ class ObserverTests:
         return test.refusal(test.ledger) or f"depends on the value of a {test.noun}"
 
     def test_names(self, call: Observation) -> str | None:
-        if any(role in self.world.broker for roles in call.own.parameters for role in roles):
+        if any(role in self.layout.broker for roles in call.own.parameters for role in roles):
             return "names a broker"
         for rename in self.renamings[1:]:
             if not self.agrees(call, [renamed(value, rename) for value in call.arguments]):
@@ -141,8 +141,8 @@ class ObserverTests:
     def while_publishing(self, call: Observation) -> Iterator[list[Any]]:
         """Yield the arguments as they are within a publication, which a scope takes at once."""
         events = self.events.events
-        for p in self.world.publisher:
-            for b in self.world.broker:
+        for p in self.layout.publisher:
+            for b in self.layout.broker:
                 for count in range(1 + len(events) * call.own.is_invariant):
                     waiting = tuple((p, b, Pub(e)) for e in events[:count])  # type: ignore[arg-type]
                     arguments = [visited(value, p, b, waiting) for value in call.arguments]
@@ -159,7 +159,7 @@ def with_closed_gaps(test: NumberTest, arguments: Sequence[Any]) -> list[Any]:
     numbers: set[tuple[Owner, int]] = set()
 
     def rank(owner: Owner, n: int) -> int:
-        if n <= 1 or owner not in test.world.subscriber:
+        if n <= 1 or owner not in test.layout.subscriber:
             return n
         numbers.add((owner, n))
         return 1 + sum(whose == owner and other <= n for whose, other in numbers)

@@ -37,28 +37,28 @@ COSTLY = (Reduction.NAMES, Reduction.RANKS, Reduction.FRAMES, Reduction.EVENTS) 
 
 
 class Premises:
-    """The tests of the calls of `recorded`. They run in `world`, a second copy of the protocol,
+    """The tests of the calls of `recorded`. They run in `layout`, a second copy of the protocol,
     so that a variant's own caches never hold the tests' values.
 
     `renamings` are those of the brokers. `aliases` gives each event another name with the same
-    attributes, in the same order, and `finished` lists further events of `world`.
+    attributes, in the same order, and `finished` lists further events of `layout`.
     """
 
     def __init__(
         self,
         recorded: RecordingLayout,
-        world: ScenarioLayout,
+        layout: ScenarioLayout,
         renamings: Sequence[Renaming] = (),
         aliases: Mapping[str, str] | None = None,
         finished: Sequence[str] = (),
     ) -> None:
         self.recorded = recorded
-        self.world = world
+        self.layout = layout
         self.orbits = Orbits(renamings, recorded.shared.share)
-        events = EventTest(world, self.react, aliases or {}, finished, recorded.shared.text_of)
-        ranks = RankTest(world, self.react)
-        frames = FrameTest(world, self.react)
-        self.observers = ObserverTests(recorded, world, renamings, events, ranks, frames)
+        events = EventTest(layout, self.react, aliases or {}, finished, recorded.shared.text_of)
+        ranks = RankTest(layout, self.react)
+        frames = FrameTest(layout, self.react)
+        self.observers = ObserverTests(recorded, layout, renamings, events, ranks, frames)
         self.tests: dict[Reduction, Test] = {
             Reduction.FORMER: FormerBrokerTest(recorded),
             Reduction.VISITS: VisitTest(recorded),
@@ -152,7 +152,8 @@ class Premises:
     def react(self, call: LocalCall) -> Reaction:
         own, event, arguments = call
         try:
-            return plain(self.world.react(own.me, party(own, self.world.family), event, arguments))
+            node = party(own, self.layout.family)
+            return plain(self.layout.react(own.me, node, event, arguments))
         except Exception as error:
             if not SCENARIO_SEMANTICS.is_failure(error):
                 raise
@@ -180,7 +181,7 @@ class Premises:
     def test_leaders(self, call: LocalCall, expected: Reaction) -> str | None:
         if call.event != "opened" or not isinstance(call.own, Broker):
             return None
-        for parent in (None, *self.world.broker):
+        for parent in (None, *self.layout.broker):
             other = call._replace(arguments=(call.arguments[0], parent))
             is_untested = parent != call.own.me and other != call
             if is_untested and self.react(other) != expected:

@@ -279,9 +279,9 @@ def induct(
     `algorithms` substitutes mutated modules. `observe` is called now and then with the count so
     far.
     """
-    world = universe_config(PROTOCOLS["mft-pubsub-r"], readings, {}).world(algorithms)
+    layout = universe_config(PROTOCOLS["mft-pubsub-r"], readings, {}).layout(algorithms)
     total = 0
-    for case in cases(world):
+    for case in cases(layout):
         for before, m, reaction in paths(partial(_run, case), oracle):
             after = cast(ArrowBroker, reaction.broker)
             # `_run` returns the sentinel HANDLER_RAISED if the handler raised an exception.
@@ -400,7 +400,7 @@ def _format_channel(in_flight: str) -> str:
     return ", ".join(names[code] for code in in_flight) or "nothing"
 
 
-def cases(world: ScenarioLayout) -> Iterator[ProofCase]:
+def cases(layout: ScenarioLayout) -> Iterator[ProofCase]:
     """Yield a proof obligation for every transition of every abstract broker state.
 
     A state fixes the broker's role on each link (None: not yet greeted), its next hop for
@@ -422,7 +422,7 @@ def cases(world: ScenarioLayout) -> Iterator[ProofCase]:
                 for hop, knows, attached in product(hops, (False, True), (False, True)):
                     # A broker that knows s1 has a next hop, which is s1 only if s1 is attached.
                     if not (knows and hop is None) and not (hop == S1 and not attached):
-                        yield from _cases_for(world, BrokerShape(roles, hop, knows, attached))
+                        yield from _cases_for(layout, BrokerShape(roles, hop, knows, attached))
 
 
 class BrokerShape(NamedTuple):
@@ -460,7 +460,7 @@ def positive_symbol(name: str, oracle: Oracle) -> Any:
     return number
 
 
-def _cases_for(world: ScenarioLayout, shape: BrokerShape) -> Iterator[ProofCase]:
+def _cases_for(layout: ScenarioLayout, shape: BrokerShape) -> Iterator[ProofCase]:
     """Yield a proof obligation for each transition of a broker in state `shape` and each link to
     check.
 
@@ -488,21 +488,21 @@ def _cases_for(world: ScenarioLayout, shape: BrokerShape) -> Iterator[ProofCase]
             ]
             if after_delivery and (code or shape.roles[z] is not None):  # BMIG must come first
                 # Check the link that the message arrives on, and then the other one.
-                delivery = case(f"{kind} from a broker", _deliver(world, z, kind), z)
+                delivery = case(f"{kind} from a broker", _deliver(layout, z, kind), z)
                 yield replace(delivery, link_states=after_delivery)
                 for y in near[1:]:
                     yield case(delivery.reaction, delivery.react, y)
         if shape.attached:
             for kind in ("MIG", "SUB", "UNS"):
-                yield case(f"{kind} from its subscriber", _deliver(world, S1, kind), z)
-        yield case("detach" if shape.attached else "attach", _toggle_attachment(world), z)
+                yield case(f"{kind} from its subscriber", _deliver(layout, S1, kind), z)
+        yield case("detach" if shape.attached else "attach", _toggle_attachment(layout), z)
         # This variant of the protocol treats the reversal of an existing link as a migration.
-        if "reroot-is-nothing" in world.rules.readings.removed:
-            yield case("turn", _reroot(world, z), z)
+        if "reroot-is-nothing" in layout.rules.readings.removed:
+            yield case("turn", _reroot(layout, z), z)
     for y in near[1:]:
-        yield case("link-down", _link_down(world, near[0]), y)
+        yield case("link-down", _link_down(layout, near[0]), y)
         if can_open_link:
-            yield case("migrate", _migrate(world, near[0]), y)
+            yield case("migrate", _migrate(layout, near[0]), y)
     if can_open_link:  # check the new link and an existing one
         new = NEIGHBOURS[-1]
         # A new link is empty, and its far end is not yet greeted.
@@ -510,10 +510,10 @@ def _cases_for(world: ScenarioLayout, shape: BrokerShape) -> Iterator[ProofCase]
             (LinkEnd(points=False, heard=heard, knows=knows, role=None), "", "")
             for heard, knows in ((False, False), (True, False), (True, True))
         )
-        yield case("merge", _open_link(world, old=None), new)
+        yield case("merge", _open_link(layout, old=None), new)
         for z in near[:1]:
-            yield case("migrate", _migrate(world, z), new)
-            yield case("merge", _open_link(world, old=None), z)
+            yield case("migrate", _migrate(layout, z), new)
+            yield case("merge", _open_link(layout, old=None), z)
 
 
 MESSAGE_KINDS = (
@@ -558,7 +558,7 @@ def make_message(kind: str, oracle: Oracle | None) -> Message:
     return builders[kind]()
 
 
-def _deliver(world: ScenarioLayout, z: Interface, kind: str) -> React:
+def _deliver(layout: ScenarioLayout, z: Interface, kind: str) -> React:
     """Return the transition in which a broker handles a symbolic `kind` message from sender `z`."""
 
     def react(i: ArrowBroker, oracle: Oracle) -> tuple[Reaction, Message | None]:
@@ -570,48 +570,48 @@ def _deliver(world: ScenarioLayout, z: Interface, kind: str) -> React:
         else:
             change = Sub if kind == "SUB" else Uns
             m = change(F1, S1, t=positive_symbol("t", oracle), h=0)
-        return world.acts.handle(i, z, m, world.rules), m
+        return layout.acts.handle(i, z, m, layout.rules), m
 
     return react
 
 
-def _link_down(world: ScenarioLayout, z: BrokerId | SubscriberId) -> React:
+def _link_down(layout: ScenarioLayout, z: BrokerId | SubscriberId) -> React:
     """Return the transition in which a broker loses its link to neighbour `z`."""
-    return lambda i, oracle: (Reaction(BrokerNode(i, world.family).dropped(z)), None)
+    return lambda i, oracle: (Reaction(BrokerNode(i, layout.family).dropped(z)), None)
 
 
-def _toggle_attachment(world: ScenarioLayout) -> React:
+def _toggle_attachment(layout: ScenarioLayout) -> React:
     """Return the transition in which subscriber s1 attaches to or detaches from a broker."""
 
     def react(i: ArrowBroker, oracle: Oracle) -> tuple[Reaction, None]:
         # `dropped` is the broker's state after it loses its connection to s1.
         if S1 in i.subscribers:
-            return Reaction(BrokerNode(i, world.family).dropped(S1)), None
+            return Reaction(BrokerNode(i, layout.family).dropped(S1)), None
         return Reaction(i.joined_by(S1)), None
 
     return react
 
 
-def _open_link(world: ScenarioLayout, old: BrokerId | None) -> React:
+def _open_link(layout: ScenarioLayout, old: BrokerId | None) -> React:
     """Return the transition in which a broker links to a new parent; `old` is its former one."""
-    assert world.acts.migrate is not None
-    migrate = world.acts.migrate
+    assert layout.acts.migrate is not None
+    migrate = layout.acts.migrate
     new = NEIGHBOURS[-1]
-    return lambda i, oracle: (migrate(i.linked(new), old, new, world.rules), None)
+    return lambda i, oracle: (migrate(i.linked(new), old, new, layout.rules), None)
 
 
-def _migrate(world: ScenarioLayout, old: BrokerId) -> React:
+def _migrate(layout: ScenarioLayout, old: BrokerId) -> React:
     """Return the transition in which a broker drops its parent `old` and links to a new one."""
-    opened = _open_link(world, old)
+    opened = _open_link(layout, old)
     return lambda i, oracle: opened(
-        cast(ArrowBroker, BrokerNode(i, world.family).dropped(old)), oracle
+        cast(ArrowBroker, BrokerNode(i, layout.family).dropped(old)), oracle
     )
 
 
-def _reroot(world: ScenarioLayout, z: BrokerId) -> React:
+def _reroot(layout: ScenarioLayout, z: BrokerId) -> React:
     """Return the transition in which a broker makes its existing neighbour `z` its parent, by
     running the migration handler.
     """
-    migrate = world.acts.migrate
+    migrate = layout.acts.migrate
     assert migrate is not None
-    return lambda i, oracle: (migrate(i, None, z, world.rules), None)
+    return lambda i, oracle: (migrate(i, None, z, layout.rules), None)

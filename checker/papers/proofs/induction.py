@@ -134,10 +134,10 @@ def step_violations(effect: StepEffect, properties: Sequence[str]) -> Iterator[P
     Each is a (property name, violation) pair. Only the brokers and subscribers that the step
     accessed, and the messages that it sent, are checked.
     """
-    world = effect.slot_map.world
+    layout = effect.slot_map.layout
     declared = effect.slot_map.declared
     channels = effect.slot_map.channels
-    for b, slot in world.broker.items():
+    for b, slot in layout.broker.items():
         if slot in effect.after:
             yield from broker_violations(
                 effect,
@@ -147,14 +147,14 @@ def step_violations(effect: StepEffect, properties: Sequence[str]) -> Iterator[P
                 properties=properties,
                 was_erased=is_volatile_crash(effect.step, b),
             )
-    for slot in world.subscriber.values():
+    for slot in layout.subscriber.values():
         if slot in effect.after:
             yield from subscriber_violations(
                 effect.before[slot], effect.after[slot], declared, properties
             )
     # Each subscriber's send counter after the step, which bounds its sequence numbers.
     clocks = {
-        s: effect.after.get(slot, effect.before[slot]).sent for s, slot in world.subscriber.items()
+        s: effect.after.get(slot, effect.before[slot]).sent for s, slot in layout.subscriber.items()
     }
     for slot, messages in effect.after.sent.items():
         # Only channels, and the queues of messages that a failed link returns, are checked.
@@ -162,8 +162,8 @@ def step_violations(effect: StepEffect, properties: Sequence[str]) -> Iterator[P
             continue
         for m in messages:
             if WELL_FORMED in properties and (
-                violation := p.well_formed_channel((m,), declared, world.rules)
-                or misrouted_message(m, channels.get(slot), world)
+                violation := p.well_formed_channel((m,), declared, layout.rules)
+                or misrouted_message(m, channels.get(slot), layout)
             ):
                 yield WELL_FORMED, violation
             if TIMESTAMP_BOUND in properties and (violation := message_bound_violation(m, clocks)):
@@ -200,9 +200,9 @@ def broker_violations(
         if getattr(after, name) is getattr(before, name)
     }
     changed = replace(after, **cast(Any, unchanged))
-    world = effect.slot_map.world
+    layout = effect.slot_map.layout
     if WELL_FORMED in properties and (
-        violation := p.well_formed_broker(changed, declared, world.rules)
+        violation := p.well_formed_broker(changed, declared, layout.rules)
     ):
         yield WELL_FORMED, violation
     if (
@@ -215,7 +215,7 @@ def broker_violations(
     # The remaining two properties concern only the broker's timestamps.
     if "timestamps" in unchanged:
         return
-    for s, slot in world.subscriber.items():
+    for s, slot in layout.subscriber.items():
         if TIMESTAMP_BOUND in properties:
             # The subscriber's state after the step, whose send counter is the bound.
             clock = effect.after.get(slot, effect.before[slot])
@@ -267,7 +267,7 @@ def subscriber_violations(
 
 
 def misrouted_message(
-    m: Message, channel: Channel | None, world: ScenarioLayout
+    m: Message, channel: Channel | None, layout: ScenarioLayout
 ) -> Violation | None:
     """Return a violation if message `m` is not allowed on `channel`, a (sender, receiver) pair.
 
@@ -276,19 +276,19 @@ def misrouted_message(
     """
     if channel is None:
         is_allowed = isinstance(m, Pub | Rep)
-    elif channel[0] in world.publisher:
+    elif channel[0] in layout.publisher:
         # `sent_for` lists the intended subscribers, which only a broker fills in.
         is_allowed = isinstance(m, Pub) and not m.sent_for
-    elif channel[0] in world.subscriber:
+    elif channel[0] in layout.subscriber:
         # A subscriber speaks only for itself, unless the protocol's messages are anonymous.
         is_allowed = isinstance(m, Sub | Uns | Mig) and (
-            m.subscriber == channel[0] or not world.rules.names_subscribers
+            m.subscriber == channel[0] or not layout.rules.names_subscribers
         )
-    elif channel[1] in world.subscriber:
+    elif channel[1] in layout.subscriber:
         is_allowed = isinstance(m, Pub | Rep | Filters)
     else:
         # The channel connects two brokers.
-        is_allowed = type(m) in world.protocol.handlers
+        is_allowed = type(m) in layout.protocol.handlers
     if is_allowed:
         return None
     u, v = channel if channel is not None else ("a link", "the sender")
@@ -363,7 +363,7 @@ def induct(
             if outcome is None:
                 continue
             frame, violations = outcome
-            name = transition_label(local.step, frame.head, universe.world)
+            name = transition_label(local.step, frame.head, universe.layout)
             result.paths[name] = result.paths.get(name, 0) + 1
             for failed, violation in violations:
                 key = failed, name, violation.conjunct
@@ -414,7 +414,7 @@ def execute_step(
     return frame, list(step_violations(effect, properties))
 
 
-def transition_label(step: Step, head: Message | None, world: ScenarioLayout) -> str:
+def transition_label(step: Step, head: Message | None, layout: ScenarioLayout) -> str:
     """Name the kind of transition, such as "SUB from a broker" or "crash volatile".
 
     `head` is the message that the step consumes, if any.
@@ -429,11 +429,11 @@ def transition_label(step: Step, head: Message | None, world: ScenarioLayout) ->
         return " ".join(filter(None, (step.action, arguments.get("state", client))))
     if step.action != "deliver":
         return f"{step.action} {kind(head)}"
-    if arguments["to"] in world.subscriber:
+    if arguments["to"] in layout.subscriber:
         return f"{kind(head)} to a subscriber"
-    if arguments["from"] in world.subscriber:
+    if arguments["from"] in layout.subscriber:
         return f"{kind(head)} from its subscriber"
-    if arguments["from"] in world.publisher:
+    if arguments["from"] in layout.publisher:
         return f"{kind(head)} from its publisher"
     return f"{kind(head)} from a broker"
 
@@ -500,7 +500,7 @@ def confirm_counterexample(
     # has no state predicate to evaluate.
     violates_property = failed == MONOTONE or any(
         predicate.check(tuple(after[slot] for slot in predicate.reads)) == reproduced
-        for predicate in predicates(universe.world, failed)
+        for predicate in predicates(universe.layout, failed)
     )
     return counterexample(violates_property=violates_property, violation=reproduced, after=after)
 

@@ -186,9 +186,9 @@ class LocalStep:
 
 @dataclass(frozen=True)
 class SlotMap:
-    """A world with its valid identifiers, channel slots and slots for returned messages."""
+    """A layout with its valid identifiers, channel slots and slots for returned messages."""
 
-    world: ScenarioLayout
+    layout: ScenarioLayout
     declared: DeclaredNames
     channels: Mapping[Slot, Channel]
     returned: frozenset[Slot]
@@ -222,7 +222,7 @@ class Universe:
     algorithms: Mapping[str, ModuleType] | None = None
     bounded: bool = False
     model: Model = field(init=False)
-    world: ScenarioLayout = field(init=False)
+    layout: ScenarioLayout = field(init=False)
     used_readings: TrackedReadings = field(init=False)
     # Caches a broker's possible routing tables, by its possible neighbours.
     _tables: dict[tuple[BrokerId, ...], tuple[tuple[Entry, ...], ...]] = field(
@@ -234,8 +234,8 @@ class Universe:
         self.used_readings = TrackedReadings(config.readings)
         # The model reads through a proxy, which records the readings that the proof depends on.
         config = replace(config, readings=cast(Readings, self.used_readings))
-        self.world = config.world(self.algorithms)
-        self.model = build(self.world, ())
+        self.layout = config.layout(self.algorithms)
+        self.model = build(self.layout, ())
 
     # ---- transitions -----------------------------------------------------------------------------
 
@@ -283,23 +283,23 @@ class Universe:
     @cached_property
     def overlays(self) -> tuple[Overlay, ...]:
         """All broker topologies reachable from the initial one."""
-        world = self.world
+        layout = self.layout
         start = self.model.initial_states[0]
         steps = [step for step in self.model.steps if step.action in _OVERLAY_ACTIONS]
-        seen: dict[Any, None] = {start[world.overlay]: None}  # an ordered set
+        seen: dict[Any, None] = {start[layout.overlay]: None}  # an ordered set
         pending = list(seen)
         while pending:
             overlay = pending.pop()
             state: list[Any] = list(start)
-            state[world.overlay] = overlay
-            for b, slot in world.broker.items():
+            state[layout.overlay] = overlay
+            for b, slot in layout.broker.items():
                 # Only the topology is explored, so each broker restarts in a state that fits it.
-                state[slot] = initial_broker(world, overlay, b)
+                state[slot] = initial_broker(layout, overlay, b)
             for step in steps:
                 after = fire(self.model, step, tuple(state))
-                if not isinstance(after, Disabled) and after[world.overlay] not in seen:
-                    seen[after[world.overlay]] = None
-                    pending.append(after[world.overlay])
+                if not isinstance(after, Disabled) and after[layout.overlay] not in seen:
+                    seen[after[layout.overlay]] = None
+                    pending.append(after[layout.overlay])
         return tuple(seen)
 
     def overlays_for(self, step: Step) -> tuple[Overlay, ...]:
@@ -311,7 +311,7 @@ class Universe:
         """
         migrates = step.action in ("migrate", "merge", "turn")
         # The step cannot tell overlays apart, so any one will do.
-        if self.world.overlay not in step.footprint.reads:
+        if self.layout.overlay not in step.footprint.reads:
             return (self.overlays[0],)
         _, select = self._footprint_selector(step)
         representatives: dict[object, Overlay] = {}
@@ -335,11 +335,11 @@ class Universe:
         of `overlays`. The result's `head` is the message that the step dequeues from the slot
         `takes`.
         """
-        world = self.world
+        layout = self.layout
         step = local.step
         values: dict[Slot, Any] = {
-            world.overlay: oracle.pick(overlays),
-            world.budget: self._budget(),
+            layout.overlay: oracle.pick(overlays),
+            layout.budget: self._budget(),
         }
         values |= self._client_values(step, oracle)
         # The slots that a step accesses can depend on the value of one slot.
@@ -352,15 +352,15 @@ class Universe:
         if (
             step.action in _OVERLAY_ACTIONS
             and local.focus is not None
-            and world.broker[local.focus] not in footprint.reads
+            and layout.broker[local.focus] not in footprint.reads
         ):
             return None
         # `channel` is the (sender, receiver) pair that the step dequeues from, if any.
         channel_of = {
-            slot: ends for ends, slot in (*world.channel.items(), *world.returned.items())
+            slot: ends for ends, slot in (*layout.channel.items(), *layout.returned.items())
         }
         channel = None if footprint.takes is None else channel_of.get(footprint.takes)
-        for b, slot in world.broker.items():
+        for b, slot in layout.broker.items():
             if b != local.focus:
                 values[slot] = self._empty_broker(b)
             elif step.action == "deliver" and channel is not None and channel[1] == b:
@@ -369,8 +369,8 @@ class Universe:
                 values[slot] = self.broker(b, oracle, sender=None)
         # These steps need the broker's neighbours to agree with the overlay.
         if step.action in ("crash", "turn") and local.focus == B1:
-            values[world.broker[B1]] = replace(
-                values[world.broker[B1]], neighbours=values[world.overlay].neighbours(B1)
+            values[layout.broker[B1]] = replace(
+                values[layout.broker[B1]], neighbours=values[layout.overlay].neighbours(B1)
             )
         values |= self._channel_values(local, footprint, oracle)
         frame = StepInput(local, values, takes=footprint.takes, reads=footprint.reads)
@@ -385,17 +385,17 @@ class Universe:
         """Return symbolic subscribers, and publishers that are detached only if `step` attaches
         them.
         """
-        world = self.world
+        layout = self.layout
         values: dict[Slot, Any] = {}
         for s in SUBSCRIBERS:
-            slot = world.subscriber[s]
+            slot = layout.subscriber[s]
             # Only the position of s1 varies, and only if the step reads it. s2 stays at b1.
             anywhere = s == S1 and step.action != "crash" and slot in step.footprint.reads
             values[slot] = self.subscriber(s, oracle, anywhere)
-        for p, slot in world.publisher.items():
+        for p, slot in layout.publisher.items():
             values[slot] = self.model.initial_states[0][slot]
             if step.action == "attach" and dict(step.arguments).get("publisher") == p:
-                values[slot] = world.acts.clients.detach_publisher(values[slot])
+                values[slot] = layout.acts.clients.detach_publisher(values[slot])
         return values
 
     def _channel_values(
@@ -405,15 +405,15 @@ class Universe:
 
         All are empty, except that one channel from the focused broker may hold event messages.
         """
-        world = self.world
-        queues = [world.slot[name] for name in (*world.channels, *world.return_slots)]
+        layout = self.layout
+        queues = [layout.slot[name] for name in (*layout.channels, *layout.return_slots)]
         values: dict[Slot, tuple[Message, ...]] = {
             slot: () for slot in queues if slot in footprint.reads
         }
         # By symmetry, the channels to s2 and b3 need no messages.
         outgoing = [
             slot
-            for (u, v), slot in world.channel.items()
+            for (u, v), slot in layout.channel.items()
             if slot in footprint.reads and u == local.focus and v not in (S2, B3)
         ]
         if outgoing:
@@ -422,7 +422,7 @@ class Universe:
 
     def _budget(self) -> ScenarioBudget:
         """Return an unspent budget, in which every subscriber may move if any may."""
-        start = self.model.initial_states[0][self.world.budget]
+        start = self.model.initial_states[0][self.layout.budget]
         assert isinstance(start, ScenarioBudget)
         roaming = SUBSCRIBERS if "client-moves" in dict(start.left) else ()
         return ScenarioBudget(fired=(), left=start.left, roaming=roaming)
@@ -501,7 +501,7 @@ class Universe:
             me=b,
             neighbours=lazy_choice(oracle, neighbours),
             subscribers=lazy_choice(oracle, attached),
-            publishers=tuple(self.world.publisher),
+            publishers=tuple(self.layout.publisher),
             routing=lazy_choice(oracle, self.tables(others)),
             timestamps=lazy_choice(oracle, timestamp_tables),
             queues=lazy_choice(oracle, queues),
@@ -542,7 +542,8 @@ class Universe:
 
         The list is always empty unless the reading `return_to` is "original".
         """
-        return ((S1,), (S1, S2), ()) if self.world.rules.readings.return_to == "original" else ((),)
+        is_original = self.layout.rules.readings.return_to == "original"
+        return ((S1,), (S1, S2), ()) if is_original else ((),)
 
     @cached_property
     def _returnable(self) -> tuple[Message, ...]:
@@ -562,7 +563,7 @@ class Universe:
         """Return an arbitrary message that the protocol can send on `channel`."""
         u, v = channel
         # `u` is the sender and `v` the receiver.
-        if u in self.world.publisher:
+        if u in self.layout.publisher:
             return Pub(oracle.pick(EVENTS))
         if v in SUBSCRIBERS:
             arriving: tuple[Message, ...] = (Pub(E1), Rep(E1, S1), *map(Filters, subsets(FILTERS)))
@@ -661,12 +662,12 @@ class Universe:
     @cached_property
     def slot_map(self) -> SlotMap:
         """The slot layout of this universe."""
-        world = self.world
+        layout = self.layout
         return SlotMap(
-            world=world,
-            declared=universe_of(world),
-            channels={slot: channel for channel, slot in world.channel.items()},
-            returned=frozenset(world.returned.values()),
+            layout=layout,
+            declared=universe_of(layout),
+            channels={slot: channel for channel, slot in layout.channel.items()},
+            returned=frozenset(layout.returned.values()),
         )
 
     # ---- concrete states -------------------------------------------------------------------------

@@ -143,14 +143,14 @@ def find_timestamp_decrease(
     """
     algorithms: Mapping[str, ModuleType] | None = apply(mutant) if mutant is not None else None
     model = config.model(algorithms)
-    world = config.world(algorithms)
+    layout = config.layout(algorithms)
     depth: dict[State, int] = dict.fromkeys(model.initial_states, 0)
     queue = deque(depth)
     while queue:
         state = queue.popleft()
         for step, after in successors(model, state):
             # A volatile crash erases a broker's timestamps by design, so it is exempt.
-            for b, slot in world.broker.items():
+            for b, slot in layout.broker.items():
                 if (
                     state[slot] is not after[slot]
                     and not is_volatile_crash(step, b)

@@ -101,17 +101,17 @@ class InFlight:
     on_failing_link: bool  # the message's link must go down in that step
     when: StepPattern
 
-    def channels(self, world: ScenarioLayout) -> tuple[Channel, ...]:
+    def channels(self, layout: ScenarioLayout) -> tuple[Channel, ...]:
         """Return the channels on which the message may be in flight."""
         # A channel is (sender, receiver). Only a link between two brokers counts as failing.
         candidates = (
             [
                 channel
-                for channel in world.channel
-                if channel[0] in world.broker and channel[1] in world.broker
+                for channel in layout.channel
+                if channel[0] in layout.broker and channel[1] in layout.broker
             ]
             if self.on_failing_link
-            else [*world.channel]
+            else [*layout.channel]
         )
         return tuple(
             channel
@@ -123,17 +123,17 @@ class InFlight:
         """Return None: this monitor needs no history."""
         return None
 
-    def observed_slots(self, world: ScenarioLayout, step: Step) -> tuple[Slot, ...] | None:
+    def observed_slots(self, layout: ScenarioLayout, step: Step) -> tuple[Slot, ...] | None:
         """Return the slots that the monitor reads in this step, or None if it ignores the step."""
         return (
-            (world.overlay, *(world.channel[channel] for channel in self.channels(world)))
+            (layout.overlay, *(layout.channel[channel] for channel in self.channels(layout)))
             if self.when.matches(step)
             else None
         )
 
     def advance(
         self,
-        world: ScenarioLayout,
+        layout: ScenarioLayout,
         memory: MonitorState,
         step: Step,
         head: SlotItem | None,
@@ -144,7 +144,7 @@ class InFlight:
         Otherwise the state stays `memory`. `head` is the message that the step consumes. `values`
         holds the broker topology and the channels before the step, without that message.
         """
-        broken = broken_links(step, cast(Overlay, values[world.overlay]))
+        broken = broken_links(step, cast(Overlay, values[layout.overlay]))
         if self.when.link is not None and link(*map(BrokerId, self.when.link)) not in broken:
             return memory
         # The condition says that a link falls, but this step takes none down.
@@ -157,13 +157,13 @@ class InFlight:
             return memory
         channels = [
             channel
-            for channel in self.channels(world)
+            for channel in self.channels(layout)
             if not self.on_failing_link or link(*map(BrokerId, channel)) in broken
         ]
         is_in_flight = any(
             self.matches_message(message)
             for channel in channels
-            for message in cast(tuple[Message, ...], values[world.channel[channel]])
+            for message in cast(tuple[Message, ...], values[layout.channel[channel]])
         )
         return REACHED if is_in_flight else memory
 
@@ -188,18 +188,18 @@ class SameTimestamp:
         """Return the empty set of (broker, message kind, sequence number) deliveries."""
         return frozenset()
 
-    def observed_slots(self, world: ScenarioLayout, step: Step) -> tuple[Slot, ...] | None:
+    def observed_slots(self, layout: ScenarioLayout, step: Step) -> tuple[Slot, ...] | None:
         """Return the slots that the monitor reads in this step, or None if it ignores the step.
 
         It watches only deliveries to brokers, and needs nothing but their message.
         """
         return (
-            () if step.action == "deliver" and dict(step.arguments)["to"] in world.broker else None
+            () if step.action == "deliver" and dict(step.arguments)["to"] in layout.broker else None
         )
 
     def advance(
         self,
-        world: ScenarioLayout,
+        layout: ScenarioLayout,
         memory: MonitorState,
         step: Step,
         head: SlotItem | None,
@@ -314,11 +314,11 @@ def _present_arguments(**arguments: str | None) -> tuple[tuple[str, str], ...]:
     return tuple((name, value) for name, value in arguments.items() if value is not None)
 
 
-def parse_condition(text: str, world: ScenarioLayout) -> Condition:
+def parse_condition(text: str, layout: ScenarioLayout) -> Condition:
     """Parse a `--reach` condition and validate its names. Raises ReachConditionError."""
     phrase = " ".join(text.split())
     if match := _MEETING.fullmatch(phrase):
-        _validate_names(world, text, {match["for"]: "subscriber"})
+        _validate_names(layout, text, {match["for"]: "subscriber"})
         return SameTimestamp((match["one"], match["other"]), match["for"])
     match = _FLIGHT.fullmatch(phrase)
     # "In flight" needs a moment: a "when" clause, or the fall of the message's link.
@@ -338,7 +338,7 @@ def parse_condition(text: str, world: ScenarioLayout) -> Condition:
     }
     # A step's argument is named after its role, except "to", which is a broker.
     names |= {value: "broker" if key == "to" else key for key, value in when.arguments}
-    _validate_names(world, text, {**names, **dict.fromkeys(when.link or (), "broker")})
+    _validate_names(layout, text, {**names, **dict.fromkeys(when.link or (), "broker")})
     channel = (match["u"], match["v"]) if match["u"] else None
     return InFlight(
         kind=match["kind"],
@@ -360,19 +360,19 @@ def _parse_event(text: str, phrase: str) -> StepPattern:
     )
 
 
-def _validate_names(world: ScenarioLayout, text: str, names: dict[str | None, str]) -> None:
+def _validate_names(layout: ScenarioLayout, text: str, names: dict[str | None, str]) -> None:
     """Check that the scenario has each name in its role. Raises ReachConditionError.
 
     `names` maps a name to its role, such as "broker". The key None stands for omitted parts of the
     condition `text`.
     """
-    events = [event.name for event in world.scenario.events]
+    events = [event.name for event in layout.scenario.events]
     known: dict[str, list[str]] = {
-        "broker": [*world.broker],
-        "subscriber": [*world.subscriber],
+        "broker": [*layout.broker],
+        "subscriber": [*layout.subscriber],
         "event": events,
     }
-    known["broker or client"] = [*world.broker, *world.subscriber, *world.publisher]
+    known["broker or client"] = [*layout.broker, *layout.subscriber, *layout.publisher]
     for name, role in names.items():
         if name is not None and name not in known[role]:
             raise ReachConditionError(
@@ -385,7 +385,7 @@ def _validate_names(world: ScenarioLayout, text: str, names: dict[str | None, st
 
 
 def steps_until_reached(
-    world: ScenarioLayout, model: Model, goal: Condition, steps: tuple[int, ...]
+    layout: ScenarioLayout, model: Model, goal: Condition, steps: tuple[int, ...]
 ) -> int | None:
     """Replay `steps` from the first initial state; return after how many the goal is met, if
     ever.
@@ -394,7 +394,7 @@ def steps_until_reached(
     memory = goal.initial_state()
     for number, index in enumerate(steps, 1):
         step = model.steps[index]
-        memory = advance_monitor(world, goal, memory, step, state)
+        memory = advance_monitor(layout, goal, memory, step, state)
         if memory == REACHED:
             return number
         successor = fire(model, step, state)
@@ -404,31 +404,31 @@ def steps_until_reached(
 
 
 def advance_monitor(
-    world: ScenarioLayout, goal: Condition, memory: MonitorState, step: Step, state: State
+    layout: ScenarioLayout, goal: Condition, memory: MonitorState, step: Step, state: State
 ) -> MonitorState:
     """Return the monitor's state after `step` fires in `state`.
 
     The monitor is an automaton that watches for `goal`, and `memory` is its current state. It sees
     the message that the step dequeues from the slot `takes`, and the channels without that message.
     """
-    slots = goal.observed_slots(world, step)
+    slots = goal.observed_slots(layout, step)
     takes = step.footprint.takes
     if slots is None:
         return memory
     channel: Any = () if takes is None else state[takes]
     observed = {slot: channel[1:] if slot == takes else state[slot] for slot in slots}
-    return goal.advance(world, memory, step, channel[0] if channel else None, observed)
+    return goal.advance(layout, memory, step, channel[0] if channel else None, observed)
 
 
-def with_monitor(world: ScenarioLayout, model: Model, goal: Condition) -> Model:
+def with_monitor(layout: ScenarioLayout, model: Model, goal: Condition) -> Model:
     """Return the product of the model and the monitor, with the invariant "goal not reached".
 
     Step indices are preserved, so a counterexample is also an execution of the original model.
     """
     monitor_slot = len(model.layout.slots)
-    layout = Layout((*model.layout.slots, SlotSpec("(watch)")))
+    with_watch = Layout((*model.layout.slots, SlotSpec("(watch)")))
     starts = tuple((*state, goal.initial_state()) for state in model.initial_states)
-    steps = tuple(_monitored_step(world, goal, monitor_slot, step) for step in model.steps)
+    steps = tuple(_monitored_step(layout, goal, monitor_slot, step) for step in model.steps)
     violation = Violation("the condition arises", ())
     invariant = Property(
         "reach",
@@ -443,7 +443,7 @@ def with_monitor(world: ScenarioLayout, model: Model, goal: Condition) -> Model:
 
     return Model(
         name=model.name,
-        layout=layout,
+        layout=with_watch,
         initial_states=starts,
         steps=steps,
         properties=(invariant,),
@@ -453,14 +453,16 @@ def with_monitor(world: ScenarioLayout, model: Model, goal: Condition) -> Model:
     )
 
 
-def _monitored_step(world: ScenarioLayout, goal: Condition, monitor_slot: Slot, step: Step) -> Step:
+def _monitored_step(
+    layout: ScenarioLayout, goal: Condition, monitor_slot: Slot, step: Step
+) -> Step:
     """Wrap a step so that it also advances the monitor.
 
     The monitor watches for `goal` and keeps its state in `monitor_slot`. The wrapped step also
     reads the slots that the monitor observes. `footprint.takes` is the channel from which the step
     dequeues.
     """
-    slots = goal.observed_slots(world, step)
+    slots = goal.observed_slots(layout, step)
     footprint = step.footprint
     if slots is None:
         return step
@@ -480,7 +482,7 @@ def _monitored_step(world: ScenarioLayout, goal: Condition, monitor_slot: Slot, 
         context.update(inner)
         context.sent = inner.sent
         context[monitor_slot] = goal.advance(
-            world, context[monitor_slot], step, context.head, observed
+            layout, context[monitor_slot], step, context.head, observed
         )
         # The channel is now also among the slots read, so write it back without its head.
         context.update({slot: observed[slot] for slot in consumed})

@@ -106,14 +106,16 @@ class InterleavingSearch:
     whether the reordering contains it, and `position[e]` where.
     """
 
-    def __init__(self, world: ScenarioLayout, model: Model, goal: Condition, seed: int = 0) -> None:
-        self.world = world
+    def __init__(
+        self, layout: ScenarioLayout, model: Model, goal: Condition, seed: int = 0
+    ) -> None:
+        self.layout = layout
         self.model = model
         self.goal = goal
         self.random = Random(seed)
         self.context = z3.Context()  # private, so that earlier queries cannot affect the result
         # The slots that hold messages: channels, and messages on their way back to the sender.
-        self.queue_slots = {*world.channel.values(), *world.returned.values()}
+        self.queue_slots = {*layout.channel.values(), *layout.returned.values()}
         self.runs: deque[Reorderings] = deque()  # solved in turn
         # The step sequences of the runs already encoded.
         self.seen: set[tuple[int, ...]] = set()
@@ -189,7 +191,7 @@ class InterleavingSearch:
             assert successor is not None
             if memory != REACHED:
                 memory = advance_monitor(
-                    self.world, self.goal, memory, self.model.steps[index], state
+                    self.layout, self.goal, memory, self.model.steps[index], state
                 )
             self.record_event(run, queues, index, state, successor)
             state = successor
@@ -304,7 +306,7 @@ class InterleavingSearch:
             dict(self.model.steps[event.step].arguments).get("move"): e
             for e, event in enumerate(run.events)
         }
-        dependencies = {move.id: move.after for move in self.world.scenario.moves}
+        dependencies = {move.id: move.after for move in self.layout.scenario.moves}
         for f, event in enumerate(run.events):
             if (
                 event.consumed is not None
@@ -359,7 +361,7 @@ class InterleavingSearch:
         if isinstance(goal, SameTimestamp):
             yield from self.same_timestamp_formulas(reorderings, goal)
             return
-        channels = {self.world.channel[channel]: channel for channel in goal.channels(self.world)}
+        channels = {self.layout.channel[channel]: channel for channel in goal.channels(self.layout)}
         # Pair each event that can trigger the goal with each matching message. The message must be
         # sent before that event, and not be removed before it.
         for e, event in enumerate(run.events):
@@ -424,7 +426,7 @@ class InterleavingSearch:
         for e, event in enumerate(run.events):
             step = self.model.steps[event.step]
             to = dict(step.arguments).get("to", "")
-            if step.action == "deliver" and to in self.world.broker and event.consumed is not None:
+            if step.action == "deliver" and to in self.layout.broker and event.consumed is not None:
                 message = run.sent[event.consumed].message
                 if kind(message) not in goal.kinds:
                     continue

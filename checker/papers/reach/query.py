@@ -63,10 +63,10 @@ def reach(
     Z3 proposes at most `solutions` orderings of randomly sampled executions, or fewer if `stop()`
     becomes true. `observe` receives the progress of the exhaustive search.
     """
-    world = config.world()
-    goal = parse_condition(text, world)
+    layout = config.layout()
+    goal = parse_condition(text, layout)
     model = config.model()
-    result = InterleavingSearch(world, model, goal, seed).search(solutions, stop=stop)
+    result = InterleavingSearch(layout, model, goal, seed).search(solutions, stop=stop)
 
     def answer(verdict: str, method: str, trace: Trace | None = None) -> ReachResult:
         return ReachResult(
@@ -80,14 +80,14 @@ def reach(
         )
 
     if result.steps is not None:
-        length = steps_until_reached(world, model, goal, result.steps)
+        length = steps_until_reached(layout, model, goal, result.steps)
         assert length == len(result.steps), "the last step must meet the goal"
         trace = witness_trace(config, model, result.steps, "z3", seed)
         return answer(REACHABLE, "found by Z3-guided search and replayed", trace)
     # The monitor adds the invariant "reach", which is violated when the condition is met. A
     # counterexample to it is therefore a witness.
     explored = auto.explore(
-        with_monitor(world, model, goal), max_states=max_states, first=True, observe=observe
+        with_monitor(layout, model, goal), max_states=max_states, first=True, observe=observe
     )
     if explored.interrupted:
         raise KeyboardInterrupt

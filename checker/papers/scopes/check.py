@@ -76,7 +76,7 @@ def check_scopes(
                 if search.latest is not None and (lines := search.latest[0].lines):
                     recorders.append(lines)
                     earlier = () if usage is None else usage.observations()
-                    usage = VariantUsage(search.latest[0].world, lines)
+                    usage = VariantUsage(search.latest[0].layout, lines)
                     usage.merge(earlier)
     except KeyboardInterrupt:
         is_interrupted = True

@@ -73,7 +73,7 @@ def same_matching(event: str) -> Iterator[str]:
     return (f"e{number}" for number in count(int(event[1:]), len(MATCHED)))
 
 
-def memory_property(world: ScenarioLayout, events: EventNames, config: ScenarioConfig) -> Property:
+def memory_property(layout: ScenarioLayout, events: EventNames, config: ScenarioConfig) -> Property:
     """Return the property that at rest, nodes have only the events that wait for a subscriber.
 
     Any other event may never be finished, and is then never published again.
@@ -81,7 +81,7 @@ def memory_property(world: ScenarioLayout, events: EventNames, config: ScenarioC
 
     def remembered(nodes: tuple[Any, ...]) -> Violation | None:
         brokers = [node for node in nodes if isinstance(node, Broker)]
-        waiting = {e for i in brokers for s in world.subscriber for e in world.acts.held(i, s)}
+        waiting = {e for i in brokers for s in layout.subscriber for e in layout.acts.held(i, s)}
         others = [e for e in events.names if e not in waiting]
         for node in filter(partial(events_in, events=others), nodes):
             node = without_events(node, others)
@@ -90,20 +90,20 @@ def memory_property(world: ScenarioLayout, events: EventNames, config: ScenarioC
                     return Violation(memory_warning(node, name, others))
         return None
 
-    brokers = tuple(world.broker.values())
-    groups: list[tuple[int, ...]] = [(slot,) for slot in world.subscriber.values()]
+    brokers = tuple(layout.broker.values())
+    groups: list[tuple[int, ...]] = [(slot,) for slot in layout.subscriber.values()]
     # Custody rightly keeps an event that waits at another broker, and so may a variant. Without
     # either, one broker at a time takes fewer entries in the tables.
-    if world.family.in_custody or world.protocol.has_own_broker:
+    if layout.family.in_custody or layout.protocol.has_own_broker:
         groups.append(brokers)
     else:
         groups += [(slot,) for slot in brokers]
     predicates = [Predicate(slots, remembered) for slots in groups]
     if config.variant is not None and NOT_STRANDED not in config.properties:
         # Nothing else would notice an event that waits for a subscriber within reach.
-        for prop in build(world, (NOT_STRANDED,)).properties:
+        for prop in build(layout, (NOT_STRANDED,)).properties:
             if prop.name == NOT_STRANDED:
-                predicates += with_views(world, prop).predicates
+                predicates += with_views(layout, prop).predicates
     return Property(FORGETS_EVENTS, PropertyKind.QUIESCENT, tuple(predicates), required=False)
 
 

@@ -23,11 +23,11 @@ ADVICE_SAMPLE = 2_000
 MANY_VALUES = 3
 
 
-def growing_part(world: ScenarioLayout, tables: Tables) -> str | None:
+def growing_part(layout: ScenarioLayout, tables: Tables) -> str | None:
     """Return a name such as "b1.timestamps.h", if a new value has a large number or length."""
     for slot, value in zip(tables.slots[-SAMPLE:], tables.values[-SAMPLE:], strict=True):
         for path in large_parts(value):
-            return slot_label(world, world.names[slot]) + path
+            return slot_label(layout, layout.names[slot]) + path
     return None
 
 

@@ -1,4 +1,4 @@
-"""`ScopeLayout`: the scenarios' world, with smaller tables and one more test of symmetry.
+"""`ScopeLayout`: the scenarios' layout, with smaller tables and one more test of symmetry.
 
 A broker that is joined only adds the link. So a move *appends* that call, and need not be evaluated
 for each state of that broker.
@@ -64,16 +64,15 @@ class ScopeExecution(StepExecution):
             super().call(node, event, *arguments)
 
     def apply_change(self, change: Change) -> Iterator[StepExecution]:
-        world = self.layout
-        links = tuple(link for link in change.falls if link[1] in world.broker)
-        if len(links) < 2 or world.ordered_crash is not None:
+        links = tuple(link for link in change.falls if link[1] in self.layout.broker)
+        if len(links) < 2 or self.layout.ordered_crash is not None:
             return super().apply_change(change)
         clients = tuple(link for link in change.falls if link not in links)
         _, *orders = permutations(links)
         others = [self.result_of(replace(change, falls=(*clients, *order))) for order in orders]
         (after,) = super().apply_change(change)
         if any(other != (after.values, after.appended) for other in others):
-            world.ordered_crash = links[0][0]
+            self.layout.ordered_crash = links[0][0]
         return iter([after])
 
     def result_of(self, change: Change) -> object:

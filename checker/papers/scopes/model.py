@@ -101,44 +101,44 @@ class ScopeModel:
         )
         self.system = ScenarioSystem(replace(hunt.config, scenario=scenario), hunt.mutant)
         with self.system.imports():
-            world = self.world = ScopeLayout(self.system.new_world())
-            second_world = self.system.new_world()
-        self.guards: FunctionGuards | None = getattr(world.algorithms, "guards", None)
-        self.lines = world.lines = None if self.guards is None else VariantLines(world)
+            layout = self.layout = ScopeLayout(self.system.new_layout())
+            second_layout = self.system.new_layout()
+        self.guards: FunctionGuards | None = getattr(layout.algorithms, "guards", None)
+        self.lines = layout.lines = None if self.guards is None else VariantLines(layout)
         if self.guards is not None:
-            gauge_limits(world)
-        self.symmetry = BrokerSymmetry([*world.broker], world.names)
+            gauge_limits(layout)
+        self.symmetry = BrokerSymmetry([*layout.broker], layout.names)
         self.premises = Premises(
-            world,
-            second_world,
+            layout,
+            second_layout,
             renamings=self.symmetry.renamings,
             aliases=self.events.aliases,
             finished=self.events.finished,
         )
-        self.bounds_copies = world.layered or bool(world.doubtful_channels)
-        base = build(world, hunt.config.properties)
+        self.bounds_copies = layout.layered or bool(layout.doubtful_channels)
+        base = build(layout, hunt.config.properties)
         kinds = moves_of(hunt)
-        cost = world.budget, Allowance.after_move
-        steps = [with_timer_hint(world, step) for step in base.steps if self.is_kept(step)]
+        cost = layout.budget, Allowance.after_move
+        steps = [with_timer_hint(layout, step) for step in base.steps if self.is_kept(step)]
         if "publisher-move" in kinds:
             steps += publication_steps(
-                world, base, self.events, visits=True, stays=key.publisher_stays
+                layout, base, self.events, visits=True, stays=key.publisher_stays
             )
         if key.publisher_stays:
-            steps += publication_steps(world, base, self.events, visits=False, stays=True)
+            steps += publication_steps(layout, base, self.events, visits=False, stays=True)
         for move in self.moves(kinds):
-            steps += action_steps(world, move, Allowance.after_move)
-        world.factory.dynamic_footprints.update(delivery_hints(world, steps))
+            steps += action_steps(layout, move, Allowance.after_move)
+        layout.factory.dynamic_footprints.update(delivery_hints(layout, steps))
         self.model = replace(
             base,
             steps=tuple(replace(s, cost=cost) if s.kind is StepKind.LOSS else s for s in steps),
             spent=lambda _: True,  # the environment may stop at any time
             properties=(
-                *(with_views(world, prop) for prop in base.properties),
-                memory_property(world, self.events, hunt.config),
+                *(with_views(layout, prop) for prop in base.properties),
+                memory_property(layout, self.events, hunt.config),
             ),
         )
-        self.ledger = world.ledger = ledger if may_count(world) else None
+        self.ledger = layout.ledger = ledger if may_count(layout) else None
         self.renumbering = None if self.ledger is None else renumbering_for(self.ledger)
 
     @property
@@ -169,36 +169,36 @@ class ScopeModel:
         return step.kind is StepKind.PROTOCOL
 
     def moves(self, kinds: Collection[str]) -> Iterator[ScenarioAction]:
-        world = self.world
+        layout = self.layout
         filters = FILTER_NAMES[: self.sizes.filters]
         # A client that a crash has cut off comes back, even if it never moves by itself.
-        clients = [*world.subscriber, *(world.publisher if self.key.publisher_stays else ())]
-        steps: list[RunStep] = [("attach", c, b) for c in clients for b in world.broker]
+        clients = [*layout.subscriber, *(layout.publisher if self.key.publisher_stays else ())]
+        steps: list[RunStep] = [("attach", c, b) for c in clients for b in layout.broker]
         if self.key.publisher_stays and "publisher-move" in kinds:
             steps.append(("detach", PUBLISHER, ""))
-        for s in world.subscriber:
+        for s in layout.subscriber:
             steps += [("detach", s, "")] if "client-move" in kinds else []
             for do in filter(kinds.__contains__, ("subscribe", "unsubscribe")):
                 steps += [(do, s, f) for f in filters]
-        yield from (define_move(world, step) for step in steps)
-        steps = [("link-down", u, v) for u, v in combinations(world.broker, 2)]
-        steps += [("merge", u, v) for u, v in permutations(world.broker, 2)]
+        yield from (define_move(layout, step) for step in steps)
+        steps = [("link-down", u, v) for u, v in combinations(layout.broker, 2)]
+        steps += [("merge", u, v) for u, v in permutations(layout.broker, 2)]
         if self.has_leaders:
-            steps += [("migrate", u, v) for u, v in permutations(world.broker, 2)]
+            steps += [("migrate", u, v) for u, v in permutations(layout.broker, 2)]
         steps = [step for step in steps if step[0] in kinds]
         for state in ("durable", "volatile"):
-            steps += [("crash", b, state) for b in world.broker if f"crash-{state}" in kinds]
+            steps += [("crash", b, state) for b in layout.broker if f"crash-{state}" in kinds]
         for step in steps:
-            move = define_move(world, step)
+            move = define_move(layout, step)
             yield move if self.has_leaders else without_leaders(move)
         if "migrate" in kinds and not self.has_leaders:
-            for b, old, new in permutations(world.broker, 3):
-                yield without_leaders(moves.migrate(world, b, new), leaving=(b, old))
+            for b, old, new in permutations(layout.broker, 3):
+                yield without_leaders(moves.migrate(layout, b, new), leaving=(b, old))
 
     def setups(self, is_symmetric: bool) -> list[Setup]:
         """Return every network at rest in which a run can start, or one for each renaming."""
         kinds = self.hunt.kinds
-        brokers = [*self.world.broker]
+        brokers = [*self.layout.broker]
         filters = FILTER_NAMES[: self.sizes.filters]
         wants = [each for n in range(len(filters) + 1) for each in combinations(filters, n)]
         homes = [*brokers, *((None,) if "join" in kinds else ())]
@@ -207,23 +207,25 @@ class ScopeModel:
         if self.key.publisher_stays:
             publisher_homes += brokers
         return [
-            Setup(parents, dict(zip(self.world.subscriber, placed, strict=True)), {PUBLISHER: home})
+            Setup(
+                parents, dict(zip(self.layout.subscriber, placed, strict=True)), {PUBLISHER: home}
+            )
             for parents in forests(brokers, "merge" in kinds, is_symmetric)
             for placed in product(placements, repeat=self.sizes.subscribers)
             for home in publisher_homes
         ]
 
     def state_of(self, setup: Setup) -> State:
-        world = self.world
-        slots = initial_slots(world, setup)
+        layout = self.layout
+        slots = initial_slots(layout, setup)
         slots[BUDGET] = NOTHING  # the normal form grants the moves
         if not self.has_leaders:
             slots[ENVIRONMENT_SLOT] = leaderless(slots[ENVIRONMENT_SLOT])
         state = tuple(
-            world.unwrap_node(slots.get(name, False if has_tag(name, HALF_OPEN) else ()))
-            for name in world.names
+            layout.unwrap_node(slots.get(name, False if has_tag(name, HALF_OPEN) else ()))
+            for name in layout.names
         )
-        return tuple(map(world.marked, state))
+        return tuple(map(layout.marked, state))
 
     def form(
         self,
@@ -236,12 +238,12 @@ class ScopeModel:
         mark = Marks()
         allowance = AllowanceRules(scope, max_publications, mark)
         former = FormerBrokerRules(reductions, mark)
-        numbers = NumberRules(self.world, reductions, mark)
+        numbers = NumberRules(self.layout, reductions, mark)
         reused = self.events.names if Reduction.EVENTS in reductions else ()
-        events = EventRules(self.world, reused, mark, properties)
+        events = EventRules(self.layout, reused, mark, properties)
 
         def marks(slot: Slot, value: Any) -> int:
-            if slot == self.world.budget:
+            if slot == self.layout.budget:
                 return allowance.marks(value)
             return numbers.marks(slot, value) | events.marks(slot, value) | former.marks(value)
 
@@ -260,12 +262,12 @@ class ScopeModel:
         """Return how much is pending in a slot. Too many copies count as all that is allowed."""
         if type(value) is tuple:
             return len(value)
-        return limit if self.has_many_copies(value) else int(not is_idle(self.world, slot, value))
+        return limit if self.has_many_copies(value) else int(not is_idle(self.layout, slot, value))
 
     def has_many_copies(self, value: object) -> bool:
         if not self.bounds_copies or not isinstance(value, Broker):
             return False
-        queues = (self.world.acts.held(value, s) for s in self.world.subscriber)
+        queues = (self.layout.acts.held(value, s) for s in self.layout.subscriber)
         return any(queue.count(e) > MAX_COPIES for queue in queues for e in queue)
 
 
@@ -296,15 +298,15 @@ def forests(
                 yield dict(forest)
 
 
-def with_timer_hint(world: ScenarioLayout, step: Step) -> Step:
+def with_timer_hint(layout: ScenarioLayout, step: Step) -> Step:
     """A retransmission asks only whether its two channels are empty, which saves table entries."""
     if step.action != "timeout":
         return step
-    channels = tuple(slot for slot in step.footprint.reads if slot in world.channel.values())
+    channels = tuple(slot for slot in step.footprint.reads if slot in layout.channel.values())
     return replace(step, footprint=replace(step.footprint, emptiness_only=channels))
 
 
-def delivery_hints(world: ScenarioLayout, steps: Sequence[Step]) -> Iterator[tuple[StepKey, Any]]:
+def delivery_hints(layout: ScenarioLayout, steps: Sequence[Step]) -> Iterator[tuple[StepKey, Any]]:
     """Nothing arrives over a failed link, which need not be found out for each receiver."""
 
     def footprint(step: Step, has_failed: bool) -> Footprint | Disabled:
@@ -312,8 +314,8 @@ def delivery_hints(world: ScenarioLayout, steps: Sequence[Step]) -> Iterator[tup
 
     for step in steps:
         flag = HALF_OPEN, *(node for _, node in step.arguments)
-        if step.action == "deliver" and flag in world.slot:
-            yield (step.action, step.arguments), (world.slot[flag], partial(footprint, step))
+        if step.action == "deliver" and flag in layout.slot:
+            yield (step.action, step.arguments), (layout.slot[flag], partial(footprint, step))
 
 
 def leaderless(overlay: Overlay) -> Overlay:

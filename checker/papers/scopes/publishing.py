@@ -38,20 +38,20 @@ VISITOR = "visitor"
 
 
 def publication_steps(
-    world: ScenarioLayout, base: Model, events: EventNames, visits: bool, stays: bool
+    layout: ScenarioLayout, base: Model, events: EventNames, visits: bool, stays: bool
 ) -> Iterator[Step]:
     """Yield the step for each broker and event. Unless it `visits`, the publisher is there."""
-    cost = world.budget, Allowance.after_publication
-    for b in world.broker:
-        link = PublisherLink(world, base, b, visits, stays)
+    cost = layout.budget, Allowance.after_publication
+    for b in layout.broker:
+        link = PublisherLink(layout, base, b, visits, stays)
         for alike in events.alike:
             for k, event in enumerate(alike):
-                move = define_move(world, ("publish", PUBLISHER, event))
-                request = next(action_steps(world, move, cost=None))
+                move = define_move(layout, ("publish", PUBLISHER, event))
+                request = next(action_steps(layout, move, cost=None))
                 footprint = partial(link.footprint_for, alike[:k], events.in_play)
                 act = partial(link.publish, request, footprint)
                 arguments = ("broker", b), ("event", event), ("as", VISITOR if visits else "client")
-                world.factory.dynamic_footprints["publish", arguments] = link.publisher, footprint
+                layout.factory.dynamic_footprints["publish", arguments] = link.publisher, footprint
                 yield Step("publish", arguments, StepKind.ENVIRONMENT, act, link.footprint, cost)
 
 
@@ -59,20 +59,20 @@ class PublisherLink:
     """Fires the steps between the publisher and one broker, on a state that has little else."""
 
     def __init__(
-        self, world: ScenarioLayout, base: Model, b: str, visits: bool, stays: bool
+        self, layout: ScenarioLayout, base: Model, b: str, visits: bool, stays: bool
     ) -> None:
-        self.world = world
+        self.layout = layout
         self.b = b
         self.visits = visits
-        self.publisher = world.slot[PUBLISHER]
-        reads, appends = world.handler_accesses(b, PUBLISHER)
+        self.publisher = layout.slot[PUBLISHER]
+        reads, appends = layout.handler_accesses(b, PUBLISHER)
         flags: list[SlotName] = (
             [(HALF_OPEN, PUBLISHER, b), (HALF_OPEN, b, PUBLISHER)] if stays else []
         )
-        self.flags = world.factory.footprint((flags, [])).reads
-        appends = [*appends, *(("back", *c) for c in world.return_channels if c[0] == b)]
+        self.flags = layout.factory.footprint((flags, [])).reads
+        appends = [*appends, *(("back", *c) for c in layout.return_channels if c[0] == b)]
         appends = [name for name in appends if name not in reads and PUBLISHER not in name]
-        self.footprint: Footprint = world.factory.footprint(([PUBLISHER, *reads, *flags], appends))
+        self.footprint: Footprint = layout.factory.footprint(([PUBLISHER, *reads, *flags], appends))
         # A slot that is only appended to starts as an empty queue, and so collects its items.
         slots = list(base.layout.slots)
         self.blank = list(base.initial_states[0])
@@ -126,8 +126,8 @@ class PublisherLink:
 
     def tell(self, context: StepContext, node: str, *call: object) -> None:
         """The link is empty before and after a visit, so its ends only call their handlers."""
-        slot = self.world.slot[node]
-        context[slot] = self.world.append_to_node(node, context[slot], (call,))
+        slot = self.layout.slot[node]
+        context[slot] = self.layout.append_to_node(node, context[slot], (call,))
 
     def drained(self, state: State) -> State:
         for step in self.protocol_steps:

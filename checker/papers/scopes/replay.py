@@ -78,7 +78,7 @@ class RealRun:
                 yield run_step(step)
             else:  # it leaves a child
                 yield "link-down", b, old
-                if self.model.world.detects_separately:
+                if self.model.layout.detects_separately:
                     yield "notice", b, old
                 yield "merge", b, arguments["to"]
         else:

@@ -221,10 +221,10 @@ class Attempt:
         self.reductions = frozenset(reductions)
         self.model, previous = scopes.model_for(scope, reductions)
         self.tested = self.reductions
-        if not self.model.world.is_variant:  # no bundled handler asks, as our own tests show
+        if not self.model.layout.is_variant:  # no bundled handler asks, as our own tests show
             self.tested -= {Reduction.VISITS}
         # The user's `fresh` and `settled` may give renamed networks different first states.
-        has_own_start = self.model.world.protocol.has_own_broker
+        has_own_start = self.model.layout.protocol.has_own_broker
         self.setups = self.model.setups(Reduction.NAMES in reductions and not has_own_start)
         self.properties = scopes.remaining()
         form = self.model.form(scope, reductions, self.properties, max_publications)
@@ -285,7 +285,7 @@ class Attempt:
             self.examine_violations()
             if self.scopes.is_over or self.unconfirmed:
                 return
-            if self.doubt is None and (part := growing_part(self.model.world, search.tables)):
+            if self.doubt is None and (part := growing_part(self.model.layout, search.tables)):
                 self.doubt = f"{part} keeps growing"
                 self.limit_to(self.scopes.doubtful_states)
             yield
@@ -304,8 +304,8 @@ class Attempt:
         if Reduction.FORMER in self.reductions:
             with gc_disabled(may_collect=False), model.guarded():
                 self.reads_former_broker = model.premises.former_broker_failure()
-        if self.publishes_freely and model.world.is_variant:
-            calls = model.world.calls[self.calls_without_echo :]
+        if self.publishes_freely and model.layout.is_variant:
+            calls = model.layout.calls[self.calls_without_echo :]
             self.echo = first_echo(calls, model.events.names)
             self.calls_without_echo += len(calls)
         return self.echo is not None or self.reads_former_broker is not None
@@ -441,9 +441,9 @@ class Attempt:
         with gc_disabled(may_collect=False), model.guarded():
             refuted = dict(model.premises.failures(self.tested, self.scopes.remaining()))
         starts = self.search.model.initial_states
-        if Reduction.RANKS in self.reductions and (problem := early_number(model.world, starts)):
+        if Reduction.RANKS in self.reductions and (problem := early_number(model.layout, starts)):
             refuted[Reduction.RANKS] = problem
-        if Reduction.NAMES in self.reductions and (b := model.world.ordered_crash) is not None:
+        if Reduction.NAMES in self.reductions and (b := model.layout.ordered_crash) is not None:
             refuted.setdefault(Reduction.NAMES, f"when {b} crashes, the order of its links matters")
         return refuted
 
@@ -459,17 +459,17 @@ class Attempt:
         why = "it has a failure" if self.scopes.is_over else self.why_stopped
         # A number that grows for lack of its reduction has its own advice.
         may_grow = not (self.is_complete or self.scopes.is_over) and self.tested >= NUMBERED
-        advice = counter_advice(search.tables) if may_grow and model.world.is_variant else None
+        advice = counter_advice(search.tables) if may_grow and model.layout.is_variant else None
         result.why_open = "; ".join(filter(None, (why, self.doubt, advice)))
         fired = (step for step, n in zip(search.model.steps, search.fired, strict=True) if n)
         result.fired = {kind_of(step) for step in fired if step.kind is not StepKind.PROTOCOL}
         values: list[Any] = search.tables.values
-        subscribers = {*model.world.subscriber.values()}
+        subscribers = {*model.layout.subscriber.values()}
         result.has_owed_event = any(
             slot in subscribers and value.attached and value.owed
             for slot, value in zip(search.tables.slots, values, strict=True)
         )
-        own = model.world.acts.properties
+        own = model.layout.acts.properties
         unbound = (prop.name for prop in search.model.properties if not prop.predicates)
         result.without_subject = [name for name in unbound if name in own]
         if any(map(model.has_many_copies, values)):

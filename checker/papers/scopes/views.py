@@ -38,28 +38,30 @@ INVARIANTS = {
 }
 
 
-def with_views(world: ScenarioLayout, prop: Property) -> Property:
+def with_views(layout: ScenarioLayout, prop: Property) -> Property:
     predicates = []
     for predicate in prop.predicates:
-        if (views := views_of(world, prop.name, predicate)) is not None:
+        if (views := views_of(layout, prop.name, predicate)) is not None:
             projections: Any = dict(zip(predicate.reads, views, strict=True))
             predicate = replace(predicate, projections=projections)
             if prop.kind is PropertyKind.EVERY_STATE:
-                predicate = on_whole_states(predicate, len(world.names))
+                predicate = on_whole_states(predicate, len(layout.names))
         predicates.append(predicate)
     return replace(prop, predicates=tuple(predicates))
 
 
-def views_of(world: ScenarioLayout, name: str, predicate: Predicate) -> Sequence[Projection] | None:
+def views_of(
+    layout: ScenarioLayout, name: str, predicate: Predicate
+) -> Sequence[Projection] | None:
     """Return a view for each slot that the predicate reads."""
-    if name in AT_REST and world.rules.names_subscribers:
+    if name in AT_REST and layout.rules.names_subscribers:
         subscriber, broker = AT_REST[name]
-        if broker is QUEUES and world.protocol.holds_events_elsewhere:
+        if broker is QUEUES and layout.protocol.holds_events_elsewhere:
             return None
-        return [subscriber, LINKS, *[broker] * len(world.broker)]
-    if name == "arrow" and not (world.framed and world.protocol.has_own_broker):
-        first, second = (world.names[slot] for slot in predicate.reads[:2])
-        if world.framed:
+        return [subscriber, LINKS, *[broker] * len(layout.broker)]
+    if name == "arrow" and not (layout.framed and layout.protocol.has_own_broker):
+        first, second = (layout.names[slot] for slot in predicate.reads[:2])
+        if layout.framed:
             return [partial(framed_end, second), partial(framed_end, first), nothing, nothing]
         return [partial(link_end, second), partial(link_end, first), reversals, reversals]
     return INVARIANTS.get(name)

@@ -17,25 +17,25 @@ OUTSIDE_OF_STEPS = ("fresh", "settled", "held")  # for first states and properti
 
 
 class VariantLines(Recorder):
-    """Records the variant of one world. Each world has its own copies of the user's functions."""
+    """Records the variant of one layout. Each layout has its own copies of the user's functions."""
 
-    def __init__(self, world: ScenarioLayout) -> None:
+    def __init__(self, layout: ScenarioLayout) -> None:
         self.functions = handler_functions(
-            [*step_functions(world).values(), *called_methods(world)]
+            [*step_functions(layout).values(), *called_methods(layout)]
         )
         super().__init__(self.functions)
 
 
-def step_functions(world: ScenarioLayout) -> dict[tuple[str, str], Callable[..., Any]]:
+def step_functions(layout: ScenarioLayout) -> dict[tuple[str, str], Callable[..., Any]]:
     """Return the user's functions that the bundled code calls in a step, by module and name."""
-    properties = {(OWN, each.function) for each in world.protocol.properties}
-    copies = getattr(world.algorithms, "copies", {})
+    properties = {(OWN, each.function) for each in layout.protocol.properties}
+    copies = getattr(layout.algorithms, "copies", {})
     return {name: function for name, function in copies.items() if name not in properties}
 
 
-def called_methods(world: ScenarioLayout) -> Iterator[object]:
+def called_methods(layout: ScenarioLayout) -> Iterator[object]:
     """Yield the user's classes, and their methods that the bundled code calls in a step."""
-    protocol = world.protocol
+    protocol = layout.protocol
     for kind in filter(None, (protocol.broker, protocol.subscriber)):
         yield kind
         for name in dir(next(filter(is_roamcheck, kind.__mro__))):

@@ -3,7 +3,7 @@
 If it has run none, its pass is that of the base, and gets a warning. Few scenarios need all of
 them, so the others only get a note. A hunt can reach each one, and is stricter: `hunts/reach.py`.
 
-Memoization hides no call, since each world links the variant anew and starts with empty tables.
+Memoization hides no call, since each layout links the variant anew and starts with empty tables.
 """
 
 from __future__ import annotations
@@ -40,21 +40,21 @@ class OwnFunction(NamedTuple):
 
 
 class VariantUsage:
-    """The calls in one world. Properties do not count: they run whatever the protocol does.
+    """The calls in one layout. Properties do not count: they run whatever the protocol does.
 
     A replacement reports its own calls. The user's classes are not copied, so their methods are
-    traced: by the `recorder` that the world already has, or else by one that is installed here.
+    traced: by the `recorder` that the layout already has, or else by one that is installed here.
     """
 
-    def __init__(self, world: ScenarioLayout, recorder: Recorder | None = None) -> None:
-        variant = self.variant = cast(LinkedVariant, world.algorithms)
-        self.methods = handler_functions(called_methods(world))
+    def __init__(self, layout: ScenarioLayout, recorder: Recorder | None = None) -> None:
+        variant = self.variant = cast(LinkedVariant, layout.algorithms)
+        self.methods = handler_functions(called_methods(layout))
         self.recorder = recorder or Recorder(WholeMethod(m.code, None) for m in self.methods)
         if recorder is None and self.methods:
-            vars(world)["react"] = partial(self.watch, world.react)
+            vars(layout)["react"] = partial(self.watch, layout.react)
         # The keys are the same in every process.
         self.functions = {m.key: OwnFunction(m.code.co_qualname, m.code) for m in self.methods}
-        for name in step_functions(world):
+        for name in step_functions(layout):
             code = getattr(variant.replacements[name], "__code__", None)
             self.functions[".".join(name)] = OwnFunction(variant.shown_name(name), code)
         self.called_elsewhere: set[str] = set()  # in another scope or process
@@ -114,10 +114,10 @@ class VariantUsage:
             yield from (Unreached("function", f"the variant's {name} {missed}") for name in names)
 
 
-def gauge_limits(world: ScenarioLayout) -> None:
+def gauge_limits(layout: ScenarioLayout) -> None:
     """From now on, hold each state of a broker or subscriber against the variant's limits."""
-    variant = cast(LinkedVariant, world.algorithms)
-    classes = filter(None, (world.protocol.broker, world.protocol.subscriber))
+    variant = cast(LinkedVariant, layout.algorithms)
+    classes = filter(None, (layout.protocol.broker, layout.protocol.subscriber))
     variant.gauge = Gauge(read_limits([*classes, *variant.replacements.values()]))
 
 

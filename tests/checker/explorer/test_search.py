@@ -129,8 +129,8 @@ def test_lazily_expanded_state_graph_matches_reference_engine(model: Model) -> N
 
 
 def test_incremental_property_evaluation_matches_full_evaluation() -> None:
-    world = ideal_config(load_scenario("hunt-overlap-queue")).world()
-    model = build(world)
+    layout = ideal_config(load_scenario("hunt-overlap-queue")).layout()
+    model = build(layout)
     sampler = sample(model, "random", examples=40)
     for node in list(sampler.graph.nodes.values()):
         fresh_graph = LazyGraph(model)
@@ -460,7 +460,9 @@ def test_search_guidance_metrics_depend_on_protocol_and_are_zero_once_routing_co
         protocol: [
             measure.name
             for measure in measures(
-                ideal_config(load_scenario("subscribe-then-unsubscribe"), protocol=protocol).world()
+                ideal_config(
+                    load_scenario("subscribe-then-unsubscribe"), protocol=protocol
+                ).layout()
             )
         ]
         for protocol in ("simple-routing", "modular", "mft-pubsub")
@@ -468,8 +470,8 @@ def test_search_guidance_metrics_depend_on_protocol_and_are_zero_once_routing_co
     assert names["simple-routing"] == []
     assert names["modular"] == ["staleness", "disagreement", "queued"]
     assert names["mft-pubsub"] == ["staleness", "disagreement", "hop-count-error", "queued"]
-    world = ideal_config(load_scenario("hunt-far-move")).world()
-    graph = LazyGraph(build(world), measures(world))
+    layout = ideal_config(load_scenario("hunt-far-move")).layout()
+    graph = LazyGraph(build(layout), measures(layout))
     start = graph.initial()
     assert graph.measure_values(start) == [0, 0, 0, 0]
     moved = next(

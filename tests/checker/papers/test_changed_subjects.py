@@ -63,7 +63,7 @@ def test_only_repeated_calls_are_skipped(monkeypatch):
         return True
 
     def record(self, own, batch):
-        calls.extend(arguments_of(self.checks.world, c, self.value, self.net) for c in batch)
+        calls.extend(arguments_of(self.checks.layout, c, self.value, self.net) for c in batch)
 
     monkeypatch.setattr(Monitor, "check_calls", record)
     calls = some = []

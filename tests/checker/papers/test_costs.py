@@ -68,8 +68,8 @@ def test_message_costs_in_a_static_broker_tree_match_published_formulas(
     """PF12 §4.1: Δ_SUB, Δ_UNS and Δ_PUB for a tree of diameter d."""
     links, ends = TREES[tree]
     scenario = static_scenario(links, ends)
-    world = make_config(scenario).world()
-    d = max(world.initial_overlay.distance(u, v) for u in world.broker for v in world.broker)
+    layout = make_config(scenario).layout()
+    d = max(layout.initial_overlay.distance(u, v) for u in layout.broker for v in layout.broker)
     result = worst_case_cost(make_config(scenario, protocol=protocol))
     assert isinstance(result, Cost)
     assert result.chains == {
@@ -77,7 +77,7 @@ def test_message_costs_in_a_static_broker_tree_match_published_formulas(
         "PUB": Chain(2, d, d + 1),
         "UNS": Chain(1, d, d + 1),
     }
-    brokers = len(world.broker)
+    brokers = len(layout.broker)
     assert result.messages == brokers + (2 + d) + brokers
 
 
@@ -112,9 +112,9 @@ def brute_force_cost(config: Any) -> tuple[int, Chain]:
 
     Runs BFS over states extended with the number of sent messages and each event copy's chain.
     """
-    world = config.world()
-    model = build(world, ())
-    channels = world.channel
+    layout = config.layout()
+    model = build(layout, ())
+    channels = layout.channel
     start = (model.initial_states[0], 0, tuple((channel, ()) for channel in channels), ())
     seen, frontier, max_messages, longest = {start}, [start], 0, Chain(0, 0, 0)
     for state, sent, in_flight, arrived in frontier:  # grows
@@ -131,8 +131,8 @@ def brute_force_cost(config: Any) -> tuple[int, Chain]:
             if step.action == "deliver":
                 channel = arguments["from"], arguments["to"]
                 current, message = next_in_flight[channel].pop(0), state[channels[channel]][0]
-                is_broker_link = not {*channel} - {*world.broker}
-                is_matching = channel[1] in world.broker and type(message).__name__ == "Pub"
+                is_broker_link = not {*channel} - {*layout.broker}
+                is_matching = channel[1] in layout.broker and type(message).__name__ == "Pub"
                 current = Chain(
                     current[0] + (not is_broker_link),
                     current[1] + is_broker_link,
@@ -199,8 +199,8 @@ def test_worst_case_message_cost_is_unknown_beyond_state_limit() -> None:
 def test_worst_case_message_cost_is_unknown_if_a_step_raises(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    def broken(world: Any, properties: Any) -> Model:
-        model = build(world, properties)
+    def broken(layout: Any, properties: Any) -> Model:
+        model = build(layout, properties)
         return replace(model, steps=(Step("break", (), StepKind.PROTOCOL, lambda at: 1 / 0),))
 
     monkeypatch.setattr("roamcheck.checker.papers.costs.build", broken)

@@ -97,9 +97,11 @@ def test_a_new_carrier_can_be_in_doubt(tmp_path):
 def test_a_graceful_close_keeps_a_new_carrier(tmp_path):
     loaded = roamcheck.load(scenario(tmp_path, CUT), protocol=parcels())
     config = loaded.config
-    world = replace(config, readings=config.readings.with_values({"old-link": "numbered"})).world()
-    assert world.after_graceful_close(Parcel("e1")) == Parcel("e1")
-    assert world.after_graceful_close(Hello()) != Hello()
+    layout = replace(
+        config, readings=config.readings.with_values({"old-link": "numbered"})
+    ).layout()
+    assert layout.after_graceful_close(Parcel("e1")) == Parcel("e1")
+    assert layout.after_graceful_close(Hello()) != Hello()
 
 
 def test_a_radio_that_loses_pub_loses_a_new_carrier(tmp_path):

@@ -90,9 +90,9 @@ def test_a_publisher_cannot_rewrite_what_it_has_published():
         return replace(clients.attach_publisher(p, b), published=("e1", "e2"), attached=False)
 
     changed = variant("mft-pubsub", {clients.attach_publisher: attach_publisher})
-    world = roamcheck.load("broker-migration-publish", protocol=changed).new_world()
+    layout = roamcheck.load("broker-migration-publish", protocol=changed).new_layout()
     before = Publisher("p1", None, False, ())
-    assert world.acts.clients.attach_publisher(before, "b1") == clients.attach_publisher(
+    assert layout.acts.clients.attach_publisher(before, "b1") == clients.attach_publisher(
         before, "b1"
     )
 
@@ -126,10 +126,10 @@ def test_a_client_may_keep_an_event_and_hand_it_over_later(away):
         subscriber=Buffering,
         subscriber_handlers={Pub: keep},
     )
-    world = roamcheck.load(away, protocol=protocol).new_world()
+    layout = roamcheck.load(away, protocol=protocol).new_layout()
     s = Buffering("s1", "b1", True, ("f1",), 1, ("f1",), ("e1",), ())
-    s, _ = world.acts.subscriber_handlers[Pub](s, Pub("e1"), world.rules)
-    assert (s.received, world.acts.clients.detach(s).received) == ((), ("e1",))
+    s, _ = layout.acts.subscriber_handlers[Pub](s, Pub("e1"), layout.rules)
+    assert (s.received, layout.acts.clients.detach(s).received) == ((), ("e1",))
 
 
 @pytest.mark.parametrize(

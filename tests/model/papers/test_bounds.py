@@ -37,23 +37,23 @@ def accessed_slots(run: Run, text: str) -> tuple[set[str], set[str]]:
 def test_possible_parents_of_a_broker_are_inferred_from_scenario_actions(
     options: Any, parents: dict[BrokerId, tuple[BrokerId, ...]]
 ) -> None:
-    world = Run(CHAIN, **options).world
-    assert {b: possible_parents(world.scenario, b, world.linkable[b]) for b in parents} == parents
+    layout = Run(CHAIN, **options).layout
+    assert {b: possible_parents(layout.scenario, b, layout.linkable[b]) for b in parents} == parents
 
 
 def test_tree_merge_makes_every_neighbour_a_possible_parent_of_a_broker() -> None:
-    world = Run(TWO, {}, ("a: merge b6 b2",), leaders=("b1", "b3")).world
-    assert possible_parents(world.scenario, B3, world.linkable[B3]) == (B4,)
-    assert possible_parents(world.scenario, B2, world.linkable[B2]) == (B1, BrokerId("b6"))
+    layout = Run(TWO, {}, ("a: merge b6 b2",), leaders=("b1", "b3")).layout
+    assert possible_parents(layout.scenario, B3, layout.linkable[B3]) == (B4,)
+    assert possible_parents(layout.scenario, B2, layout.linkable[B2]) == (B1, BrokerId("b6"))
 
 
 def test_possible_brokers_of_a_client_are_inferred_from_its_attach_actions() -> None:
     run = Run(moves=("a: attach s1 b1", "b: attach p1 b3"))
-    assert (run.world.possible_brokers("s1"), run.world.possible_brokers("p1")) == (
+    assert (run.layout.possible_brokers("s1"), run.layout.possible_brokers("p1")) == (
         (B1, B3),
         (B1, B3),
     )
-    assert Run(free={"client-moves": 1}).world.possible_brokers("s1") == (B1, B2, B3)
+    assert Run(free={"client-moves": 1}).layout.possible_brokers("s1") == (B1, B2, B3)
 
 
 def test_broker_migration_declares_access_to_all_possible_old_parents() -> None:

@@ -47,15 +47,15 @@ def test_the_parts_of_the_budget_that_a_cost_writes(cost, writes):
 
 @pytest.mark.parametrize(("kind", "serves"), [(StepKind.PROTOCOL, 7), (StepKind.ENVIRONMENT, None)])
 def test_only_a_step_of_the_protocol_serves_the_overlay(kind, serves):
-    world = SimpleNamespace(slot={ENVIRONMENT_SLOT: 7})
+    layout = SimpleNamespace(slot={ENVIRONMENT_SLOT: 7})
     move = SimpleNamespace(action="beat", arguments=())
-    assert overlay_only_step(world, move, None, False, kind).serves == serves
+    assert overlay_only_step(layout, move, None, False, kind).serves == serves
 
 
 @pytest.mark.parametrize("is_elsewhere", [False, True])
 def test_only_properties_of_waiting_events_ask_a_variant_where_they_are(is_elsewhere):
     protocol = SimpleNamespace(holds_events_elsewhere=is_elsewhere)
-    world = SimpleNamespace(protocol=protocol, acts=SimpleNamespace(held=print))
-    asking = [n for n, p in SUBSCRIBER_PREDICATES.items() if subscriber_predicate(world, n) != p]
+    layout = SimpleNamespace(protocol=protocol, acts=SimpleNamespace(held=print))
+    asking = [n for n, p in SUBSCRIBER_PREDICATES.items() if subscriber_predicate(layout, n) != p]
     expected = ["delivered", "eventual-delivery", "no-stranded-event"]
     assert asking == (expected if is_elsewhere else [])

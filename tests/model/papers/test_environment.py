@@ -539,7 +539,7 @@ def test_scenario_with_actions_the_protocol_lacks_is_not_applicable(
     protocol, scenario_moves, unknown
 ):
     moves, free = scenario_moves
-    data = Run(moves=moves, free=free).world.scenario
+    data = Run(moves=moves, free=free).layout.scenario
     assert unsupported_moves(data, PROTOCOLS[protocol]) == unknown
     reason = ideal_config(data, protocol=protocol).why_not_applicable()
     assert reason == (f"{protocol} does not support {', '.join(unknown)}" if unknown else None)
@@ -652,7 +652,7 @@ def sample_states(scenario: str, links: str) -> tuple[Any, Model, tuple[State, .
     )
     model = config.model()
     return (
-        config.world(),
+        config.layout(),
         model,
         tuple(walk(model, seed=random.Random(scenario).randrange(1000), states=60)),
     )
@@ -661,17 +661,17 @@ def sample_states(scenario: str, links: str) -> tuple[Any, Model, tuple[State, .
 @pytest.mark.parametrize("links", ["queued", "instant"])
 @pytest.mark.parametrize("scenario", sample(WALKS, rows=13))
 def test_overlay_stays_a_forest_consistent_with_nodes_and_channels(scenario, links):
-    world, _, states = sample_states(scenario, links)
+    layout, _, states = sample_states(scenario, links)
     for state in states:
         overlay, brokers = (
-            state[world.overlay],
-            {b: state[slot] for b, slot in world.broker.items()},
+            state[layout.overlay],
+            {b: state[slot] for b, slot in layout.broker.items()},
         )
         assert not overlay.links or nx.is_forest(nx.Graph(overlay.links))
         assert {b: i.neighbours for b, i in brokers.items()} == {
             b: overlay.neighbours(b) for b in brokers
         }
-        for kind, slots in (("subscribers", world.subscriber), ("publishers", world.publisher)):
+        for kind, slots in (("subscribers", layout.subscriber), ("publishers", layout.publisher)):
             clients = {c: state[slot] for c, slot in slots.items()}
             attached = {
                 c: [b for b, i in brokers.items() if c in getattr(i, kind)] for c in clients
@@ -679,7 +679,7 @@ def test_overlay_stays_a_forest_consistent_with_nodes_and_channels(scenario, lin
             assert attached == {
                 c: [client.broker] if client.attached else [] for c, client in clients.items()
             }
-        for (u, v), slot in world.channel.items():
+        for (u, v), slot in layout.channel.items():
             broker, other = (u, v) if u in brokers else (v, u)
             assert not state[slot] or brokers[broker].is_up(other)
 
@@ -687,12 +687,12 @@ def test_overlay_stays_a_forest_consistent_with_nodes_and_channels(scenario, lin
 @pytest.mark.parametrize("links", ["queued", "instant"])
 @pytest.mark.parametrize("scenario", WALKS)
 def test_quiescence_and_budget_exhaustion_agree_with_the_enabled_steps(scenario, links):
-    world, model, states = sample_states(scenario, links)
+    layout, model, states = sample_states(scenario, links)
     assert any(map(model.quiescent, states))
     for state in states:
         kinds = {step.kind for step, _ in enabled(model, state)}
         assert model.quiescent(state) == (StepKind.PROTOCOL not in kinds)
-        if is_budget_spent(world, (state[world.budget],)):
+        if is_budget_spent(layout, (state[layout.budget],)):
             assert all(
                 step.action == "attach"
                 for step, _ in enabled(model, state)

@@ -49,18 +49,18 @@ def test_a_broker_runs_outside_the_checker() -> None:
 
 
 @contextmanager
-def recording_calls(world: ScenarioLayout) -> Iterator[list[str]]:
+def recording_calls(layout: ScenarioLayout) -> Iterator[list[str]]:
     """Record the nodes whose handlers run inside the block."""
     called: list[str] = []
     react = ScenarioLayout.react
 
     def record(node: str, state: Any, event: str, *arguments: Any, **keywords: Any) -> Any:
         called.append(node)
-        return react(world, node, state, event, *arguments, **keywords)
+        return react(layout, node, state, event, *arguments, **keywords)
 
-    world.react = record  # type: ignore[method-assign]
+    layout.react = record  # type: ignore[method-assign]
     yield called
-    del world.react  # type: ignore[attr-defined]
+    del layout.react  # type: ignore[attr-defined]
 
 
 def queued_config(name: str, protocol: str) -> ScenarioConfig:
@@ -74,24 +74,24 @@ def test_nodes_change_only_through_their_handlers(protocol: str) -> None:
     for name in bundled_scenarios():
         config = queued_config(name, protocol)
         if config.why_not_applicable() is None:
-            world = config.world()
-            check_locality(world, build(world))
+            layout = config.layout()
+            check_locality(layout, build(layout))
 
 
-def check_locality(world: ScenarioLayout, model: Model) -> None:
+def check_locality(layout: ScenarioLayout, model: Model) -> None:
     """Assert along random walks that steps change only the nodes whose handlers run."""
     for state in walk(model, seed=5, states=12):
         for step, after in enabled(model, state):
             changed = {
-                who for who in world.nodes if state[world.slot[who]] != after[world.slot[who]]
+                who for who in layout.nodes if state[layout.slot[who]] != after[layout.slot[who]]
             }
-            with recording_calls(world) as who:
+            with recording_calls(layout) as who:
                 fire(model, step, state)
             assert changed <= set(who), f"{step} changes {changed}, and {who} react"
             if step.kind is StepKind.PROTOCOL:  # one node, apart from auxiliary updates
-                before, then = ({*at[world.overlay].links} for at in (state, after))
+                before, then = ({*at[layout.overlay].links} for at in (state, after))
                 joined = {end for pair in before ^ then for end in pair}
-                others = set(who) - set(world.subscriber) - joined
+                others = set(who) - set(layout.subscriber) - joined
                 assert len(others) <= (not joined), f"{step} has {who} react"
 
 

@@ -12,13 +12,13 @@ from roamcheck.model.runtime.moves import RuntimeMove, runtime_moves
 
 def environment_of(name: str) -> tuple[Environment, dict[str, RuntimeMove]]:
     """Return a scenario's environment, and its moves by the start of their label."""
-    world = make_config(load_scenario(name)).world()
+    layout = make_config(load_scenario(name)).layout()
     slots = {
-        name: world.wrap_node(name, v)
-        for name, v in zip(world.names, initial_state(world), strict=True)
+        name: layout.wrap_node(name, v)
+        for name, v in zip(layout.names, initial_state(layout), strict=True)
     }
-    return Environment(world, slots, world.nodes), {
-        move.label.split(",")[0]: move for move in runtime_moves(world)
+    return Environment(layout, slots, layout.nodes), {
+        move.label.split(",")[0]: move for move in runtime_moves(layout)
     }
 
 

@@ -102,7 +102,7 @@ def abstract_state(brokers: Sequence[Node], facts: Iterable[Fact]) -> State:
 class View:
     """A scenario as far as it concerns one subscriber, and one event if it has any."""
 
-    world: ScenarioLayout
+    layout: ScenarioLayout
     subscriber: SubscriberId
     event: str | None
 
@@ -113,7 +113,7 @@ class View:
 
     def facts(self, slot: SlotName, value: Any) -> tuple[Fact, ...]:
         """Return what a slot's value contributes to the abstract state."""
-        brokers = self.world.broker
+        brokers = self.layout.broker
         found: Iterable[Fact] = ()
         match slot:
             case self.subscriber:
@@ -175,7 +175,7 @@ class View:
             match message:
                 case Pub(self.event) if receiver == self.subscriber:
                     count += 1
-                case PubFor(self.event, targets) if receiver in self.world.broker:
+                case PubFor(self.event, targets) if receiver in self.layout.broker:
                     count += targets.count(self.subscriber)
         return count
 
@@ -201,10 +201,10 @@ class View:
             if not before.is_up(u, v):
                 joiner_first = (u, v) if after.parent(u) == v else (v, u)
                 calls.append(AbstractStep(protocol.open_link, joiner_first))
-        if self.world.instant:
+        if self.layout.instant:
             calls += self.at_any_broker(protocol.deliver)
-        if self.world.instant or isinstance(message, Filters):
-            calls += [CHANGE_FILTERS] * len(self.world.scenario.filters)
+        if self.layout.instant or isinstance(message, Filters):
+            calls += [CHANGE_FILTERS] * len(self.layout.scenario.filters)
         return tuple(calls)
 
     def action_calls(
@@ -222,7 +222,7 @@ class View:
                 steps = [protocol.attach, protocol.receive_mig]
                 return [
                     AbstractStep(step, (arguments["to"],))
-                    for step in steps[: 1 + self.world.instant]
+                    for step in steps[: 1 + self.layout.instant]
                 ]
             case "detach" if is_about_subscriber:
                 leaving = self.at_any_broker(protocol.detach)
@@ -234,21 +234,21 @@ class View:
                 ]
             case "notice" if "broker" in arguments and arguments["to"] == self.subscriber:
                 return [AbstractStep(protocol.notice_departure, (arguments["broker"],))]
-            case "notice" if "broker" in arguments and arguments["to"] in self.world.broker:
+            case "notice" if "broker" in arguments and arguments["to"] in self.layout.broker:
                 return [
                     AbstractStep(protocol.notice_failure, (arguments["broker"], arguments["to"]))
                 ]
             case "subscribe" | "unsubscribe" if is_about_subscriber:
                 return [CHANGE_FILTERS]
-            case "publish" if self.world.instant and arguments["event"] == self.event:
+            case "publish" if self.layout.instant and arguments["event"] == self.event:
                 return self.at_any_broker(protocol.publish)
         return []
 
     def receipt_calls(self, z: str, i: str, message: object) -> list[AbstractStep]:
         """Return the abstract steps for the receipt of a message from z at i."""
-        if i not in self.world.broker:
+        if i not in self.layout.broker:
             return [AbstractStep(protocol.deliver, (z,))] * self.copies(i, [message])
-        is_from_broker = z in self.world.broker
+        is_from_broker = z in self.layout.broker
         match message:
             case Turn(turned) if is_from_broker:
                 return [AbstractStep(protocol.receive_turn, (z, i))] * self.mentions(turned)
@@ -265,7 +265,7 @@ class View:
         return []
 
     def at_any_broker(self, step: Step) -> list[AbstractStep]:
-        return [AbstractStep(step, (i,), is_optional=True) for i in self.world.broker]
+        return [AbstractStep(step, (i,), is_optional=True) for i in self.layout.broker]
 
     # ---- conclusions -----------------------------------------------------------------------------
 
@@ -274,7 +274,7 @@ class View:
         for step, brokers in protocol.pending(state):
             call = AbstractStep(step, brokers)
             return f"nothing is in flight, but the abstract protocol still expects {call}"
-        client: Any = vector[self.world.subscriber[self.subscriber]]
+        client: Any = vector[self.layout.subscriber[self.subscriber]]
         if client.attached and not state.attached[client.broker]:
             return f"{client.me} is attached to {client.broker}, which does not know that"
         return None

@@ -199,19 +199,19 @@ class RefinementSearch(MemoizedSearch):
     """The usual search of a scenario, which also maps each state and transition."""
 
     def __init__(
-        self, system: ScenarioSystem, model: Model, world: ScenarioLayout, graph: AbstractGraph
+        self, system: ScenarioSystem, model: Model, layout: ScenarioLayout, graph: AbstractGraph
     ) -> None:
         super().__init__(model, MAX_STATES, max_depth=None, first=False)
         self.system = system
-        self.overlay = world.overlay
+        self.overlay = layout.overlay
         self.abstract = graph
-        events: list[str | None] = [event.name for event in world.scenario.events]
+        events: list[str | None] = [event.name for event in layout.scenario.events]
         self.views = [
-            View(world, s, e) for s in known_subscribers(world.scenario) for e in events or [None]
+            View(layout, s, e) for s in known_subscribers(layout.scenario) for e in events or [None]
         ]
         # By view and slot: a value's id -> the number of its facts.
         self.facts = [
-            [ValueCache(partial(self.number_facts, view, slot)) for slot in world.names]
+            [ValueCache(partial(self.number_facts, view, slot)) for slot in layout.names]
             for view in self.views
         ]
         self.images: list[tuple[int, ...]] = []  # by state and view
@@ -342,16 +342,16 @@ class RefinementCheck:
                 if result.mismatch is not None:
                     return
 
-    def search(self, system: ScenarioSystem, model: Model, world: Any) -> Mismatch | None:
-        brokers = tuple(world.broker)
+    def search(self, system: ScenarioSystem, model: Model, layout: Any) -> Mismatch | None:
+        brokers = tuple(layout.broker)
         if brokers not in self.graphs:
             self.graphs[brokers] = AbstractGraph(brokers, self.result.exercised)
-        search = RefinementSearch(system, model, world, self.graphs[brokers])
+        search = RefinementSearch(system, model, layout, self.graphs[brokers])
         try:
             exploration = search.explore(partial(self.report_progress, system.name))
         except (AttributeError, LookupError, TypeError, ValueError) as error:
             # Not a handler's own exception, which the search returns: the map or a property failed.
-            if not world.is_variant or isinstance(error, RoamcheckError):
+            if not layout.is_variant or isinstance(error, RoamcheckError):
                 raise
             problem = f"the variant makes a malformed message or state in {system.name}"
             raise Undecided(f"{problem} ({summarize(error)})") from error

@@ -222,7 +222,7 @@ def differences(view: View, i: ArrowBroker, given: Input, *, explain: bool) -> l
     """Take the real and the abstract step, and return what is wrong. Only a step on plain integers
     can be explained, since a symbol refuses to be printed.
     """
-    handler = getattr(BrokerNode(i, view.world.family), given.method)
+    handler = getattr(BrokerNode(i, view.layout.family), given.method)
     arguments = () if given.method == "link_down" else (given.message,)
     node, output = handler(given.peer, *arguments)
     sends = [send for send in output if not isinstance(send, Note)]
@@ -307,7 +307,7 @@ def check_steps(
             return StepCheck(unfinished=reason)
     scenario = from_data(SCENARIO, "single-steps")
     config = make_config(scenario, protocol=REPAIRED, reading=readings.as_dict(), world="ideal")
-    world = config.world(algorithms)
+    layout = config.layout(algorithms)
     result = StepCheck(unfinished=None)
     try:
         oracle = StrictOracle(MINIMUM, deadline)
@@ -315,7 +315,7 @@ def check_steps(
         # Tables and messages are sorted, so the observed subscriber takes each place in them.
         for degree, (s, other) in product(range(MAX_NEIGHBOURS + 1), permutations(SUBSCRIBERS)):
             result.neighbours = degree
-            view = View(world, s, EVENT)
+            view = View(layout, s, EVENT)
             for i in broker_states(degree, s, other, oracle):
                 observe(f"comparing single steps for all numbers: {plural(result.paths, 'path')}")
                 for given in inputs(i, s, other, t, u):

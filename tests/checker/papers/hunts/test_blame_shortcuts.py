@@ -64,7 +64,7 @@ def blamed_seeds(name):
     with hunter.guarded():
         for seed in SEEDS:
             run = blame.recorded_run(hunter, partial(hunter.run, seed))
-            assert hunter.world.algorithms.journal is None
+            assert hunter.layout.algorithms.journal is None
             if not run.failures:
                 continue
             blamed = blame.LAST_BLAMED[hunter]

@@ -88,7 +88,7 @@ def test_a_longer_cycle_is_tried_after_an_unfair_one():
 
 def test_a_busy_run_without_a_cycle_is_only_suspected(monkeypatch):
     monkeypatch.setattr(confirmation, "calm_start", lambda run: 1)
-    monkeypatch.setattr(confirmation, "cycle_keys", lambda world: [tuple])
+    monkeypatch.setattr(confirmation, "cycle_keys", lambda layout: [tuple])
     model = digraph([move(0, 1), Edge(1, 2, 1), Edge(2, 3, 1)], fails_in(4, PropertyKind.RUN))
     failure = SimpleNamespace(property="p", is_suspected=True)
     verdict = confirmation.verdict_of(model, None, run_of(0, 1, 2), failure)

@@ -41,7 +41,7 @@ class Comparison:
         filters = tuple(dict.fromkeys([*FILTERS, *scenario.filters]))  # a wide run has its own
         scenario = replace(scenario, filters=filters, free=replace(scenario.free, repeats=1))
         system = ScenarioSystem(replace(hunt.config, scenario=scenario), hunt.mutant)
-        self.model, self.world = system.builder().compiled
+        self.model, self.layout = system.builder().compiled
         steps = [replace(step, cost=None) for step in self.model.steps]
         self.steps = {run_step(s): s for s in steps if s.kind is not StepKind.ENVIRONMENT}
         self.steps |= zip(moves, (steps[i] for i in model_steps(self.model, moves)), strict=True)
@@ -79,7 +79,7 @@ class Comparison:
         return is_enabled
 
     def compare_slots(self):
-        for name, value in zip(self.world.names, self.state, strict=True):
+        for name, value in zip(self.layout.names, self.state, strict=True):
             assert name == BUDGET or self.network.value(name) == value, (name, self.network.steps)
 
     def compare_states(self, changed):

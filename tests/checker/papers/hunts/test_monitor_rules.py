@@ -52,13 +52,13 @@ def hunter():
 
 
 def monitor_of(name):
-    monitor = Monitor(Checks(hunter().world, [name]), SETUP, hunter().start(SETUP).slots)
+    monitor = Monitor(Checks(hunter().layout, [name]), SETUP, hunter().start(SETUP).slots)
     forge_step(monitor, "p1", {"published": ("e1", "e2")})
     return monitor
 
 
 def forge_step(monitor, node, fields):
-    monitor.slots[node] = hunter().world.wrap_node(node, replace(monitor.value(node), **fields))
+    monitor.slots[node] = hunter().layout.wrap_node(node, replace(monitor.value(node), **fields))
     monitor.after_step([node], [], [])
     if monitor.names.issubset(AT_REST):
         monitor.at_rest()

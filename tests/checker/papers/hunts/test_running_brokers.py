@@ -60,7 +60,7 @@ def test_patience_grows_with_the_network_and_its_backlog(sizes, more_steps):
 def test_two_arrows_on_one_link_are_noticed():
     network = after(protocol="mft-pubsub-r", properties=("arrow",))
     forged = replace(network.value("b1"), directions=(("s1", "b2"),))
-    network.slots["b1"] = network.world.wrap_node("b1", forged)
+    network.slots["b1"] = network.layout.wrap_node("b1", forged)
     network.monitor.after_step(["b1"], [], [])
     assert [*network.failures] == ["arrow"]
 

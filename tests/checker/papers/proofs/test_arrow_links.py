@@ -111,14 +111,18 @@ def test_induction_proof_of_the_next_hop_invariant_fails_for_a_mutant(mutant):
 )
 def test_reachable_states_satisfy_the_strengthened_next_hop_invariant(name):
     config = ideal_config(load_scenario(name), protocol="mft-pubsub-r")
-    world, links, seen = config.world(), 0, naive.explore(config.model())
+    layout, links, seen = config.layout(), 0, naive.explore(config.model())
     for state in seen.depth:
-        for (u, v), outgoing in world.channel.items():
-            if u in world.broker and v in world.broker and v in state[world.broker[u]].neighbours:
-                i, y = state[world.broker[u]], state[world.broker[v]]
+        for (u, v), outgoing in layout.channel.items():
+            if (
+                u in layout.broker
+                and v in layout.broker
+                and v in state[layout.broker[u]].neighbours
+            ):
+                i, y = state[layout.broker[u]], state[layout.broker[v]]
                 channels = (
                     "".join(map(message_letter, state[slot]))
-                    for slot in (outgoing, world.channel[v, u])
+                    for slot in (outgoing, layout.channel[v, u])
                 )
                 assert (
                     violated_link_conjunct(link_end(i, y.me), link_end(y, i.me), *channels) is None

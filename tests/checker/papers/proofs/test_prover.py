@@ -145,14 +145,14 @@ def test_step_effect_on_a_broker_is_independent_of_other_brokers(data):
     other = data.draw(st.sampled_from([b for b in (B1, B2, B3) if b != local.focus]))
     changed = {
         **values,
-        u.world.broker[other]: concrete(
+        u.layout.broker[other]: concrete(
             u.broker(other, oracle := HypothesisOracle(data), None), oracle.numbers
         ),
     }
     first, second = (fire(u.model, local.step, u.state(v)) for v in (values, changed))
     assert not isinstance(first, Disabled)
     assert not isinstance(second, Disabled)
-    slot = u.world.broker[local.focus]
+    slot = u.layout.broker[local.focus]
     assert first[slot] == second[slot]
 
 
@@ -185,9 +185,9 @@ def test_step_has_the_same_effect_in_topologies_that_the_prover_treats_as_equiva
     if values is None:
         return
     first = StepContext((slot, values[slot]) for slot in footprint.reads)
-    second = StepContext({**first, u.world.overlay: overlay}.items())
+    second = StepContext({**first, u.layout.overlay: overlay}.items())
     assert step.act(first) == step.act(second)
-    assert {**first, u.world.overlay: overlay} == {**second, u.world.overlay: overlay}
+    assert {**first, u.layout.overlay: overlay} == {**second, u.layout.overlay: overlay}
     assert first.sent == second.sent
 
 
@@ -195,7 +195,7 @@ def test_induction_proof_covers_every_action_of_the_model():
     u = universe("mft-pubsub", bounce="later")
     assert {local.step.action for local in u.local_steps} == {step.action for step in u.model.steps}
     touched = {slot for step in u.model.steps for slot in step.footprint.reads}
-    assert u.world.broker[B1] in touched
+    assert u.layout.broker[B1] in touched
     assert (
         LocalStep(next(s for s in u.model.steps if str(s) == "migrate(b1, b2)"), B3)
         in u.local_steps
@@ -228,14 +228,14 @@ def test_forwarded_subscription_is_a_counterexample_to_induction_for_unique_next
     (example,) = result.counterexamples.values()
     assert example.reaction == "SUB from a broker"
     assert fire(example.model, example.step, example.before) == example.after
-    world = universe("phoenix-2016").world
+    layout = universe("phoenix-2016").layout
     broken = [
         predicate.check(tuple(example.after[slot] for slot in predicate.reads))
-        for predicate in predicates(world, ONE_NEXT_HOP)
+        for predicate in predicates(layout, ONE_NEXT_HOP)
     ]
     held = [
         predicate.check(tuple(example.before[slot] for slot in predicate.reads))
-        for predicate in predicates(world, ONE_NEXT_HOP)
+        for predicate in predicates(layout, ONE_NEXT_HOP)
     ]
     assert example.violation in broken
     assert not any(held)

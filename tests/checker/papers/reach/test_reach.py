@@ -31,8 +31,8 @@ def load_config(scenario: str) -> ScenarioConfig:
 
 def goal_distance(config: ScenarioConfig, text: str) -> int | None:
     """Return the fewest steps that meet the condition, by BFS over (state, monitor state)."""
-    world, model = config.world(), config.model()
-    goal = parse_condition(text, world)
+    layout, model = config.layout(), config.model()
+    goal = parse_condition(text, layout)
     start = (model.initial_states[0], goal.initial_state())
     seen, queue = {start}, deque([(start, 0)])
     while queue:
@@ -41,7 +41,7 @@ def goal_distance(config: ScenarioConfig, text: str) -> int | None:
             successor = fire(model, step, state)
             if isinstance(successor, Disabled):
                 continue
-            next_memory = advance_monitor(world, goal, memory, step, state)
+            next_memory = advance_monitor(layout, goal, memory, step, state)
             if next_memory == REACHED:
                 return depth + 1
             if (successor, next_memory) not in seen:
@@ -91,11 +91,11 @@ def test_z3_guided_search_omits_events_that_the_goal_does_not_need(
 ) -> None:
     """The seed runs have 20 steps or more."""
     config = load_config(scenario)
-    world, model = config.world(), config.model()
-    goal = parse_condition(text, world)
-    result = InterleavingSearch(world, model, goal).search()
+    layout, model = config.layout(), config.model()
+    goal = parse_condition(text, layout)
+    result = InterleavingSearch(layout, model, goal).search()
     assert result.steps is not None
-    assert steps_until_reached(world, model, goal, result.steps) == len(result.steps) <= 4
+    assert steps_until_reached(layout, model, goal, result.steps) == len(result.steps) <= 4
     assert result.solutions > 0
 
 
@@ -127,15 +127,15 @@ def test_state_limit_gives_not_found_instead_of_unreachable() -> None:
 )
 def test_invalid_reachability_condition_is_rejected_in_one_line(text: str, message: str) -> None:
     with pytest.raises(ReachConditionError, match=message) as error:
-        parse_condition(text, load_config("child-above-parent").world())
+        parse_condition(text, load_config("child-above-parent").layout())
     assert "\n" not in str(error.value)
 
 
 def test_a_run_without_the_related_messages_is_proposed_only_in_another_order() -> None:
     scenario, text = CASES[0]
     config = load_config(scenario)
-    world = config.world()
-    search = InterleavingSearch(world, config.model(), parse_condition(text, world))
+    layout = config.layout()
+    search = InterleavingSearch(layout, config.model(), parse_condition(text, layout))
     search.add_seed(RecordedRun([RunEvent(step, touched=frozenset()) for step in (0, 1)]))
     [reorderings] = search.runs
     first, second = reorderings.position

@@ -27,20 +27,20 @@ VIOLATIONS = [
 
 
 @pytest.fixture(scope="module")
-def world():
-    return Hunter(make_hunt(brokers=range(1, 2))).world
+def layout():
+    return Hunter(make_hunt(brokers=range(1, 2))).layout
 
 
-def normalized(world, state, properties):
-    events = EventRules(world, ("e1", "e2"), Marks(), properties)
+def normalized(layout, state, properties):
+    events = EventRules(layout, ("e1", "e2"), Marks(), properties)
     return [*NormalForm(rules=[*events.rules()], marks=events.marks).of(state)]
 
 
 @pytest.mark.parametrize(("name", "published", "records"), VIOLATIONS)
-def test_a_violation_is_not_erased(world, name, published, records):
+def test_a_violation_is_not_erased(layout, name, published, records):
     state = [Publisher("p1", "b1", True, published), replace(SUBSCRIBER, **records)]
-    assert normalized(world, state, [name]) == state
-    assert normalized(world, state, []) != state
+    assert normalized(layout, state, [name]) == state
+    assert normalized(layout, state, []) != state
 
 
 def test_each_property_of_records_has_a_row():

@@ -121,7 +121,7 @@ def test_the_normal_form_erases_no_violation(name):
     assert roamcheck.check(**keywords)[name].failed
     scope_model, search, _ = searched(reduce=False, **keywords)
     model, form = search.model, search.normal.form
-    (predicate,) = build(scope_model.world, [name]).properties[0].predicates
+    (predicate,) = build(scope_model.layout, [name]).properties[0].predicates
 
     def fails(state):
         return predicate.fails(tuple(state[slot] for slot in predicate.reads))
@@ -134,7 +134,7 @@ def test_the_normal_form_erases_no_violation(name):
 def test_symmetry_keeps_one_state_of_each_orbit():
     keywords = {"protocol": "phoenix", "brokers": 3, "concurrent_moves": 1}
     model, search, _ = searched(**keywords)
-    names = model.world.names
+    names = model.layout.names
 
     def renamed(state, rename):
         return frozenset(zip(map(rename, names), map(rename, state), strict=True))
@@ -283,8 +283,8 @@ def random_move(network, rng, brokers, event):
 )
 def test_runs_with_real_numbers_visit_only_known_normal_forms(keywords):
     model, search, result = searched(reduce=False, **keywords)
-    names = [name for name in model.world.names if name != BUDGET]
-    budget = model.world.budget
+    names = [name for name in model.layout.names if name != BUDGET]
+    budget = model.layout.budget
     known = {state[:budget] + state[budget + 1 :] for state in all_states(search)}
     hunter = Hunter(replace(model.hunt, moves=range(1, 1_000)))
     concurrent_moves = keywords.get("concurrent_moves", 2)
@@ -305,7 +305,7 @@ def test_runs_with_real_numbers_visit_only_known_normal_forms(keywords):
                 network.take(rng.choice(network.enabled))
             else:
                 event = None if events_in_play(slots) else f"e{next(events, 1)}"
-                move = random_move(network, rng, [*model.world.broker], event)
+                move = random_move(network, rng, [*model.layout.broker], event)
                 is_publication = len(move) > 1
                 if not moves_left and not is_publication:
                     continue
@@ -337,7 +337,7 @@ def test_runs_with_real_numbers_visit_only_known_normal_forms(keywords):
 def test_a_view_decides_its_predicate(keywords):
     model, search, _ = searched(brokers=2, max_states=6_000, **keywords)
     states = all_states(search)
-    plain = build(model.world, model.hunt.config.properties)
+    plain = build(model.layout, model.hunt.config.properties)
     results = set()
     for viewed, prop in zip(model.model.properties, plain.properties, strict=False):
         for with_views, predicate in zip(viewed.predicates, prop.predicates, strict=True):

@@ -97,7 +97,7 @@ class HuntObserver(ThoroughObserver):
     def visit(self, state: Any, is_node_step: bool = False) -> list[str]:
         flagged = super().visit(state, is_node_step)
         goals = self.by_kind[PropertyKind.REACHABILITY]
-        self.evidence.reached.update(name for name in flagged if name in goals)
+        self.coverage.reached.update(name for name in flagged if name in goals)
         return [name for name in flagged if name not in goals]
 
 
@@ -109,7 +109,7 @@ class ProgramHunt:
         use_common_clock(self.builder)
         self.is_uniform = strategy == "random"
         self.max_steps = max_steps
-        self.evidence = SearchCoverage()
+        self.coverage = SearchCoverage()
         self.habits = Habits()
         self.steps = 0
         # Of the run that has failed.
@@ -118,7 +118,7 @@ class ProgramHunt:
         self.last_point = 0
 
     def live_model(self, model: Model) -> LiveModel:
-        observer = partial(HuntObserver, evidence=self.evidence)
+        observer = partial(HuntObserver, coverage=self.coverage)
         return LiveModel(self.builder, RunLedger(model), observer)
 
     def execute(self, live: LiveModel, prompter: Callable[[], Prompter]) -> ImprovisedExecution:
@@ -229,7 +229,7 @@ class ProgramHunt:
             judged=frozenset(judged),
             unchecked=tuple(unchecked),
             is_out_of_steps=last.end in PASSING and (last.is_out_of_steps or bool(unchecked)),
-            reached=frozenset(self.evidence.reached),
+            reached=frozenset(self.coverage.reached),
             unfired_timer=unfired_timer(natural),
             warnings=tuple(each for each in warnings if each not in caveats.values()),
             caveats=caveats,
@@ -239,7 +239,7 @@ class ProgramHunt:
     def judges(self, prop: Property, execution: ImprovisedExecution) -> bool:
         if prop.kind in INVARIANTS:
             return bool(execution.run.taken) or execution.end is not End.CUT_OFF
-        if prop.kind is PropertyKind.LEADS_TO and prop.name not in self.evidence.triggered:
+        if prop.kind is PropertyKind.LEADS_TO and prop.name not in self.coverage.triggered:
             return False
         return not lacks_end(prop, execution)
 

@@ -27,7 +27,7 @@ class HuntSearch(SeedSearch[BrokerRun, SeedFinding, HuntResult]):
 
     def count(self, seed: int, run: BrokerRun, is_cut_short: bool) -> None:
         super().count(seed, run, is_cut_short)
-        self.evidence.add_peaks(run.peaks)
+        self.totals.add_peaks(run.peaks)
         if run.long_burst is not None:
             self.still_growing |= dict.fromkeys(run.long_burst.growing, run.long_burst.length)
 
@@ -36,13 +36,13 @@ class HuntSearch(SeedSearch[BrokerRun, SeedFinding, HuntResult]):
 
     def result(self, interrupted: bool) -> HuntResult:
         result = self.result_as(HuntResult, self.system, self.system.config.properties, interrupted)
-        warnings = self.evidence.warnings(result.warnings, excuses_unjudged=bool(self.failing_runs))
+        warnings = self.totals.warnings(result.warnings, excuses_unjudged=bool(self.failing_runs))
         return replace(
             result,
             warnings=tuple(warnings),
-            exercised=self.evidence.peaks,
+            exercised=self.totals.peaks,
             still_growing={**self.still_growing},
-            unreached=self.evidence.unreached_lines(
+            unreached=self.totals.unreached_lines(
                 has_failed=bool(self.failing_runs), inherited=self.inherited
             ),
         )

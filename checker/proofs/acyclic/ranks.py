@@ -298,10 +298,10 @@ class Samples:
         # If a restart spoils the true rank, a useless one such as `is_root` may still fit.
         guesses += self.fitting(tame)[: 1 if guesses else None]
         guesses += (self.fitting(tame[: self.undisturbed]) or self.fitting(tame[:STEPS]))[:1]
-        evidence = RankGuesser(self.distinct(self.lessons or tame), self.keys(), self.labels())
-        guesses += evidence.likeliest()
+        guesser = RankGuesser(self.distinct(self.lessons or tame), self.keys(), self.labels())
+        guesses += guesser.likeliest()
         if guesses:
-            return [self.rank_of(keys, evidence.misses(keys)) for keys in dict.fromkeys(guesses)]
+            return [self.rank_of(keys, guesser.misses(keys)) for keys in dict.fromkeys(guesses)]
         advice = "search for a loop with `roamcheck hunt`, or pass rank= to acyclic"
         raise Unfollowed("no rank falls along the next hops of random runs", advice=advice)
 

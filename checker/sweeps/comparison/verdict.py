@@ -46,14 +46,14 @@ def judge(stages: Stages, gate: Gate, is_interrupted: bool = False) -> Compariso
     pairs = pair_up(sweeps["pairs"].store)
     failures = pairs.failures()
     measures = [*measures_of(pairs, sweeps["delivery"])]
-    evidence, notices = tested(sweeps, has_break=bool(broken))
+    totals, notices = tested(sweeps, has_break=bool(broken))
     doubts = [*worse_figures(measures)]
     if failures.trend == "sooner":
         doubts.append("it fails sooner than the base")
     if unconfirmed:
         doubts.append(f"it fails {plural(len(unconfirmed), 'scenario')} that the base may pass")
-    base_unjudged = tally(sweeps["pairs"].store).evidence[BASE].never_judged()
-    if unjudged := sorted({*evidence.never_judged()} - {*base_unjudged}):
+    base_unjudged = tally(sweeps["pairs"].store).totals[BASE].never_judged()
+    if unjudged := sorted({*totals.never_judged()} - {*base_unjudged}):
         doubts.append(f"no run has judged {', '.join(unjudged)} for it, unlike for the base")
     if errors := [error for stage in sweeps.values() for error in stage.errors()]:
         doubts.append(f"{plural(len(errors), 'job')} ended in an error, such as: {errors[0]}")
@@ -85,7 +85,7 @@ def judge(stages: Stages, gate: Gate, is_interrupted: bool = False) -> Compariso
             max_states=LISTED_STATES,
             hunted=tally(sweeps["hunt"].store).outcomes.total() if "hunt" in sweeps else 0,
         ),
-        unreached=tuple(map(str, evidence.unreached_lines(has_failed=False, inherited=0))),
+        unreached=tuple(map(str, totals.unreached_lines(has_failed=False, inherited=0))),
         assumptions=tuple(assumptions(stages)),
         doubts=tuple(doubts),
         warnings=tuple(each.shown for each in notices if not gate.accepts(each)),
@@ -162,17 +162,17 @@ def worse_figures(measures: Sequence[Measure]) -> Iterator[str]:
 
 def tested(sweeps: dict[str, Stage], has_break: bool) -> tuple[HuntTotals, list[CodedWarning]]:
     """Return what the pairs and the hunt have together tested of the variant, and the warnings."""
-    paired = tally(sweeps["pairs"].store).evidence[VARIANT]
-    hunted = tally(sweeps["hunt"].store).evidence[0] if "hunt" in sweeps else HuntTotals()
-    evidence = HuntTotals()
-    evidence.merge(paired)
-    evidence.merge(hunted)
+    paired = tally(sweeps["pairs"].store).totals[VARIANT]
+    hunted = tally(sweeps["hunt"].store).totals[0] if "hunt" in sweeps else HuntTotals()
+    totals = HuntTotals()
+    totals.merge(paired)
+    totals.merge(hunted)
     # The pairs leave out the variant's own properties, so they cannot have judged those.
     of_base = sweeps["pairs"].plan.asked["configurations"][BASE]["properties"]
     own = [hunted.if_never_judged[name] for name in hunted.never_judged() if name not in of_base]
-    notices = evidence.warnings(of_guards=() if has_break else own, excuses_unjudged=has_break)
+    notices = totals.warnings(of_guards=() if has_break else own, excuses_unjudged=has_break)
     # A hunt's own advice names options that a comparison lacks.
-    return evidence, [
+    return totals, [
         each.reworded(f"no run has judged {each.subject}; raise --seeds or --brokers")
         if each.code is Code.NEVER_JUDGED
         else each

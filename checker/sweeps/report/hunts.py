@@ -87,7 +87,7 @@ def summarize_hunt(
         failed.update(each["property"] for row in own for each in row["traces"])
         # A row of 0.5.0 names one failure of its run, and so clears no other property.
         is_known = not failed or rows_of(with_verdicts, number)
-        never = hunt["never_judged"] = sorted(counts.evidence[number].never_judged())
+        never = hunt["never_judged"] = sorted(counts.totals[number].never_judged())
         hunt |= warnings_json(counts.warnings(number, entry))
         hunt |= counts.tested(number, entry)
         hunt["notes"] = counts.notes_on(number)

@@ -134,8 +134,8 @@ def summarize_matrix(store: Store, asked: Row) -> Row:
     """Return the table. Each of its "traces" has what a cause needs to be saved and drawn."""
     found: dict[int, ConfigurationTotals] = defaultdict(ConfigurationTotals)
     for part in store.summarize(gather, COLUMNS):
-        for number, evidence in part.items():
-            found[number].merge(evidence)
+        for number, totals in part.items():
+            found[number].merge(totals)
     settings = {number: settings_of(found[number].names, asked) for number in sorted(found)}
     counts = Counter(text for own in settings.values() for text in own)
     shared = [text for text, count in counts.items() if count == len(found)]
@@ -143,19 +143,19 @@ def summarize_matrix(store: Store, asked: Row) -> Row:
     cells = []
     traces = []
     for number, own in settings.items():
-        evidence = found[number]
+        totals = found[number]
         varied = [text for text in own if text not in shared]
         column = " ".join(varied or own) or "the default parameters"
-        where = {"number": number, "network": evidence.names["network"], "column": column}
-        where["place"] = evidence.names["place"]
-        warnings = distinct(sorted(evidence.warnings))
+        where = {"number": number, "network": totals.names["network"], "column": column}
+        where["place"] = totals.names["place"]
+        warnings = distinct(sorted(totals.warnings))
         limits = []
         if hunts is not None:
             warnings = hunts.warnings(number, asked["configurations"][number])
             limits = hunts.notes_on(number)
-        cells.append(where | cell_of(evidence) | warnings_json(warnings) | {"notes": limits})
+        cells.append(where | cell_of(totals) | warnings_json(warnings) | {"notes": limits})
         origin = {**where, "cause": f"cell-{number}"}
-        traces += [{**trace, **origin} for _, (_, trace) in sorted(evidence.traces.items())]
+        traces += [{**trace, **origin} for _, (_, trace) in sorted(totals.traces.items())]
     columns = [*dict.fromkeys(cell["column"] for cell in cells)]
     return {
         "models": asked[MODELS],
@@ -172,22 +172,21 @@ def settings_of(names: JobRow, asked: Row) -> list[str]:
     return [*(f"{name}={value}" for name, value in params), *world]
 
 
-def cell_of(evidence: ConfigurationTotals) -> dict[str, object]:
-    rubric = evidence.rubric or {"criteria": {}, "cost": None}
+def cell_of(totals: ConfigurationTotals) -> dict[str, object]:
+    rubric = totals.rubric or {"criteria": {}, "cost": None}
     words = {name: each["word"] for name, each in rubric["criteria"].items()}
-    failed = sorted(name for name, _ in evidence.verdicts if evidence.failure(name))
+    failed = sorted(name for name, _ in totals.verdicts if totals.failure(name))
     properties = {
-        name: {"word": words.get(name), "status": evidence.status(name)}
-        for name in (*words, *failed)
+        name: {"word": words.get(name), "status": totals.status(name)} for name in (*words, *failed)
     }
-    method = evidence.proof or ("sampled" if evidence.runs else "checked in part")
+    method = totals.proof or ("sampled" if totals.runs else "checked in part")
     sampled = [name for name, each in properties.items() if each["status"] == "sampled"]
-    judging = [evidence.whole_runs - evidence.unjudged[name] for name in sampled]
+    judging = [totals.whole_runs - totals.unjudged[name] for name in sampled]
     return {
         "properties": properties,
-        "method": "error" if evidence.has_error else method,
-        "runs": evidence.runs,
-        "judging_runs": min(judging) if judging and evidence.whole_runs else None,
+        "method": "error" if totals.has_error else method,
+        "runs": totals.runs,
+        "judging_runs": min(judging) if judging and totals.whole_runs else None,
         "cost": rubric["cost"],
     }
 

@@ -122,9 +122,9 @@ class PlanJobs:
             epilogues.longest_jump = terms.longest_jump
         # An execution asks only which properties are suspected, and not why.
         ledger.suspicions = dict.fromkeys(terms.suspected)  # type: ignore[assignment]
-        evidence = SearchCoverage(properties_write=not terms.trusts_properties)
+        coverage = SearchCoverage(properties_write=not terms.trusts_properties)
         return PlanRunner(
-            builder, ledger, Leads(), limit=terms.limit, evidence=evidence, epilogues=epilogues
+            builder, ledger, Leads(), limit=terms.limit, coverage=coverage, epilogues=epilogues
         )
 
 

@@ -99,7 +99,7 @@ class Driver:
         self.first = first
         self.show = show
         self.workers = workers
-        self.evidence = SearchCoverage() if is_thorough else None
+        self.coverage = SearchCoverage() if is_thorough else None
         self.epilogues = Epilogues() if is_thorough else None
         self.search = DeviationSearch(limit)
         self.learned: Learned | None = None  # selects the model in which the natural run ended
@@ -242,7 +242,7 @@ class Driver:
             ledger,
             self.leads,
             limit=self.limit,
-            evidence=self.evidence,
+            coverage=self.coverage,
             epilogues=self.epilogues,
         )
         try:
@@ -402,7 +402,7 @@ class Driver:
                 first=True,
                 show=self.show,
                 on_violation=None,
-                is_thorough=self.evidence is not None,
+                is_thorough=self.coverage is not None,
                 workers=self.workers,
             )
             again.builder.system = again.builder.system.with_learned(builder.system.learned)

@@ -71,10 +71,10 @@ class Gate:
     """Judges what a thorough driver has seen."""
 
     def __init__(self, driver: Driver) -> None:
-        assert driver.evidence is not None
+        assert driver.coverage is not None
         assert driver.epilogues is not None
         self.driver = driver
-        self.evidence = driver.evidence
+        self.coverage = driver.coverage
         self.epilogues = driver.epilogues
         self.has_advised = False
         self.notes = WorkloadNotes()
@@ -96,7 +96,7 @@ class Gate:
     def result_of(self, ledger: RunLedger, ending: Ending) -> Result:
         driver = self.driver
         model = ledger.model
-        if self.is_complete and not self.evidence.has_states:
+        if self.is_complete and not self.coverage.has_states:
             driver.obstacle = NO_INITIAL_STATE.why
         verdicts = {prop.name: self.verdict(prop) for prop in model.properties}
         if NO_EXCEPTION in driver.search.doubts:
@@ -136,7 +136,7 @@ class Gate:
     def missed_moves(self, model: Model) -> Iterator[int]:
         """Yield the listed moves that no execution has taken. An optional one is a deviation."""
         for index, step in enumerate(model.steps):
-            is_taken = (step.action, step.arguments) in self.evidence.moves
+            is_taken = (step.action, step.arguments) in self.coverage.moves
             if step.kind is StepKind.ENVIRONMENT and not is_taken:
                 yield index
 
@@ -162,7 +162,7 @@ class Gate:
         endless = search.endings[End.CALM] + search.endings[End.STEP_BOUND]
         if kind is PropertyKind.TERMINATION and endless:
             return Unknown(f"{plural(endless, 'execution')} did not come to rest")
-        if kind is PropertyKind.LEADS_TO and prop.name not in self.evidence.triggered:
+        if kind is PropertyKind.LEADS_TO and prop.name not in self.coverage.triggered:
             return Holds("its premise never holds")
         return Holds()
 

@@ -33,20 +33,20 @@ class PlanRunner:
         leads: Leads,
         *,
         limit: int,
-        evidence: SearchCoverage | None,
+        coverage: SearchCoverage | None,
         epilogues: Epilogues | None,
     ) -> None:
-        """A search that may claim a `holds` gives the `evidence` and `epilogues` that it needs."""
+        """A search that may claim a `holds` gives the `coverage` and `epilogues` that it needs."""
         self.ledger = ledger
         self.limit = limit
         self.epilogues = epilogues
         self.known = KnownStates()
-        if evidence is None:
+        if coverage is None:
             self.live = LiveModel(builder, ledger)
         else:
-            self.live = scrutinized_model(builder, ledger, evidence)
+            self.live = scrutinized_model(builder, ledger, coverage)
         self.confirmer = Confirmer(self.live, leads)
-        self.scrutiny = None if evidence is None else Scrutiny(self.confirmer, evidence)
+        self.scrutiny = None if coverage is None else Scrutiny(self.confirmer, coverage)
 
     def execute(
         self,

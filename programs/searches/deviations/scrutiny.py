@@ -52,10 +52,10 @@ class SearchCoverage:
 
 class ThoroughObserver(ProgramObserver):
     def __init__(
-        self, executor: SamplingExecutor, properties: Sequence[Property], evidence: SearchCoverage
+        self, executor: SamplingExecutor, properties: Sequence[Property], coverage: SearchCoverage
     ) -> None:
         super().__init__(executor, properties)
-        self.evidence = evidence
+        self.coverage = coverage
 
     @override
     def screen(self, before: Any, state: Any) -> list[str]:
@@ -64,21 +64,21 @@ class ThoroughObserver(ProgramObserver):
     @override
     def update_awaiting(self, name: str, state: State) -> None:
         super().update_awaiting(name, state)
-        if name not in self.evidence.triggered:
+        if name not in self.coverage.triggered:
             with self.executor.lending():
                 calls = self.executor.direct[name].evaluated(state)
                 if any(trigger.result for trigger, _ in calls):
-                    self.evidence.triggered.add(name)
+                    self.coverage.triggered.add(name)
 
 
 def scrutinized_model(
-    builder: NetworkBuilder, ledger: RunLedger, evidence: SearchCoverage
+    builder: NetworkBuilder, ledger: RunLedger, coverage: SearchCoverage
 ) -> LiveModel:
     live = LiveModel(
         builder,
         ledger,
-        partial(ThoroughObserver, evidence=evidence),
-        trusts_properties=not evidence.properties_write,
+        partial(ThoroughObserver, coverage=coverage),
+        trusts_properties=not coverage.properties_write,
     )
     executor = live.executor
     guards = executor.objects.classes.guards
@@ -87,18 +87,18 @@ def scrutinized_model(
     # The warnings ask the guarded model's compiler what has happened.
     compiler = builder.compiler
     assert compiler is not None
-    evidence.events |= compiler.events_seen
-    executor.layout.events_seen = compiler.events_seen = evidence.events
+    coverage.events |= compiler.events_seen
+    executor.layout.events_seen = compiler.events_seen = coverage.events
     executor.layout.deferred_timers = compiler.deferred_timers
     return live
 
 
 class Scrutiny:
-    def __init__(self, confirmer: Confirmer, evidence: SearchCoverage) -> None:
+    def __init__(self, confirmer: Confirmer, coverage: SearchCoverage) -> None:
         self.confirmer = confirmer
         self.live = confirmer.live
         self.executor = confirmer.executor
-        self.evidence = evidence
+        self.coverage = coverage
         self.compares_all = any(
             map(may_write, property_functions(self.live.builder.system.network))
         )
@@ -107,16 +107,16 @@ class Scrutiny:
     @property
     def is_outdated(self) -> bool:
         """Whether the executions so far have let the properties change their nodes."""
-        return self.executor.trusts_properties and self.evidence.properties_write
+        return self.executor.trusts_properties and self.coverage.properties_write
 
     def examine(self, run: LiveRun, is_sampled: bool) -> None:
-        """Add an execution to the evidence. Raises ModelError, or NeedsGraph if in doubt."""
-        evidence = self.evidence
+        """Add an execution to the coverage. Raises ModelError, or NeedsGraph if in doubt."""
+        coverage = self.coverage
         steps = (self.executor.model.steps[index] for index, _ in run.taken)
         moves = (step for step in steps if step.kind is StepKind.ENVIRONMENT)
-        evidence.moves.update((step.action, step.arguments) for step in moves)
-        if not evidence.has_states:
-            evidence.has_states = self.live.guarded(self.executor.is_within_bounds, run.start)
+        coverage.moves.update((step.action, step.arguments) for step in moves)
+        if not coverage.has_states:
+            coverage.has_states = self.live.guarded(self.executor.is_within_bounds, run.start)
         if not self.has_followed:
             self.has_followed = True
             self.follow(run, SPOT_CHECK_STEPS)
@@ -144,7 +144,7 @@ class Scrutiny:
                 return False
         except Unrepeatable:
             return False
-        self.evidence.properties_write = True
+        self.coverage.properties_write = True
         return True
 
 

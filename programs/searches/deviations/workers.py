@@ -74,7 +74,7 @@ def knowledge(runner: PlanRunner) -> frozenset[Hashable]:
     # Each attribute of the records is taken, so that a new one cannot be forgotten here.
     records = {
         **vars(nodes.precision),
-        **(vars(runner.scrutiny.evidence) if runner.scrutiny else {}),
+        **(vars(runner.scrutiny.coverage) if runner.scrutiny else {}),
         "owned": [*guards.shared.owned],
         "observed": [*guards.observed_warnings(), *nodes.findings.warnings],
         "deferred": layout.deferred_timers,

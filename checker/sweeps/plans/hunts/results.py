@@ -75,7 +75,7 @@ class Tally:
     errors: dict[tuple[int, int], SeedError] = field(default_factory=dict)
     slowest: dict[int, Convergence] = field(default_factory=dict)  # by configuration
     # Of the seeds without an error, by configuration.
-    evidence: dict[int, HuntTotals] = field(default_factory=partial(defaultdict, HuntTotals))
+    totals: dict[int, HuntTotals] = field(default_factory=partial(defaultdict, HuntTotals))
     notes: set[tuple[int, str]] = field(default_factory=set)  # each with its configuration
     # By configuration and attribute, the most repeats after which the attribute still grew.
     still_growing: Counter[tuple[int, str]] = field(default_factory=Counter)
@@ -94,28 +94,28 @@ class Tally:
 
     def warnings(self, number: int, entry: Row) -> list[CodedWarning]:
         """Return those that `hunt` gives for a configuration. `entry` is from the manifest."""
-        evidence = self.evidence[number]
+        totals = self.totals[number]
         failed = {kind.property for kind in self.failures if kind.number == number}
         if "network" not in entry:
-            return evidence.warnings(excuses_unjudged=bool(failed))
+            return totals.warnings(excuses_unjudged=bool(failed))
         best = min(
             (row for row in self.findings if row["number"] == number and not row["error"]),
             key=lambda row: (not row["traces"], row["nodes"], row["steps"]),
             default=None,
         )
-        return evidence.warnings(
+        return totals.warnings(
             of_finding=[] if best is None else stored_warnings(best),
             have_all_failed=bool(failed) and failed.issuperset(entry["properties"]),
         )
 
     def tested(self, number: int, entry: Row) -> Row:
         """Return what a configuration's seeds have tested, under the JSON keys of `hunt`."""
-        evidence = self.evidence[number]
+        totals = self.totals[number]
         has_failed = any(kind.number == number for kind in self.failures)
-        lines = evidence.unreached_lines(has_failed=has_failed, inherited=self.inherited[number])
-        peaks = evidence.peaks or evidence.size
+        lines = totals.unreached_lines(has_failed=has_failed, inherited=self.inherited[number])
+        peaks = totals.peaks or totals.size
         return {
-            "judged_runs": evidence.judged_runs(entry["properties"]),
+            "judged_runs": totals.judged_runs(entry["properties"]),
             "exercised": peaks and peaks._asdict(),
             "unreached": [*map(asdict, lines)],
             "still_growing": sorted(self.growing_in(number)),
@@ -166,12 +166,12 @@ class Tally:
         groups = measured.group_by("number", use_threads=False)
         for group in groups.aggregate([(name, "max") for name in Peaks._fields]).to_pylist():
             peaks = Peaks(*(group[f"{name}_max"] for name in Peaks._fields))
-            self.evidence[group["number"]].add_peaks(peaks)
+            self.totals[group["number"]].add_peaks(peaks)
         sized = seeds.select(["number", "nodes", "events", "moves"]).drop_null()
         groups = sized.group_by("number", use_threads=False)
         for group in groups.aggregate([("events", "max"), ("moves", "max")]).to_pylist():
             size = RunSize(group["events_max"], group["moves_max"])
-            self.evidence[group["number"]].add_size(size)
+            self.totals[group["number"]].add_size(size)
         for row in seeds.select(["number", "still_growing"]).drop_null().to_pylist():
             growing = {(row["number"], name): n for name, n in row["still_growing"]}
             self.still_growing |= Counter(growing)
@@ -191,10 +191,10 @@ class Tally:
             except (TypeError, ValueError):
                 self.has_old_rows = True
             else:
-                self.evidence[group["number"]].add(group["seed_min"], facts, group["seed_count"])
+                self.totals[group["number"]].add(group["seed_min"], facts, group["seed_count"])
         old = seeds.filter(seeds["gate_facts"].is_null())
         for row in old.select(OLD_FACTS).to_pylist():
-            self.evidence[row["number"]].add(row["seed"], old_facts(row))
+            self.totals[row["number"]].add(row["seed"], old_facts(row))
         # A note is stored among the warnings, with an empty code.
         coded = seeds.select(["number", "warnings", "warning_codes"]).drop_null()
         lists = coded["warning_codes"].combine_chunks()
@@ -233,8 +233,8 @@ class Tally:
         self.notes |= other.notes
         self.still_growing |= other.still_growing
         self.findings += other.findings
-        for number, evidence in other.evidence.items():
-            self.evidence[number].merge(evidence)
+        for number, totals in other.totals.items():
+            self.totals[number].merge(totals)
         for kind, count in other.failures.items():
             self.add_failures(kind, other.first_seeds[kind], count)
         for kind, seeds in other.lowest.items():

@@ -149,5 +149,5 @@ def test_a_stored_hunt_is_judged_by_the_gate_of_hunts():
 
 
 def test_a_row_of_an_older_release_keeps_its_warnings():
-    evidence = tally_of([seed_row(0) | {"warnings": ["an old text"]}]).evidence[0]
-    assert (evidence.runs, evidence.warnings()) == (1, ["an old text"])
+    totals = tally_of([seed_row(0) | {"warnings": ["an old text"]}]).totals[0]
+    assert (totals.runs, totals.warnings()) == (1, ["an old text"])

@@ -274,7 +274,7 @@ class Effects(ABC):
         else:
             self.sends.append(Send(to, self.pack(message), connection))
 
-    def warn(self, notice: CodedWarning) -> None:  # noqa: B027
+    def warn(self, warning: CodedWarning) -> None:  # noqa: B027
         """Note something that may be a mistake. Only a search reports it."""
 
     def refuse(self, reason: str) -> NoReturn:

@@ -21,13 +21,13 @@ class CodeGuards(Protocol):
     def add_input(self, encoding: str) -> bool: ...
     def compare(self, where: object) -> None: ...
     def should_repeat(self) -> bool: ...
-    def warn(self, notice: CodedWarning) -> None: ...
+    def warn(self, warning: CodedWarning) -> None: ...
 
 
 ACTIVE = PerThread[CodeGuards]()
 
 
-def warn(notice: CodedWarning) -> None:
+def warn(warning: CodedWarning) -> None:
     """Leave a warning about the running call, if it is a guarded one."""
     if (guards := ACTIVE.value) is not None:
-        guards.warn(notice)
+        guards.warn(warning)

@@ -150,10 +150,10 @@ class CodedWarning(str):
     subject: str | None
 
     def __new__(cls, code: Code, text: str, subject: str | None = None) -> Self:
-        notice = super().__new__(cls, text)
-        notice.code = code
-        notice.subject = subject
-        return notice
+        warning = super().__new__(cls, text)
+        warning.code = code
+        warning.subject = subject
+        return warning
 
     def __reduce__(self) -> tuple[Any, ...]:
         return type(self), (self.code, str(self), self.subject)

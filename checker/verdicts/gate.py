@@ -89,79 +89,79 @@ class Gate:
     def strictly(self) -> Gate:
         return replace(self, is_strict=True)
 
-    def is_serious(self, notice: CodedWarning) -> bool:
+    def is_serious(self, warning: CodedWarning) -> bool:
         """Return whether this warning fails strict mode, unless it is accepted."""
-        if notice.code.effect is Effect.FAILS_HUNTS:
+        if warning.code.effect is Effect.FAILS_HUNTS:
             return self.is_hunt
-        return notice.code.effect is not Effect.INFORMS
+        return warning.code.effect is not Effect.INFORMS
 
-    def accepts(self, notice: CodedWarning) -> bool:
-        return any(covers(label, notice) for label in self.accept)
+    def accepts(self, warning: CodedWarning) -> bool:
+        return any(covers(label, warning) for label in self.accept)
 
-    def objections(self, notices: Iterable[CodedWarning]) -> list[CodedWarning]:
+    def objections(self, warnings: Iterable[CodedWarning]) -> list[CodedWarning]:
         """Return the warnings that fail strict mode, whether or not that mode is on."""
-        return [each for each in notices if self.is_serious(each) and not self.accepts(each)]
+        return [each for each in warnings if self.is_serious(each) and not self.accepts(each)]
 
     def objections_to(
-        self, name: str, notices: Iterable[CodedWarning], *, is_goal: bool = False
+        self, name: str, warnings: Iterable[CodedWarning], *, is_goal: bool = False
     ) -> list[CodedWarning]:
         """Return those that concern one property. `is_goal` says that a trace has reached it."""
 
-        def concerns(notice: CodedWarning) -> bool:
-            if notice.code.effect is Effect.FAILS_SUBJECT:
-                return notice.subject in (name, None)
-            return not is_goal or notice.code.effect is Effect.FAILS_GOALS
+        def concerns(warning: CodedWarning) -> bool:
+            if warning.code.effect is Effect.FAILS_SUBJECT:
+                return warning.subject in (name, None)
+            return not is_goal or warning.code.effect is Effect.FAILS_GOALS
 
-        return [*filter(concerns, self.objections(notices))]
+        return [*filter(concerns, self.objections(warnings))]
 
-    def exit_code(self, code: ExitCode, notices: Iterable[CodedWarning]) -> ExitCode:
+    def exit_code(self, code: ExitCode, warnings: Iterable[CodedWarning]) -> ExitCode:
         """Return the exit code of a result that would have `code` without its warnings."""
-        if code is ExitCode.HOLDS and self.is_strict and self.objections(notices):
+        if code is ExitCode.HOLDS and self.is_strict and self.objections(warnings):
             return ExitCode.UNDECIDED
         return code
 
-    def accepted(self, notices: Iterable[CodedWarning]) -> list[str]:
+    def accepted(self, warnings: Iterable[CodedWarning]) -> list[str]:
         """Return the labels of the warnings that were accepted."""
-        return [*dict.fromkeys(each.label for each in notices if self.accepts(each))]
+        return [*dict.fromkeys(each.label for each in warnings if self.accepts(each))]
 
-    def unused(self, notices: Sequence[CodedWarning]) -> list[str]:
+    def unused(self, warnings: Sequence[CodedWarning]) -> list[str]:
         """Return the entries of `accept` that match none of the warnings."""
-        return [label for label in self.accept if not any(covers(label, n) for n in notices)]
+        return [label for label in self.accept if not any(covers(label, n) for n in warnings)]
 
-    def to_json(self, notices: Sequence[CodedWarning]) -> dict[str, Any]:
-        return {"accepted": self.accepted(notices), "unused_accepts": self.unused(notices)}
+    def to_json(self, warnings: Sequence[CodedWarning]) -> dict[str, Any]:
+        return {"accepted": self.accepted(warnings), "unused_accepts": self.unused(warnings)}
 
-    def assumptions(self, notices: Iterable[CodedWarning]) -> list[str]:
+    def assumptions(self, warnings: Iterable[CodedWarning]) -> list[str]:
         """Return the line of a verdict's heading that lists what was accepted, if anything was."""
-        labels = self.accepted(notices)
+        labels = self.accepted(warnings)
         return [Fact("accepted", ", ".join(labels))] if labels else []
 
-    def unused_notes(self, notices: Sequence[CodedWarning]) -> Iterator[str]:
-        for label in self.unused(notices):
+    def unused_notes(self, warnings: Sequence[CodedWarning]) -> Iterator[str]:
+        for label in self.unused(warnings):
             yield Fact("note", f"{label} is accepted, but there was no such warning")
 
-    def refused(self, notices: Iterable[CodedWarning]) -> list[str]:
+    def refused(self, warnings: Iterable[CodedWarning]) -> list[str]:
         """Return the codes of the warnings that strict mode has refused, if it is on."""
-        return codes_of(self.objections(notices)) if self.is_strict else []
+        return codes_of(self.objections(warnings)) if self.is_strict else []
 
     def facts(
-        self, notices: Sequence[CodedWarning], has_passed: bool, is_command: bool = True
+        self, warnings: Sequence[CodedWarning], has_passed: bool, is_command: bool = True
     ) -> list[str]:
         """Return the rows of a closing block on these warnings, whose texts stand above it.
 
         `has_passed` says whether the run passes if its warnings are set aside. A search that has
         failed or stopped may not have come to an accepted warning.
         """
-        facts = [*self.assumptions(notices), *self.warning_facts(notices)]
+        facts = [*self.assumptions(warnings), *self.warning_facts(warnings)]
         if has_passed:
-            facts += [*self.unused_notes(notices), *self.advice(notices, is_command=is_command)]
+            facts += [*self.unused_notes(warnings), *self.advice(warnings, is_command=is_command)]
         return facts
 
     def warning_facts(
-        self, notices: Iterable[CodedWarning], failed: str | None = None
+        self, warnings: Iterable[CodedWarning], failed: str | None = None
     ) -> list[str]:
         """Return the rows on warnings. One that may explain why `failed` fails is spelled out."""
-        unaccepted = [each for each in notices if not self.accepts(each)]
+        unaccepted = [each for each in warnings if not self.accepts(each)]
         suspects = [each for each in unaccepted if failed and may_explain(each, failed)]
         facts: list[str] = []
         if suspects:
@@ -171,9 +171,9 @@ class Gate:
             facts.append(Fact("warnings", ", ".join(codes_of(unaccepted))))
         return facts
 
-    def advice(self, notices: Iterable[CodedWarning], *, is_command: bool = True) -> list[str]:
+    def advice(self, warnings: Iterable[CodedWarning], *, is_command: bool = True) -> list[str]:
         """Return how a run would pass in strict mode, if only these warnings prevent that."""
-        objections = self.objections(notices)
+        objections = self.objections(warnings)
         if objections and not self.is_strict:
             return [labelled("strict", f"{NOT_STRICT} ({', '.join(codes_of(objections))})")]
         if not objections or any(each.code.effect is Effect.BLOCKS for each in objections):
@@ -191,16 +191,16 @@ class Gate:
         ]
 
 
-def may_explain(notice: CodedWarning, failed: str) -> bool:
+def may_explain(warning: CodedWarning, failed: str) -> bool:
     """Return whether a warning is about a mistake that can make the property `failed` fail."""
-    if notice.code in PROPERTY_MISTAKES:
-        return notice.subject == failed
-    return notice.code in MODEL_MISTAKES
+    if warning.code in PROPERTY_MISTAKES:
+        return warning.subject == failed
+    return warning.code in MODEL_MISTAKES
 
 
-def short_warning(notice: CodedWarning) -> str:
+def short_warning(warning: CodedWarning) -> str:
     """Return a warning in `MAX_WARNING_ROWS` rows. The remedy is at its end, so the middle goes."""
-    text = notice.shown.partition("\n")[0]
+    text = warning.shown.partition("\n")[0]
     words = text.split(" ")
     while len(wrap_words(text, WARNING_WIDTH)) > MAX_WARNING_ROWS:
         del words[len(words) // 3]
@@ -208,12 +208,12 @@ def short_warning(notice: CodedWarning) -> str:
     return text
 
 
-def codes_of(notices: Iterable[CodedWarning]) -> list[str]:
-    return [*dict.fromkeys(str(each.code) for each in notices)]
+def codes_of(warnings: Iterable[CodedWarning]) -> list[str]:
+    return [*dict.fromkeys(str(each.code) for each in warnings)]
 
 
-def covers(label: str, notice: CodedWarning) -> bool:
-    return notice.code.effect is not Effect.BLOCKS and label in (notice.code, notice.label)
+def covers(label: str, warning: CodedWarning) -> bool:
+    return warning.code.effect is not Effect.BLOCKS and label in (warning.code, warning.label)
 
 
 def accepted_labels(accept: str | Iterable[str] | None) -> tuple[str, ...]:
@@ -248,10 +248,10 @@ def nearest(name: str) -> str:
     return get_close_matches(name.lower(), choices, n=1, cutoff=0)[0]
 
 
-def warnings_json(notices: Sequence[CodedWarning]) -> dict[str, Any]:
+def warnings_json(warnings: Sequence[CodedWarning]) -> dict[str, Any]:
     """Return the warnings as three lists of one length, since releases have listed plain texts."""
     return {
-        "warnings": [str(each) for each in notices],
-        "warning_codes": [str(each.code) for each in notices],
-        "warning_subjects": [each.subject for each in notices],
+        "warnings": [str(each) for each in warnings],
+        "warning_codes": [str(each.code) for each in warnings],
+        "warning_subjects": [each.subject for each in warnings],
     }

@@ -187,16 +187,16 @@ class ArgumentGuard:
             if self.owner.shared.is_harmless(path):
                 continue
             text = warning.format(name, f"{name}{path} {change}" if path[0] == "." else change)
-            notice = CodedWarning(Code.COPIED_VALUE, text)  # only an example, so without a subject
+            coded = CodedWarning(Code.COPIED_VALUE, text)  # only an example, so without a subject
             if warning is not RESET:
-                self.warn_once(warning, notice)
+                self.warn_once(warning, coded)
             elif re.split(r"[.[]", path)[1] not in self.kind.durable:
-                self.lost_change = self.lost_change or notice
+                self.lost_change = self.lost_change or coded
 
-    def warn_once(self, kind: str, notice: CodedWarning) -> None:
+    def warn_once(self, kind: str, warning: CodedWarning) -> None:
         if kind not in self.owner.warned:
             self.owner.warned.add(kind)
-            self.owner.guards.warn(notice)
+            self.owner.guards.warn(warning)
 
 
 def is_generator(value: object) -> bool:

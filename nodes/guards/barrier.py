@@ -135,7 +135,7 @@ class Block:
         self.streams = (sys.stdout, sys.stderr)  # a command may redirect them, and still print here
         self.failure: str | None = None
         self.query: str | None = None  # the first read of a real file from C, which no guard sees
-        self.doubt: CodedWarning | None = None  # a warning about C code that is beyond the barrier
+        self.warning: CodedWarning | None = None  # about C code that is beyond the barrier
         self.older_threads = running_threads()
 
     def allows(self, rule: Rule) -> bool:
@@ -367,7 +367,7 @@ def on_c_thread(function: str, library: str, is_new: bool) -> bool:
         return True
     text = f"a thread of {library or 'a C library'} calls {function}()"
     if not is_new:
-        block.doubt = block.doubt or CodedWarning(
+        block.warning = block.warning or CodedWarning(
             Code.NATIVE_SOCKET,
             f"{text}, which was made to fail, so a step that uses the library may see an error that"
             " no real run has; connect in a function instead of at import, and stub that",
@@ -381,8 +381,8 @@ def on_c_thread(function: str, library: str, is_new: bool) -> bool:
 
 def runtime_warnings() -> Iterator[CodedWarning]:
     """Yield the warnings about C code whose sockets may have a part in the verdict."""
-    if (block := current_block()) is not None and block.doubt is not None:
-        yield block.doubt
+    if (block := current_block()) is not None and block.warning is not None:
+        yield block.warning
     if native_sockets.cache_info().currsize and native_sockets() is None:
         from .drivers import may_dial
 

@@ -72,8 +72,8 @@ def test_the_default_text_has_every_limit_of_its_result(run, line, monkeypatch):
                 assert f"  {fact.label} " not in block.text
                 continue
             assert flat(as_fact(fact).text) in flat(done.stdout) or re.fullmatch(DETAILS, fact)
-        for notice in result.notices:
-            assert notice.code in block.text
+        for warning in result.notices:
+            assert warning.code in block.text
 
     record = json.loads(Path("out.json").read_text().splitlines()[0])
     if block.word == "FAILED":

@@ -180,7 +180,7 @@ def test_a_warning_that_may_explain_the_failure_is_in_the_block():
 
 
 @pytest.mark.parametrize(
-    ("notice", "gate", "failed", "labels"),
+    ("warning", "gate", "failed", "labels"),
     [
         (CodedWarning(Code.UNUSED_HANDLER, "x"), Gate(), None, ["warnings"]),
         (CodedWarning(Code.UNUSED_HANDLER, "x"), Gate(accept=("unused-handler",)), "p", []),
@@ -189,13 +189,13 @@ def test_a_warning_that_may_explain_the_failure_is_in_the_block():
         (CodedWarning(Code.BLIND_PROPERTY, "x", "p"), Gate(), "p", ["warning"]),
     ],
 )
-def test_other_warnings_are_only_named(notice, gate, failed, labels):
-    assert [fact.label for fact in gate.warning_facts([notice], failed)] == labels
+def test_other_warnings_are_only_named(warning, gate, failed, labels):
+    assert [fact.label for fact in gate.warning_facts([warning], failed)] == labels
 
 
 def test_a_long_warning_keeps_its_subject_and_remedy():
-    notice = CodedWarning(Code.COPIED_VALUE, f"Hub.peers {'is long ' * 60}; store a copy")
-    (fact,) = Gate().warning_facts([notice], "p")
+    warning = CodedWarning(Code.COPIED_VALUE, f"Hub.peers {'is long ' * 60}; store a copy")
+    (fact,) = Gate().warning_facts([warning], "p")
     assert fact.text.startswith("Hub.peers")
     assert fact.text.endswith("store a copy [copied-value]")
     assert len(fact.text) <= 3 * 67

@@ -111,11 +111,11 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         return len(run.graph)
 
     def warnings(self) -> list[CodedWarning]:
-        doubts = (text for each in self.guards() for text in (*each.trial.warnings(), *each.notes))
+        warnings = (w for each in self.guards() for w in (*each.trial.warnings(), *each.notes))
         scanned = frozenset(len(each.shared.scan.code) for each in self.guards())
         if scanned not in self.set_warnings:  # a sweep asks after each seed
             self.set_warnings = {scanned: self.fast.launcher.set_warnings()}
-        return distinct([*self.system.warnings, *self.set_warnings[scanned], *doubts])
+        return distinct([*self.system.warnings, *self.set_warnings[scanned], *warnings])
 
     def count_run(self) -> None:
         """Now and then, release the classes that the caches have kept from earlier runs."""

@@ -76,7 +76,7 @@ class ObserverTests:
             Reduction.NAMES: self.test_names,
         }  # no property sees the leaders
         self.passed = dict.fromkeys(self.tests, 0)  # how many of the calls
-        self.doubts: dict[Reduction, PremiseWarning] = {}
+        self.warnings: dict[Reduction, PremiseWarning] = {}
 
     def failure(self, reduction: Reduction, properties: Collection[str]) -> str | None:
         """Return why one of these properties does not allow the reduction. They may only shrink."""
@@ -88,9 +88,9 @@ class ObserverTests:
                 text = f"the property {call.own.name} {problem}"
                 if not isinstance(problem, PremiseWarning):
                     return text
-                self.doubts.setdefault(reduction, PremiseWarning(text))
+                self.warnings.setdefault(reduction, PremiseWarning(text))
             self.passed[reduction] += 1
-        return self.doubts.get(reduction)
+        return self.warnings.get(reduction)
 
     def agrees(self, call: Observation, arguments: Sequence[Any]) -> bool:
         try:

@@ -69,7 +69,7 @@ class Premises:
             Reduction.LEADERS: self.test_leaders,
         }
         self.passed = dict.fromkeys(Reduction, 0)  # how many of the calls
-        self.doubts: dict[Reduction, PremiseWarning] = {}  # their calls count as passed
+        self.warnings: dict[Reduction, PremiseWarning] = {}  # their calls count as passed
         self.renamed_calls: set[CallKey] = set()  # those whose orbit has passed
 
     def failures(
@@ -81,7 +81,7 @@ class Premises:
         """
         for reduction in filter(reductions.__contains__, self.tests):
             problem = self.failure(reduction) or self.observers.failure(reduction, properties)
-            if problem := problem or self.doubts.get(reduction):
+            if problem := problem or self.warnings.get(reduction):
                 yield reduction, problem
 
     def failure(self, reduction: Reduction) -> str | None:
@@ -104,7 +104,7 @@ class Premises:
                 continue
             text = f"{describe(calls[index][0])}, it {problem}"
             if isinstance(problem, PremiseWarning):
-                self.doubts.setdefault(reduction, PremiseWarning(text))
+                self.warnings.setdefault(reduction, PremiseWarning(text))
             else:
                 end = index
                 failure = text
@@ -126,7 +126,7 @@ class Premises:
         def count_passed(reduction: Reduction) -> int:
             with guarded():
                 self.failure(reduction)
-            return 0 if reduction in self.doubts else self.passed[reduction]
+            return 0 if reduction in self.warnings else self.passed[reduction]
 
         for reduction in filter(reductions.__contains__, RECORDING):
             count_passed(reduction)

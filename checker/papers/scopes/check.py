@@ -159,12 +159,12 @@ def unfired_moves(hunt: Hunt, scopes: Sequence[ScopeResult]) -> tuple[str, ...]:
 
 
 def caveats(scopes: Sequence[ScopeResult]) -> list[CodedWarning]:
-    notices = [each for scope in scopes for each in scope.warnings]
+    warnings = [each for scope in scopes for each in scope.warnings]
     if problem := assignment_problem():
-        notices.append(problem)
+        warnings.append(problem)
     if memory := next((scope.remembers for scope in scopes if scope.remembers), None):
-        notices.append(CodedWarning(Code.RETAINED_EVENT, memory))
-    return [*dict.fromkeys(notices)]
+        warnings.append(CodedWarning(Code.RETAINED_EVENT, memory))
+    return [*dict.fromkeys(warnings)]
 
 
 def unfired_caveats(system: ScopesSystem, unfired: Sequence[str]) -> Iterator[CodedWarning]:

@@ -46,7 +46,7 @@ def judge(stages: Stages, gate: Gate, is_interrupted: bool = False) -> Compariso
     pairs = pair_up(sweeps["pairs"].store)
     failures = pairs.failures()
     measures = [*measures_of(pairs, sweeps["delivery"])]
-    totals, notices = tested(sweeps, has_break=bool(broken))
+    totals, warnings = tested(sweeps, has_break=bool(broken))
     doubts = [*worse_figures(measures)]
     if failures.trend == "sooner":
         doubts.append("it fails sooner than the base")
@@ -88,8 +88,8 @@ def judge(stages: Stages, gate: Gate, is_interrupted: bool = False) -> Compariso
         unreached=tuple(map(str, totals.unreached_lines(has_failed=False, inherited=0))),
         assumptions=tuple(assumptions(stages)),
         doubts=tuple(doubts),
-        warnings=tuple(each.shown for each in notices if not gate.accepts(each)),
-        refused=tuple(gate.refused(notices)),
+        warnings=tuple(each.shown for each in warnings if not gate.accepts(each)),
+        refused=tuple(gate.refused(warnings)),
         unfinished=tuple(unfinished),
         is_interrupted=is_interrupted,
     )
@@ -170,13 +170,13 @@ def tested(sweeps: dict[str, Stage], has_break: bool) -> tuple[HuntTotals, list[
     # The pairs leave out the variant's own properties, so they cannot have judged those.
     of_base = sweeps["pairs"].plan.asked["configurations"][BASE]["properties"]
     own = [hunted.if_never_judged[name] for name in hunted.never_judged() if name not in of_base]
-    notices = totals.warnings(of_guards=() if has_break else own, excuses_unjudged=has_break)
+    warnings = totals.warnings(of_guards=() if has_break else own, excuses_unjudged=has_break)
     # A hunt's own advice names options that a comparison lacks.
     return totals, [
         each.reworded(f"no run has judged {each.subject}; raise --seeds or --brokers")
         if each.code is Code.NEVER_JUDGED
         else each
-        for each in notices
+        for each in warnings
     ]
 
 

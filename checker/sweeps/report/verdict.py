@@ -124,7 +124,7 @@ class SweepVerdict:
 
     @cached_property
     def doubts(self) -> list[CodedWarning]:
-        return [doubt for each in self.configurations.values() for doubt in each.doubts]
+        return [warning for each in self.configurations.values() for warning in each.doubts]
 
     @cached_property
     def lenient_code(self) -> ExitCode:
@@ -155,13 +155,13 @@ class SweepVerdict:
         """Each distinct warning, after the name of the first configuration that has it."""
         owners: dict[tuple[CodedWarning, str], list[str]] = defaultdict(list)
         for each in self.configurations.values():
-            for notice in each.notices:
-                owners[notice, notice.label].append(each.name)
-        notices = []
-        for (notice, _), (first, *others) in owners.items():
+            for warning in each.notices:
+                owners[warning, warning.label].append(each.name)
+        warnings = []
+        for (warning, _), (first, *others) in owners.items():
             where = f"{first} and {len(others):,} more" if others else first
-            notices.append(notice.reworded(f"{where}: {notice}") if first else notice)
-        return notices
+            warnings.append(warning.reworded(f"{where}: {warning}") if first else warning)
+        return warnings
 
     @cached_property
     def reasons(self) -> list[str]:
@@ -337,11 +337,11 @@ def drop_refuted(scopes: Sequence[Configuration]) -> None:
     """
     closed = [each for each in scopes if each.code is ExitCode.HOLDS]
 
-    def is_refuted(notice: CodedWarning) -> bool:
-        if notice.code is Code.VACUOUS:
-            return any(notice.subject in each.tested for each in closed)
-        is_refutable = notice.code in (Code.UNUSED_MOVE, Code.UNUSED_FUNCTION, Code.NO_HOP)
-        return is_refutable and any(notice not in e.notices for e in closed)
+    def is_refuted(warning: CodedWarning) -> bool:
+        if warning.code is Code.VACUOUS:
+            return any(warning.subject in each.tested for each in closed)
+        is_refutable = warning.code in (Code.UNUSED_MOVE, Code.UNUSED_FUNCTION, Code.NO_HOP)
+        return is_refutable and any(warning not in e.notices for e in closed)
 
     for scope in scopes:
         scope.notices = [each for each in scope.notices if not is_refuted(each)]

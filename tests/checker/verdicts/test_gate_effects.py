@@ -16,25 +16,25 @@ OBJECTED = {
 }
 
 
-def objected(notice, *accept):
+def objected(warning, *accept):
     gate = Gate(is_strict=True, accept=accept)
     objections = {
-        "its subject": gate.objections_to("p", [notice]),
-        "another property": gate.objections_to("q", [notice]),
-        "a reached goal": gate.objections_to("q", [notice], is_goal=True),
-        "a hunt": Gate(is_strict=True, accept=accept, is_hunt=True).objections([notice]),
+        "its subject": gate.objections_to("p", [warning]),
+        "another property": gate.objections_to("q", [warning]),
+        "a reached goal": gate.objections_to("q", [warning], is_goal=True),
+        "a hunt": Gate(is_strict=True, accept=accept, is_hunt=True).objections([warning]),
     }
-    return {what for what, notices in objections.items() if notices}
+    return {what for what, warnings in objections.items() if warnings}
 
 
 @pytest.mark.parametrize("effect", Effect)
 def test_an_effect_fails_its_properties_until_it_is_accepted(effect):
     code = next(each for each in Code if each.effect is effect)
-    notice = CodedWarning(code, "a warning", "p")
+    warning = CodedWarning(code, "a warning", "p")
     expected = OBJECTED[effect]
-    assert objected(notice) == objected(notice, f"{code}:q") == expected
+    assert objected(warning) == objected(warning, f"{code}:q") == expected
     remaining = expected if effect is Effect.BLOCKS else set()
-    assert objected(notice, code) == objected(notice, f"{code}:p") == remaining
+    assert objected(warning, code) == objected(warning, f"{code}:p") == remaining
 
 
 def test_a_warning_without_a_subject_concerns_every_property():

@@ -16,8 +16,8 @@ BLIND = CodedWarning(Code.BLIND_PROPERTY, "q reads nothing", "q")
     [("vacuous", True), ("vacuous:answered_twice", True), ("vacuous:answered", False)],
 )
 def test_a_subject_is_accepted_only_by_its_whole_name(label, is_accepted):
-    notice = CodedWarning(Code.VACUOUS, "a warning", "answered_twice")
-    assert Gate(accept=(label,)).objections([notice]) == ([] if is_accepted else [notice])
+    warning = CodedWarning(Code.VACUOUS, "a warning", "answered_twice")
+    assert Gate(accept=(label,)).objections([warning]) == ([] if is_accepted else [warning])
 
 
 @pytest.mark.parametrize("has_passed", [False, True])
@@ -30,7 +30,7 @@ def test_only_a_pass_has_notes_and_advice(has_passed):
 
 
 @pytest.mark.parametrize(
-    ("notices", "failed", "spelled_out", "listed"),
+    ("warnings", "failed", "spelled_out", "listed"),
     [
         ([VACUOUS, MISTAKE], None, [], "vacuous, unused-handler"),
         ([VACUOUS, MISTAKE], "p", [MISTAKE], "vacuous"),
@@ -39,10 +39,10 @@ def test_only_a_pass_has_notes_and_advice(has_passed):
     ],
 )
 def test_the_first_warning_that_may_explain_a_failure_is_spelled_out(
-    notices, failed, spelled_out, listed
+    warnings, failed, spelled_out, listed
 ):
     expected = [*(Fact("warning", each.shown) for each in spelled_out), Fact("warnings", listed)]
-    assert Gate().warning_facts(notices, failed) == expected
+    assert Gate().warning_facts(warnings, failed) == expected
 
 
 @pytest.mark.parametrize(
@@ -50,10 +50,10 @@ def test_the_first_warning_that_may_explain_a_failure_is_spelled_out(
 )
 def test_a_warning_of_more_than_three_rows_loses_words_from_its_middle(count, dropped):
     words = [f"w{n:04}" for n in range(count)]
-    notice = CodedWarning(Code.VACUOUS, " ".join(words) + "\na second line")
-    whole = notice.shown.partition("\n")[0]
+    warning = CodedWarning(Code.VACUOUS, " ".join(words) + "\na second line")
+    whole = warning.shown.partition("\n")[0]
     gap = " ".join(words[n] for n in dropped)
-    assert short_warning(notice) == (whole.replace(gap, "…") if gap else whole)
+    assert short_warning(warning) == (whole.replace(gap, "…") if gap else whole)
 
 
 def test_a_cut_keeps_the_words_on_both_sides_of_its_gap():

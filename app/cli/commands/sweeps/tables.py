@@ -110,22 +110,22 @@ def print_warnings(
     """Print the warnings: on standard error if a gate asks for them, and else as a section."""
     if isinstance(verdict, SweepVerdict) and not is_quiet:
         print_unreached(verdict)
-    notices = verdict.notices
+    warnings = verdict.notices
     if is_asked or verdict.gate.is_strict or verdict.gate.accept:
-        for notice in notices:
-            report.warn(f"warning: {notice.shown}")
+        for warning in warnings:
+            report.warn(f"warning: {warning.shown}")
         return
     is_check = isinstance(verdict, SweepVerdict)
     are_in_tables = isinstance(verdict, SweepVerdict) and verdict.kind in (SCOPES, PROBABILITY)
-    if is_quiet or are_in_tables or not notices:
+    if is_quiet or are_in_tables or not warnings:
         return
     report.say("")
     # Thousands of configurations may each word a warning in their own way.
     alike: dict[str, list[str]] = {}
-    for notice in notices:
-        has_own_command = notice.code is Code.OTHER_PROTOCOL
-        key = notice if has_own_command or not is_check or report.is_verbose() else notice.label
-        alike.setdefault(key, []).append(notice.shown)
+    for warning in warnings:
+        has_own_command = warning.code is Code.OTHER_PROTOCOL
+        key = warning if has_own_command or not is_check or report.is_verbose() else warning.label
+        alike.setdefault(key, []).append(warning.shown)
     for first, *others in alike.values():
         print_text(f"warning: {first}" + (f" (and {len(others):,} like it)" if others else ""))
 

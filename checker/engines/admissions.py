@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from roamcheck.model.interface import Model, State
 from roamcheck.nodes.values.identity import ExactTuple
 
-from .liveness.graph import PRUNED
+from .liveness.graph import PRUNED, Search
 
 if TYPE_CHECKING:
     from roamcheck.model.compiler.cut_offs import CutOffs
@@ -23,18 +21,9 @@ class Admissions:
         self.awaited = {} if cut_offs is None else cut_offs.awaited
         self.reported: set[ExactTuple] = set()
 
-    def report(
-        self,
-        model: Model,
-        row: State,
-        steps: list[int],
-        targets: list[int],
-        decode: Callable[[State], State],
-    ) -> None:
-        """Report the transitions from one state, which is `decode(row)`.
-
-        `steps` are numbered as in `model`, which gains steps when a search resumes.
-        """
+    def report(self, search: Search, i: int, steps: list[int], targets: list[int]) -> None:
+        """Report the transitions from state i of the search."""
+        model = search.model  # it gains steps when a search resumes
         assert self.cut_offs is not None
         target_by_step = dict(zip(steps, targets, strict=True))
         for index in self.cut_offs.awaited_steps(model):
@@ -44,8 +33,8 @@ class Admissions:
             if target_by_step.get(index) == PRUNED or not (has_edge or step.needs_effect):
                 continue
             slots = (step.footprint.takes, *step.footprint.reads)
-            inputs = [row[slot] for slot in slots if slot is not None]
+            inputs = [search.states[i][slot] for slot in slots if slot is not None]
             key = ExactTuple((step.action, step.arguments, *inputs))
             if key not in self.reported:
                 self.reported.add(key)
-                self.cut_offs.admit(model, index, decode(row))
+                self.cut_offs.admit(model, index, search.state(search.states[i]))

@@ -56,6 +56,4 @@ class NormalReferenceSearch(ReferenceSearch):
                 steps.append(step)
                 targets.append(self.ids[state])
         self.renumbering.verify()
-        if self.admissions.awaited:
-            self.admissions.report(self.model, source, steps, targets, self.state)
         self.record_edges(i, steps, targets, is_active)

@@ -3,6 +3,8 @@
 It defines the results that every other engine must reproduce. States are never fingerprinted,
 `roamcheck.model.interface.fire` runs every step in every state in model order, and invariants are
 checked on discovery, so the first counterexample is a shortest one.
+
+The search itself is `ReferenceSearch.run` and the three methods below it.
 """
 
 from __future__ import annotations
@@ -40,12 +42,12 @@ from roamcheck.model.interface import (
     Disabled,
     Model,
     Predicate,
-    Property,
     PropertyKind,
     Pruned,
     State,
     fire,
 )
+from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.violation import Violation
 
 from .admissions import Admissions
@@ -98,8 +100,9 @@ class ReferenceSearch:
         self.max_depth = max_depth
         self.first = first
         self.began = monotonic()
-        self.ids: dict[State, int] = {}
-        self.states: list[State] = []
+        self.next_report = 0.0  # the time at which progress is due
+        self.ids: dict[State, int] = {}  # the visited set
+        self.states: list[State] = []  # by id; the unexpanded ones at the end are the queue
         self.quiescent = bytearray()  # a flag for each state
         self.origin = array("q")  # each state's BFS parent, or -1 - i for model.initial_states[i]
         self.arrival = array("I")  # each state's incoming step
@@ -127,144 +130,30 @@ class ReferenceSearch:
         # Whether the step counts only if it changes the state.
         self.needs_effect = [step.needs_effect for step in self.model.steps]
 
-    def explore(self, observe: Callable[[Progress], None] | None) -> Exploration:
-        """Run the search and return its result, also if it stops early."""
-        try:
-            try:
-                self.run(observe)
-            except StopSearch:
-                # A cycle among the expanded states of a network is already a counterexample.
-                if not self.has_move_budget and self.is_at_limit():
-                    self.check_liveness(self.expanded_states())
-                return self.result(complete=False, interrupted=False)
-        except KeyboardInterrupt:
-            self.lookout.finish(self)
-            return self.result(complete=False, interrupted=True)
-        except MemoryError:
-            limit = self.context.max_memory
-            stopped = limit_used_up(limit) if limit and resident() > limit else OUT_OF_MEMORY
-            self.ids.clear()  # free memory for building the result
-            self.lookout.finish(self)
-            return replace(self.result(complete=False, interrupted=False), stopped=stopped)
-        except StepFailed as failed:
-            return self.result(complete=False, interrupted=False, failed=failed)
-        return self.result(complete=True, interrupted=False)
+    # ---- the breadth-first search ----
 
     def run(self, observe: Callable[[Progress], None] | None) -> None:
-        """Expand all states level by level, then check the cycles."""
-        for i, initial in enumerate(map(self.encode, self.model.initial_states)):
-            if initial not in self.ids and self.admits(initial):
-                self.add(initial, origin=-1 - i, arrival=0)
-        next_report = self.began
-        # `levels` holds the first state of each depth. An empty last level ends the search.
-        while self.levels[-1] < len(self.states):
-            if self.max_depth is not None and len(self.levels) > self.max_depth:
-                raise StopSearch
-            if self.lookout.watch(self, starts_level=True):
-                raise StopSearch
-            self.levels.append(len(self.states))
-            i, end = self.levels[-2:]
-            while i < end:
-                if (now := monotonic()) >= next_report:
-                    self.lookout.watch(self, starts_level=False)
-                    self.report_progress(i, now - self.began, observe)
-                    next_report = monotonic() + PROGRESS_INTERVAL
-                i = self.expand_from(i, end)
+        """Expand all states in their order of discovery, then check the liveness properties."""
+        for k, initial in enumerate(self.model.initial_states):
+            self.visit(self.encode(initial), origin=-1 - k, arrival=0)
+        i = self.levels[-1]  # 0, unless a subclass resumes a search
+        while i < len(self.states):  # the queue is `states[i:]`
+            self.watch_limits(i, observe)
+            i = self.expand_from(i, self.levels[-1])  # here simply `expand(i)`, then i + 1
         self.check_cycles()
 
-    def expand_from(self, i: int, end: int) -> int:
-        """Expand state i, and perhaps further ones before `end`. Return the next one."""
-        self.expand(i)
-        return i + 1
-
-    def report_progress(
-        self, i: int, seconds: float, observe: Callable[[Progress], None] | None
-    ) -> None:
-        """Report the counts before state i is expanded. Raises MemoryError if memory runs low."""
-        check_time_limit()
-        # Stop before the system kills the process. Short searches skip the test.
-        limit = self.context.max_memory
-        if seconds > PROGRESS_INTERVAL and (free() if limit else available()) < RESERVED_BYTES:
-            raise MemoryError
-        if limit and resident() > limit:
-            raise MemoryError
-        self.context.findings.publish()
-        if observe is not None:
-            count = len(self.states)
-            observe(Progress(count, sum(self.fired), count - i, self.depth(i), seconds))
-
-    def expanded_states(self) -> range:
-        """Return the states whose edges have been recorded."""
-        return range(len(self.graph.out) - 1)
-
-    def is_at_limit(self) -> bool:
-        """Return whether a limit stopped the search, so that its states are all there will be."""
-        return not (self.first and is_outcome_decided(self.model, self.counterexamples))
-
-    def admits(self, state: State) -> bool:
-        """Return whether a new state satisfies the state constraint."""
-        violations = (self.evaluate(p, state) for p in self.model.constraints)
-        if state not in self.pruned and not any(violations):
-            return True
-        self.pruned.add(state)
-        return False
-
-    def state(self, row: State, /) -> State:
-        """Return the state vector; the inverse of `encode`."""
-        return row
-
-    def evaluate(self, predicate: Predicate, row: State, /) -> Violation | None:
-        return predicate.check(tuple(row[slot] for slot in predicate.reads))
-
-    def encode(self, state: State) -> State:
-        """Return this search's representation of a state."""
-        return state
-
     def expand(self, i: int) -> None:
-        """Fire every enabled step in state i, and record the edges.
-
-        An edge has the target PRUNED if a step or state constraint rejects its successor.
-        """
+        """Visit each successor of state i. An edge that a constraint rejects leads to PRUNED."""
         steps, targets = [], []
         is_active = False  # whether a node's step leaves the state
         for step, state in self.successors(i):
-            target = PRUNED
-            if state is not None:
-                self.fired[step] += 1
-                target = self.ids.get(state, PRUNED)
-                if target == PRUNED and (not self.model.constraints or self.admits(state)):
-                    target = len(self.states)
-                    self.add(state, i, step)
+            self.fired[step] += state is not None
+            target = PRUNED if state is None else self.visit(state, i, step)
             is_active = is_active or (target != i and self.is_node_step[step])
-            # A step that counts only if it changes the state gets no self-loop.
-            if target != i or not self.needs_effect[step]:
+            if target != i or not self.needs_effect[step]:  # else it does not count as enabled
                 steps.append(step)
                 targets.append(target)
-        if self.admissions.awaited:
-            self.admissions.report(self.model, self.states[i], steps, targets, self.state)
         self.record_edges(i, steps, targets, is_active)
-
-    def record_edges(self, i: int, steps: list[int], targets: list[int], is_active: bool) -> None:
-        """Store the edges of state i, and check it as quiescent unless a node is active.
-
-        `is_active` says that some node's step leads to another state.
-        """
-        if self.keeps_edges:
-            self.graph.steps.extend(steps)
-            self.graph.targets.extend(targets)
-            self.graph.out.append(len(self.graph.steps))
-        if not is_active:
-            self.check_inactive(i, steps)
-
-    def check_inactive(self, i: int, steps: list[int]) -> None:
-        """Check state i, which no node's step leaves, as quiescent. `steps` are enabled there."""
-        if self.declares_quiescence:  # then `add` has decided that
-            return
-        self.quiescent[i] = True
-        self.check_kinds(i, {PropertyKind.QUIESCENT})
-        # An execution may end here only if fairness forces no step.
-        if not any(map(self.is_fair.__getitem__, steps)):
-            self.check_kinds(i, {PropertyKind.RUN})
 
     def successors(self, i: int) -> Iterator[tuple[int, State | None]]:
         """Yield each enabled step and its successor, or None if Pruned. Raises StepFailed."""
@@ -280,8 +169,14 @@ class ReferenceSearch:
         except Exception as cause:
             raise StepFailed(step, index, *self.path(i), cause) from cause
 
-    def add(self, state: State, origin: int, arrival: int) -> None:
-        """Record a new state with its parent and incoming step, and check it."""
+    def visit(self, state: State, origin: int, arrival: int) -> int:
+        """Return the state's id, or PRUNED. A new state is queued, and its invariants checked."""
+        if (known := self.ids.get(state)) is not None:
+            return known
+        return self.add(state, origin, arrival) if self.admits(state) else PRUNED
+
+    def add(self, state: State, origin: int, arrival: int) -> int:
+        """Queue a new state with its parent and incoming step, check it, and return its id."""
         if len(self.states) == self.max_states:
             raise StopSearch
         i = self.ids[state] = len(self.states)
@@ -290,6 +185,31 @@ class ReferenceSearch:
         self.arrival.append(arrival)
         self.quiescent.append(self.is_idle(state))
         self.check_state(i)
+        return i
+
+    def admits(self, state: State) -> bool:
+        """Return whether a new state satisfies the state constraint."""
+        violations = (self.evaluate(p, state) for p in self.model.constraints)
+        if state not in self.pruned and not any(violations):
+            return True
+        self.pruned.add(state)
+        return False
+
+    def record_edges(self, i: int, steps: list[int], targets: list[int], is_active: bool) -> None:
+        """Store the edges of state i, and check it as quiescent unless a node is active.
+
+        `is_active` says that some node's step leads to another state.
+        """
+        if self.admissions.awaited:
+            self.admissions.report(self, i, steps, targets)
+        if self.keeps_edges:
+            self.graph.steps.extend(steps)
+            self.graph.targets.extend(targets)
+            self.graph.out.append(len(self.graph.steps))
+        if not is_active:
+            self.check_inactive(i, steps)
+
+    # ---- invariants and liveness ----
 
     def check_state(self, i: int) -> None:
         """Check the safety and reachability properties that apply to the new state i."""
@@ -300,45 +220,29 @@ class ReferenceSearch:
                 kinds.add(PropertyKind.RUN)
         self.check_kinds(i, kinds)
 
+    def check_inactive(self, i: int, steps: list[int]) -> None:
+        """Check state i, which no node's step leaves, as quiescent. `steps` are enabled there."""
+        if self.declares_quiescence:  # then `add` has decided that
+            return
+        self.quiescent[i] = True
+        self.check_kinds(i, {PropertyKind.QUIESCENT})
+        # An execution may end here only if fairness forces no step.
+        if not any(map(self.is_fair.__getitem__, steps)):
+            self.check_kinds(i, {PropertyKind.RUN})
+
     def check_kinds(self, i: int, kinds: set[PropertyKind]) -> None:
         """Check the properties of the given kinds in state i, recording first violations."""
         for prop in self.model.properties:
             if prop.kind not in kinds or prop.name in self.counterexamples:
                 continue
-            if (violation := self.first_violation(prop, self.states[i])) is not None:
+            results = (self.evaluate(predicate, self.states[i]) for predicate in prop.predicates)
+            if violation := next(filter(None, results), None):
                 self.counterexamples[prop.name] = Counterexample(*self.path(i), None, violation)
                 self.context.findings.record(
                     self.model, self.counterexamples, self.counts(), not self.is_reduced
                 )
                 if self.first and is_outcome_decided(self.model, self.counterexamples):
                     raise StopSearch
-
-    def first_violation(self, prop: Property, state: State) -> Violation | None:
-        results = (self.evaluate(predicate, state) for predicate in prop.predicates)
-        return next((violation for violation in results if violation is not None), None)
-
-    def is_idle(self, state: State) -> bool:
-        return self.model.is_idle(state)
-
-    def is_budget_spent(self, i: int) -> bool:
-        """Return whether the environment has no move left in state i."""
-        return self.model.spent(tuple(self.states[i][slot] for slot in self.model.budget))
-
-    def busy(self, i: int) -> frozenset[int]:
-        """Return the slots that are not idle in state i."""
-        values = enumerate(self.states[i])
-        return frozenset(slot for slot, value in values if not self.model.idle(slot, value))
-
-    def depth(self, i: int) -> int:
-        return bisect_right(self.levels, i) - 1
-
-    def path(self, i: int) -> tuple[int, tuple[int, ...]]:
-        """Return a shortest path to state i: an initial state's index, and steps."""
-        steps = []
-        while self.origin[i] >= 0:
-            steps.append(self.arrival[i])
-            i = self.origin[i]
-        return -1 - self.origin[i], tuple(reversed(steps))
 
     def check_cycles(self) -> None:
         """Check the liveness and recurrence properties on the complete graph."""
@@ -358,6 +262,116 @@ class ReferenceSearch:
             self.liveness = check_liveness(
                 ListGraph(self, states), self.context.findings, is_constrained=bool(self.pruned)
             )
+
+    # ---- limits and progress ----
+
+    def explore(self, observe: Callable[[Progress], None] | None) -> Exploration:
+        """Run the search and return its result, also if it stops early."""
+        try:
+            try:
+                self.run(observe)
+            except StopSearch:
+                # A cycle among the expanded states of a network is already a counterexample.
+                if not self.has_move_budget and self.is_at_limit():
+                    self.check_liveness(self.expanded_states())
+                return self.result(complete=False, interrupted=False)
+        except KeyboardInterrupt:
+            self.lookout.finish(self)
+            return self.result(complete=False, interrupted=True)
+        except MemoryError:
+            limit = self.context.max_memory
+            stopped = limit_used_up(limit) if limit and resident() > limit else OUT_OF_MEMORY
+            self.ids.clear()  # free memory for building the result
+            self.lookout.finish(self)
+            return replace(self.result(complete=False, interrupted=False), stopped=stopped)
+        except RebuildModel:  # the time may be up before the next search has come as far
+            self.context.findings.record(self.model, {}, self.counts())
+            raise
+        except StepFailed as failed:
+            return self.result(complete=False, interrupted=False, failed=failed)
+        return self.result(complete=True, interrupted=False)
+
+    def watch_limits(self, i: int, observe: Callable[[Progress], None] | None) -> None:
+        """Before state i is expanded, start its level if it is the first, and report progress.
+
+        Raises StopSearch at `max_depth`, or if a cycle found so far decides the outcome.
+        """
+        if i == self.levels[-1]:
+            is_too_deep = self.max_depth is not None and len(self.levels) > self.max_depth
+            if is_too_deep or self.lookout.watch(self, starts_level=True):
+                raise StopSearch
+            self.levels.append(len(self.states))
+        if (now := monotonic()) >= self.next_report:
+            self.lookout.watch(self, starts_level=False)
+            self.report_progress(i, now - self.began, observe)
+
+    def report_progress(
+        self, i: int, seconds: float, observe: Callable[[Progress], None] | None
+    ) -> None:
+        """Report the counts before state i is expanded. Raises MemoryError if memory runs low."""
+        check_time_limit()
+        # Stop before the system kills the process. Short searches skip the test.
+        limit = self.context.max_memory
+        if seconds > PROGRESS_INTERVAL and (free() if limit else available()) < RESERVED_BYTES:
+            raise MemoryError
+        if limit and resident() > limit:
+            raise MemoryError
+        self.context.findings.publish()
+        if observe is not None:
+            count = len(self.states)
+            observe(Progress(count, sum(self.fired), count - i, self.depth(i), seconds))
+        self.next_report = monotonic() + PROGRESS_INTERVAL
+
+    def is_at_limit(self) -> bool:
+        """Return whether a limit stopped the search, so that its states are all there will be."""
+        return not (self.first and is_outcome_decided(self.model, self.counterexamples))
+
+    # ---- what a subclass with its own representation of states replaces ----
+
+    def expand_from(self, i: int, end: int) -> int:
+        """Expand state i, and return the next one. A subclass may go on as far as `end`."""
+        self.expand(i)
+        return i + 1
+
+    def encode(self, state: State) -> State:
+        """Return this search's representation of a state."""
+        return state
+
+    def state(self, row: State, /) -> State:
+        """Return the state vector; the inverse of `encode`."""
+        return row
+
+    def evaluate(self, predicate: Predicate, row: State, /) -> Violation | None:
+        return predicate.check(tuple(row[slot] for slot in predicate.reads))
+
+    def is_idle(self, state: State) -> bool:
+        return self.model.is_idle(state)
+
+    def is_budget_spent(self, i: int) -> bool:
+        """Return whether the environment has no move left in state i."""
+        return self.model.spent(tuple(self.states[i][slot] for slot in self.model.budget))
+
+    def busy(self, i: int) -> frozenset[int]:
+        """Return the slots that are not idle in state i."""
+        values = enumerate(self.states[i])
+        return frozenset(slot for slot, value in values if not self.model.idle(slot, value))
+
+    # ---- results ----
+
+    def expanded_states(self) -> range:
+        """Return the states whose edges have been recorded."""
+        return range(len(self.graph.out) - 1)
+
+    def depth(self, i: int) -> int:
+        return bisect_right(self.levels, i) - 1
+
+    def path(self, i: int) -> tuple[int, tuple[int, ...]]:
+        """Return a shortest path to state i: an initial state's index, and steps."""
+        steps = []
+        while self.origin[i] >= 0:
+            steps.append(self.arrival[i])
+            i = self.origin[i]
+        return -1 - self.origin[i], tuple(reversed(steps))
 
     def counts(self) -> Counts:
         return Counts(

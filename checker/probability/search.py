@@ -17,7 +17,6 @@ from roamcheck.checker.engines.context import SearchContext
 from roamcheck.checker.engines.liveness.graph import PRUNED
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.engines.memoized.memo_tables import Case, Row, make_precondition
-from roamcheck.checker.engines.reference import PROGRESS_INTERVAL
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 
@@ -43,20 +42,14 @@ class LossSearch(MemoizedSearch):
         self.is_too_deep = False  # whether that left a state unexpanded
         self.expanded = array("i")
         self.layer = 0
-        self.next_report = 0.0  # the time at which progress is due
         self.queue: deque[int] = deque()  # the rest of this layer
         self.next_layer: dict[int, None] = {}  # it may list states that this layer reaches later
         self.queued: set[int] = set()  # the states that have ever been in `queue`
         self.exception: BaseException | None = None  # the first that a handler has raised
-        self.initial = [self.add_initial(k) for k in range(len(model.initial_states))]
+        rows = map(self.encode, model.initial_states)
+        self.initial = [self.visit(row, origin=-1 - k, arrival=0) for k, row in enumerate(rows)]
         self.queue += dict.fromkeys(i for i in self.initial if i != PRUNED)
         self.queued.update(self.queue)
-
-    def add_initial(self, index: int) -> int:
-        row = self.encode(self.model.initial_states[index])
-        if row not in self.ids and self.admits(row):
-            self.add(row, origin=-1 - index, arrival=0)
-        return self.ids.get(row, PRUNED)
 
     def check_kinds(self, i: int, kinds: set[PropertyKind]) -> None:
         """Do nothing: the properties are evaluated on the whole graph at once."""
@@ -99,7 +92,6 @@ class LossSearch(MemoizedSearch):
             check_interrupt()
             if (now := monotonic()) >= self.next_report:
                 self.report_progress(len(self.expanded), now - self.began, observe)
-                self.next_report = monotonic() + PROGRESS_INTERVAL
             for _ in range(BATCH_STATES):
                 if not queue or len(self.states) > max_states:
                     return

@@ -22,7 +22,6 @@ from roamcheck.checker.engines.reference import PER_STATE_KINDS, StopSearch
 from roamcheck.checker.support.collector import gc_disabled
 from roamcheck.checker.verdicts.verdict import Exploration, Growth, Progress, StepFailed
 from roamcheck.model.interface import Model, Predicate, Step, fire
-from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.violation import Violation
 
 from .memo_tables import BY_CHANNEL, NEVER_ENABLED, MemoTables, Row, projection
@@ -105,12 +104,8 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         self.current_state = 0  # the last one that the inner loop has begun to expand
 
     def explore(self, observe: Callable[[Progress], None] | None) -> Exploration:
-        try:
-            with gc_disabled():
-                return super().explore(observe)
-        except RebuildModel:  # the time may be up before the next search has come as far
-            self.context.findings.record(self.model, {}, self.counts())
-            raise
+        with gc_disabled():
+            return super().explore(observe)
 
     def run(self, observe: Callable[[Progress], None] | None) -> None:
         """Search to the end. A resumed search first completes the level in which a step raised."""
@@ -172,10 +167,8 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
             error = self.reference_error(failed, self.states[i], cause)
             raise StepFailed(failed, self.current_step, *self.path(i), error) from cause
         i = self.current_state
-        if self.admissions.awaited:
-            self.admissions.report(self.model, self.states[i], steps, targets, self.state)
         # Even if edges are not kept, this call checks a state in which no node can act.
-        if self.keeps_edges or not is_active:
+        if self.keeps_edges or self.admissions.awaited or not is_active:
             self.record_edges(i, steps, targets, is_active)
         return i + 1
 

@@ -92,4 +92,4 @@ def renumber_steps(search: MemoizedSearch, model: Model, moved: list[int]) -> No
         steps[:] = array(steps.typecode, map(moved.__getitem__, steps))
     for name, path in search.counterexamples.items():
         search.counterexamples[name] = replace(path, steps=tuple(moved[k] for k in path.steps))
-    search.began = monotonic()
+    search.began = search.next_report = monotonic()

@@ -1,5 +1,6 @@
 """The reference explorer on toy models, and compared with a naive search."""
 
+import inspect
 import os
 import subprocess
 import sys
@@ -14,10 +15,12 @@ import pytest
 from hypothesis import given
 
 from roamcheck.checker.engines import reference
+from roamcheck.checker.engines.context import SearchContext
 from roamcheck.checker.engines.liveness import lasso, protocol_cycles
 from roamcheck.checker.engines.liveness.region import FairRegion
 from roamcheck.checker.engines.reference import explore
 from roamcheck.checker.verdicts import verdict as verdicts
+from roamcheck.checker.verdicts.findings import Findings
 from roamcheck.checker.verdicts.verdict import (
     Counterexample,
     Exploration,
@@ -40,6 +43,7 @@ from roamcheck.model.interface import (
     StepKind,
     fire,
 )
+from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.violation import Violation
 from support import naive, random_models
 from support.code_lines import code_lines
@@ -519,6 +523,18 @@ def test_interrupted_reference_engine_returns_partial_results() -> None:
     assert isinstance(partial_verdicts(exploration, TERMINATES.name)[0], Unknown)
 
 
+@pytest.mark.usefixtures("clock")
+def test_rebuild_outside_a_step_keeps_the_count_of_states() -> None:
+    def rebuild(progress: Progress) -> None:
+        if progress.states > 5:
+            raise RebuildModel
+
+    findings = Findings()
+    with pytest.raises(RebuildModel):
+        explore(counter(30), observe=rebuild, context=SearchContext(findings))
+    assert findings.counts.states > 5
+
+
 def test_interrupt_during_cycle_detection_leaves_liveness_unknown(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -650,4 +666,10 @@ def test_search_result_does_not_depend_on_the_hash_seed() -> None:
 
 
 def test_reference_explorer_stays_short_enough_to_audit() -> None:
-    assert code_lines(Path(reference.__file__)) <= 310
+    assert code_lines(Path(reference.__file__)) <= 309
+
+
+def test_breadth_first_loop_fits_a_screen() -> None:
+    search = reference.ReferenceSearch
+    loop = (search.run, search.expand, search.successors, search.visit)
+    assert sum(len(inspect.getsourcelines(method)[0]) for method in loop) <= 42

@@ -26,6 +26,7 @@ from roamcheck import (
 from roamcheck.checker.core.audit.lockstep import Lockstep
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.networks.review import NetworkReview
+from roamcheck.checker.engines import reference
 from roamcheck.checker.probability import search
 from roamcheck.checker.probability.analysis import probability_of
 from roamcheck.checker.probability.graph import LossGraph
@@ -558,7 +559,7 @@ def test_an_interrupt_leaves_bounds(monkeypatch):
         if progress.states > 100:
             raise KeyboardInterrupt
 
-    monkeypatch.setattr(search, "PROGRESS_INTERVAL", 0)
+    monkeypatch.setattr(reference, "PROGRESS_INTERVAL", 0)
     result = solve(transfer(TimerSender()), RATES, interrupt)
     assert result.stats.interrupted
     assert result[never_gives_up].min <= FAILURE <= result[never_gives_up].max < 0.1
@@ -626,7 +627,7 @@ def test_a_slow_solver_reports_progress_and_can_be_interrupted(monkeypatch):
         if str(progress.task).startswith("solving") and tasks.count(progress.task) == 2:
             raise KeyboardInterrupt
 
-    monkeypatch.setattr(search, "PROGRESS_INTERVAL", 0)
+    monkeypatch.setattr(reference, "PROGRESS_INTERVAL", 0)
     loss = {("sender", "receiver"): 1e-4, ("receiver", "sender"): 1e-8}
     assert extremes(rally(), "keeps_the_ball", loss) == approx((0.5, 0.5))
     result = solve(rally(), loss, interrupt_the_second_report)

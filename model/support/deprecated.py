@@ -8,11 +8,10 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable
 from functools import wraps
 from operator import attrgetter
-from typing import Any, TypeVar
+from typing import Any
+from warnings import warn
 
 from roamcheck.nodes.support.records import record
-
-Class = TypeVar("Class", bound=type)
 
 
 @record(frozen=True, slots=True)
@@ -31,35 +30,49 @@ class SelectedFootprint:
     select: Callable[[Hashable], Any]
 
 
-def former_keywords(*hints: str, **renamed: str) -> Callable[[Class], Class]:
+def add_former_names(interface: dict[str, Any]) -> None:
+    """Add the names and keywords of release 0.1 to the globals of `model/interface.py`."""
+    accept_keywords(interface["Disabled"], for_good="permanent")
+    hints = ("within", "guard", "narrows")
+    accept_keywords(interface["Step"], *hints, react="act", fixed="footprint", created="cost")
+    accept_keywords(interface["Predicate"], wordwise="per_message", blind="ignores_appends")
+    accept_keywords(interface["Property"], "mendable", scope="kind", decisive="required")
+    accept_keywords(interface["Model"], "unordered", "symmetries", "cut_offs")
+
+    def former_name(name: str) -> Any:
+        if renamed := {"Kind": "StepKind", "Scope": "PropertyKind"}.get(name):
+            warn(f"{name} is deprecated; use {renamed}", DeprecationWarning, stacklevel=2)
+            return interface[renamed]
+        if name != "Effect":
+            raise AttributeError(f"module {interface['__name__']!r} has no attribute {name!r}")
+        warn("Effect is deprecated; write a roamcheck.Network", DeprecationWarning, stacklevel=2)
+        return Effect
+
+    interface["__getattr__"] = former_name
+
+
+def accept_keywords(cls: Any, *hints: str, **renamed: str) -> None:
     """Let a class accept former names: `renamed` fields, and `hints` that affect only speed.
 
     `renamed` maps each old keyword to its field, and the old name stays readable as a property.
     Keywords in `hints` are ignored. The pair `selector` and `select` becomes the old keyword
     `fixed`, a footprint.
     """
+    init = cls.__init__
+    former = {"selector", *hints, *renamed}
 
-    def decorate(cls: Class) -> Class:
-        init = cls.__init__  # type: ignore[misc]
-        former = {"selector", *hints, *renamed}
+    @wraps(init)
+    def translate(self: object, *args: Any, **keywords: Any) -> None:
+        if former.isdisjoint(keywords):
+            init(self, *args, **keywords)
+            return
+        if "selector" in keywords and "select" in keywords:
+            keywords["fixed"] = SelectedFootprint(keywords.pop("selector"), keywords.pop("select"))
+        current = {k: v for k, v in keywords.items() if k not in hints and k not in renamed}
+        # `dataclasses.replace` passes both names; the former one holds the caller's value.
+        current |= {renamed[k]: v for k, v in keywords.items() if k in renamed}
+        init(self, *args, **current)
 
-        @wraps(init)
-        def translate(self: object, *args: Any, **keywords: Any) -> None:
-            if former.isdisjoint(keywords):
-                init(self, *args, **keywords)
-                return
-            if "selector" in keywords and "select" in keywords:
-                keywords["fixed"] = SelectedFootprint(
-                    keywords.pop("selector"), keywords.pop("select")
-                )
-            current = {k: v for k, v in keywords.items() if k not in hints and k not in renamed}
-            # `dataclasses.replace` passes both names; the former one holds the caller's value.
-            current |= {renamed[k]: v for k, v in keywords.items() if k in renamed}
-            init(self, *args, **current)
-
-        cls.__init__ = translate  # type: ignore[misc]
-        for old, new in renamed.items():
-            setattr(cls, old, property(attrgetter(new)))
-        return cls
-
-    return decorate
+    cls.__init__ = translate
+    for old, new in renamed.items():
+        setattr(cls, old, property(attrgetter(new)))

@@ -174,17 +174,10 @@ class Check(Exhaustive, StoresStates, OfModel):
     def examine(
         self, system: Any, limit: TimeLimit, progress: Listener = None, on_found: Listener = None
     ) -> Result:
-        from roamcheck.checker.core.check import check_system
+        from roamcheck.checker.core.check import CheckSetup, check_system
 
-        return check_system(
-            system,
-            engine_named(self.engine),
-            self.limits(),
-            progress,
-            counts_guards=self.counts,
-            on_violation=on_found,
-            limit=limit,
-        )
+        setup = CheckSetup(counts_guards=self.counts, on_violation=on_found, limit=limit)
+        return check_system(system, engine_named(self.engine), self.limits(), progress, setup)
 
 
 @record(frozen=True, kw_only=True)
@@ -205,11 +198,10 @@ class Deviations(Exhaustive, OfModel):
     def examine(
         self, system: Any, limit: TimeLimit, progress: Listener = None, on_found: Listener = None
     ) -> Result:
-        from roamcheck.checker.core.check import check_system
+        from roamcheck.checker.core.check import CheckSetup, check_system
 
-        return check_system(
-            system, options=self.limits(), progress=progress, on_violation=on_found, limit=limit
-        )
+        setup = CheckSetup(on_violation=on_found, limit=limit)
+        return check_system(system, options=self.limits(), progress=progress, setup=setup)
 
 
 @record(frozen=True, kw_only=True)

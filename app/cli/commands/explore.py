@@ -20,7 +20,7 @@ from roamcheck.app.cli.options.common import (
 from roamcheck.app.cli.restart import restart_for_trace
 from roamcheck.app.cli.terminal import report
 from roamcheck.checker import recordings
-from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.check import CheckSetup, check_system
 from roamcheck.checker.papers.scenario_files import bundled_scenarios
 from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.targets import takes_params
@@ -86,9 +86,8 @@ def explore(
         limit = MAX_STATES if system.default_max_states is None else MAX_STATES_IF_UNBOUNDED
         with report.progress(system.name) as progress:
             options = EngineOptions(max_states=limit, reduce=False)
-            result = check_system(
-                system, options=options, progress=progress, diagnoses=False, choose_merging=False
-            )
+            setup = CheckSetup(diagnoses=False, choose_merging=False)
+            result = check_system(system, options=options, progress=progress, setup=setup)
     # Keep the model's own modules importable while the page is served.
     click.get_current_context().with_resource(system.imports())
     try:

@@ -45,7 +45,7 @@ def check_scopes(
 ) -> ResultOfScopes:
     """Search the scopes in order. After Ctrl-C, the result holds what was found so far.
 
-    `limit` is as in `check_system`. Raises TimeLimitReached.
+    `limit` is as in `CheckSetup`. Raises TimeLimitReached.
     """
     if options.seconds is not None:
         unlimited = replace(options, seconds=None)

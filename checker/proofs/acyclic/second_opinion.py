@@ -13,7 +13,7 @@ from dataclasses import fields, replace
 from functools import partial
 from random import Random
 
-from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.check import CheckSetup, check_system
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.graphs.adjacency import Graph
@@ -127,7 +127,8 @@ class SecondOpinion:
         size = sizes.start
         system = self.hunt.system(self.hunt.sample(size)) if own is None else own
         options = EngineOptions(max_states=CHECKED_STATES, audit=0)
-        result = check_system(system.select([self.verdict.name]), options=options, diagnoses=False)
+        setup = CheckSetup(diagnoses=False)
+        result = check_system(system.select([self.verdict.name]), options=options, setup=setup)
         where = plural(size, "node") if own is None else "its network"
         self.record(result, f"{plural(result.stats.states, 'state')} of {where}")
 

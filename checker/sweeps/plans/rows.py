@@ -12,7 +12,7 @@ from functools import cached_property
 from typing import ClassVar, Final, NamedTuple
 
 from roamcheck import __version__
-from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.check import CheckSetup, check_system
 from roamcheck.checker.core.results.out_of_time import R
 from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.core.system import System
@@ -190,7 +190,8 @@ class JobChecker(ReportsDeaths, KeepsModels):
     def run(self, job: Job) -> Result:
         if job.seed is None:
             options = EngineOptions(self.limits.max_states, reduce=self.reduce)
-            result = check_system(self.load(job), options=options, diagnoses=False)
+            setup = CheckSetup(diagnoses=False)
+            result = check_system(self.load(job), options=options, setup=setup)
         else:
             result = self.search(job, self.limits.sampling(job.seed))
         return worth_storing(result)

@@ -143,7 +143,7 @@ class Driver:
             limit=limit,
             first=check.options.first,
             show=show,
-            on_violation=check.on_violation,
+            on_violation=check.setup.on_violation,
             is_thorough=is_thorough,
             workers=workers,
         )

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 import pytest
 
 from roamcheck import Network, check
-from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.check import CheckSetup, check_system
 from roamcheck.checker.core.diagnosis.diagnostician import Diagnostician
 from roamcheck.checker.core.dispatch import ReferenceEngine
 from roamcheck.checker.engines import auto, reference
@@ -120,8 +120,9 @@ def test_a_cycle_is_announced_once_while_the_search_goes_on(eager, options, monk
         *engine,
         options=limits,
         progress=lambda report: events.append(report.states),
-        on_violation=lambda found: events.extend(each.name for each in found),
-        diagnoses=False,
+        setup=CheckSetup(
+            on_violation=lambda found: events.extend(each.name for each in found), diagnoses=False
+        ),
     )
     assert events.count("stays_on") == 1
     assert events[events.index("stays_on") + 1] < 10

@@ -428,7 +428,7 @@ def with_monitor(layout: ScenarioLayout, model: Model, goal: Condition) -> Model
     monitor_slot = len(model.layout.slots)
     with_watch = Layout((*model.layout.slots, SlotSpec("(watch)")))
     starts = tuple((*state, goal.initial_state()) for state in model.initial_states)
-    steps = tuple(_monitored_step(layout, goal, monitor_slot, step) for step in model.steps)
+    steps = tuple(_watched_step(layout, goal, monitor_slot, step) for step in model.steps)
     violation = Violation("the condition arises", ())
     invariant = Property(
         "reach",
@@ -453,9 +453,7 @@ def with_monitor(layout: ScenarioLayout, model: Model, goal: Condition) -> Model
     )
 
 
-def _monitored_step(
-    layout: ScenarioLayout, goal: Condition, monitor_slot: Slot, step: Step
-) -> Step:
+def _watched_step(layout: ScenarioLayout, goal: Condition, monitor_slot: Slot, step: Step) -> Step:
     """Wrap a step so that it also advances the monitor.
 
     The monitor watches for `goal` and keeps its state in `monitor_slot`. The wrapped step also

@@ -289,8 +289,7 @@ class Explorer:
         `on_impossible` gets a line for each step that only widened durations enable.
         """
         state = trace.vectors[-1]
-        has_failed = trace.steps and trace.steps[-1].error
-        indices = [] if has_failed else self.graph.enabled(self.graph.node_of(state))
+        indices = [] if trace.error else self.graph.enabled(self.graph.node_of(state))
         numbers = count(trace.length + 2)  # a heading takes the row after the last step
         # The many partitions come last, so that the limit on next steps hides nothing else.
         for index in sorted(indices, key=lambda i: self.model.steps[i].action == "partition"):

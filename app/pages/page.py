@@ -14,8 +14,7 @@ from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.text import escape_controls
 
 from .chart import MARKERS, MAX_ARROWS, Chart, fit_chart
-from .folding import folded_view
-from .view import Arrow, Topology, TraceView
+from .view import Arrow, Topology, TraceView, folded_view
 
 ASSETS = files(__package__)
 MAX_SETTING = 400  # characters, or about four lines

@@ -20,11 +20,12 @@ from roamcheck.checker.core.presenter.fault_text import cut_phrases
 from roamcheck.checker.core.presenter.presenter import NodePresenter
 from roamcheck.checker.core.presenter.slot_text import node_lines
 from roamcheck.checker.core.presenter.tcp_text import LinkLine, step_end
+from roamcheck.checker.core.traces.conclusion import joined
 from roamcheck.checker.core.traces.connection_events import End
 from roamcheck.checker.core.traces.connection_names import ConnectionNames
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.printing import UNFOLDING, Fold, note_lines
-from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.wording.changes import NodeWording, SlotChange, SourceLine
 from roamcheck.checker.core.wording.object_diff import diff_objects
 from roamcheck.checker.support.collector import gc_disabled
@@ -277,21 +278,24 @@ class ProgramPresenter(NodePresenter):
         return [*tasks, *super().runtime_changes(step)]
 
     @override
-    def join(
-        self, trace: Trace, steps: Sequence[Iterable[str]], conclusion: Sequence[str] = ()
-    ) -> str:
-        """Join the lines of all steps, with one for each run that repeats, opens or closes."""
+    def explain(self, trace: Trace) -> str:
+        """Return the trace with one line for each run of steps that repeats, opens or closes.
+
+        Steps that only read alike are not folded, since they may differ in a local variable.
+        """
+        start = map(escape_controls, self.start_lines(trace))
+        steps = [self.step_lines(step) for step in trace.merged_steps]
         with self.rerunning_trace():
             if trace.shows_every_step:
-                return super().join(trace, steps, conclusion)
+                return "\n".join([*start, joined(trace, steps)])
             if trace.deviations is None:
-                return super().join(trace, [*folded(trace, steps, ())], conclusion)
+                return "\n".join([*start, joined(trace, [*folded(trace, steps, ())])])
             from .compact_steps import CompactSteps
 
             rounds = [*idle_rounds(trace)]
             short = [*CompactSteps(trace).lines(steps, rounds)]
-            text = super().join(trace, [*folded(trace, short, rounds)], conclusion)
-        return "\n".join([text, *note_lines(UNFOLDING)])
+            text = joined(trace, [*folded(trace, short, rounds)])
+        return "\n".join([*start, text, *note_lines(UNFOLDING)])
 
     @contextmanager
     def rerunning_trace(self) -> Iterator[None]:
@@ -308,12 +312,6 @@ class ProgramPresenter(NodePresenter):
     def has_rounds(self, trace: Trace) -> bool:
         """A program's news may be in a local variable, so `natural_steps.py` has stricter rules."""
         return False
-
-    @override
-    def explain(self, trace: Trace) -> str:
-        """Fold only in `join`. Steps that read alike may differ in a local variable."""
-        start = map(escape_controls, self.start_lines(trace))
-        return "\n".join([*start, Presenter.explain(self, trace)])
 
     @override
     def natural_folds(self, trace: Trace) -> Sequence[Fold]:

@@ -9,6 +9,7 @@ import pytest
 from roamcheck import Inject, Network, Node, check
 from roamcheck.app.pages.network_presenter import change_lines, describe_outcome
 from roamcheck.checker.core.presenter import export
+from roamcheck.checker.core.traces.conclusion import conclusion, violation_line
 from roamcheck.checker.core.wording import readable
 
 
@@ -125,12 +126,12 @@ def test_message_of_several_lines_keeps_its_layout():
         return a.last is None or "no order fits\nput  1\nget  <2>"
 
     trace = keeping(1, table)
-    assert trace.conclusion()[:3] == [
+    assert conclusion(trace)[:3] == [
         "   table is violated: no order fits",
         "        put  1",
         "        get  <2>",
     ]
-    assert trace.violation_line == "no order fits …"
+    assert violation_line(trace) == "no order fits …"
     assert describe_outcome(trace)[0] == "Violated: no order fits."
     assert "get  &lt;2&gt;" in trace._repr_html_()
 
@@ -216,4 +217,4 @@ def test_frozen_node_whose_repr_raises_still_gets_its_counterexample():
             raise ValueError
 
     trace = counterexample(Network({"a": Frozen()}, moves=[Inject("a", 1)], always=[empty]))
-    assert trace.conclusion()[1].strip() == "a = Frozen(last=1)"
+    assert conclusion(trace)[1].strip() == "a = Frozen(last=1)"

@@ -22,6 +22,7 @@ from roamcheck import (
     linearizable,
 )
 from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.traces.conclusion import conclusion
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.engines.memoized.partial_order.attempt import stubborn_sets
 from roamcheck.checker.engines.memoized.partial_order.reduced_search import search_to_fixed_point
@@ -288,7 +289,7 @@ def test_a_restart_of_the_monitor_forgets_nothing():
 def test_the_table_lists_abandoned_pending_and_failing_calls():
     notes = [Call("a", "put", 1), Call("b", "get"), *operation("a", "get", result=[3])]
     trace = check(scripted(notes))["linearizable"].trace
-    assert [line.strip() for line in trace.conclusion()[1:]] == [
+    assert [line.strip() for line in conclusion(trace)[1:]] == [
         "a  put(1)        from step 1  abandoned",
         "b  get()         from step 2  pending",
         "a  get()  → [3]  steps 3–4    must return 1 or None",

@@ -11,6 +11,7 @@ import pytest
 
 from roamcheck import Network, Node, Program, check
 from roamcheck.checker.core.audit.rerun import output_of
+from roamcheck.checker.core.traces.conclusion import violation_line
 from roamcheck.checker.core.wording import line_watch
 from roamcheck.programs.live.ending import EXECUTION, SETTLING
 from support.commands import roamcheck
@@ -170,7 +171,7 @@ class Quitter(Program):
 def test_an_exit_at_the_start_shows_its_cause_and_the_log(exits_in_handler):
     network = Network({"api": Quitter(exits_in_handler)}, transport="tcp")
     trace = check(network, deviations=0)["no_exception"].trace
-    assert trace.violation_line.startswith("SystemExit: 3, after gaierror: ")
+    assert violation_line(trace).startswith("SystemExit: 3, after gaierror: ")
     assert f"{place('the cause')} in main" in str(trace)
     assert output_of(trace).splitlines()[1:] == ["   1  cannot start"]
 

@@ -3,6 +3,7 @@
 import re
 
 from roamcheck import check, hunt, pubsub
+from roamcheck.checker.core.traces.conclusion import displayed_violation
 
 TRIANGLE = {"x": ["y", "z"], "y": ["z"], "z": []}
 SMALL = {"moves": 0, "events": 1, "topics": "a"}
@@ -60,7 +61,7 @@ def test_only_unset_bounds_get_a_note():
 def test_the_protocols_attributes_come_first():
     protocol = pubsub.model(Flooding, Plain, always=[is_idle], kinds="reconnect")
     trace = check(protocol, properties=["is_idle"], first=True)["is_idle"].trace
-    [(_, text)] = trace.displayed_violation.values
+    [(_, text)] = displayed_violation(trace).values
     assert re.findall(r"(\w+)=", text) == ["count", "parent", "neighbours", "clients"]
 
 

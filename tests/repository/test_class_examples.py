@@ -6,6 +6,7 @@ import pytest
 from classes import paxos, raft
 
 from roamcheck import ALL, Harness, check, load, replay
+from roamcheck.checker.core.traces.conclusion import conclusion
 from support.tables import sample
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
@@ -95,7 +96,7 @@ def test_kv_store_with_local_reads_shows_the_stale_read(tmp_path):
     assert result.reason == "c1's get('x') returns 1, but must return 2; history = History(…)"
     result.trace.save(tmp_path / "stale.jsonl")
     for trace in (result.trace, replay(tmp_path / "stale.jsonl", system)):
-        assert [line.strip() for line in trace.conclusion()[1:]] == [
+        assert [line.strip() for line in conclusion(trace)[1:]] == [
             "c1  put('x', 1) → None  steps 2–7",
             "c2  put('x', 2) → None  steps 8–11",
             "c1  get('x')    → 1     steps 12–14  must return 2",

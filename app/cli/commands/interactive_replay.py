@@ -17,6 +17,7 @@ from roamcheck.checker.core.results.replay import (
     why_disabled,
 )
 from roamcheck.checker.core.system import System
+from roamcheck.checker.core.traces.conclusion import displayed_violation
 from roamcheck.checker.core.traces.elapsed import format_seconds
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.traces.widened import ImpossibleTiming, extended, in_real_time
@@ -124,7 +125,7 @@ class Session:
         if trace.violation is None:
             return "end of the trace"
         cycle = "" if trace.loop_start is None else f"; {trace.repetition}"
-        return f"end of the trace: {trace.outcome}: {trace.displayed_violation}{cycle}"
+        return f"end of the trace: {trace.outcome}: {displayed_violation(trace)}{cycle}"
 
     def show(self, name: str) -> str:
         """Return the whole state as text, or only the node or channel ("slot") `name`."""

@@ -90,7 +90,7 @@ def causal_clues(case: Investigation, reads: Sequence[Read]) -> Iterator[Clue | 
     """Yield the last write, or else the last step's own input, and then what has led to it."""
     trace = case.trace
     number = trace.length
-    kind = case.prop.kind if case.prop else PropertyKind.EVERY_STATE
+    kind = case.trace.prop.kind if case.trace.prop else PropertyKind.EVERY_STATE
     if not number or not case.can_rerun:
         return
     if trace.loop_start is not None and kind in (PropertyKind.TERMINATION, PropertyKind.RUN):

@@ -12,7 +12,6 @@ from roamcheck.checker.core.traces.links import DELIVERIES
 from roamcheck.checker.core.traces.trace import Trace, TraceStep, live_node
 from roamcheck.checker.core.traces.tracking import TrackedMessage
 from roamcheck.checker.verdicts.ending import Citation, Clue
-from roamcheck.model.interface import Property
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.snapshot import unpack
 
@@ -111,11 +110,6 @@ class Investigation:
         return () if self.subject or self.trace.has_hidden_property else None
 
     # ---- values ----------------------------------------------------------------------------------
-
-    @cached_property
-    def prop(self) -> Property | None:
-        """The violated property. An exception has none."""
-        return next((p for p in self.trace.model.properties if p.name == self.trace.property), None)
 
     @cached_property
     def messages(self) -> list[TrackedMessage]:

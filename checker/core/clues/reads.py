@@ -99,7 +99,7 @@ def property_reads(case: Investigation) -> list[Read]:
     if (known := case.known_reads()) is not None:
         return [*known]
     trace = case.trace.unfolded
-    prop = case.prop
+    prop = trace.prop
     if prop is None or trace.violation is None:
         return []
     found = false_predicates(trace.model, prop, trace.violation, trace.vectors, trace.loop_start)

@@ -20,6 +20,11 @@ def rows(lines: Iterable[str]) -> int:
     return sum(len(wrap_words(line, 80, INDENT)) for line in lines)
 
 
+def fits(texts: Sequence[Sequence[str]], max_rows: int = MAX_ROWS) -> bool:
+    """Return whether the lines of all steps are few enough to be shown whole."""
+    return sum(map(len, texts)) <= max_rows and sum(map(rows, texts)) <= max_rows
+
+
 def note_lines(note: str) -> list[str]:
     return wrap(
         f"note: {note}",

@@ -10,6 +10,7 @@ from roamcheck.checker.support.text import wrap_words
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.violation import Violation
 
+from .conclusion import displayed_violation, earlier_node_texts, false_parts, violation_line
 from .offending import MAX_VALUES, item_rank
 from .trace import Trace
 
@@ -24,15 +25,15 @@ def fits(cause: str) -> bool:
 
 def cause_line(trace: Trace) -> str:
     """Return the violation for a closing block, with the false part of its property if known."""
-    line = trace.violation_line
-    violation = trace.displayed_violation
+    line = violation_line(trace)
+    violation = displayed_violation(trace)
     if violation is None or trace.system.presenter.violation_sentence(trace):
         return line
     is_small = fits(line) and all(len(text) <= MAX_VALUE for _, text in violation.values)
     has_details = bool(violation.values) or bool(
         trace.violation and trace.violation.describes_failure
     )
-    reasons = trace._reasons(may_be_whole=not (is_small and has_details))
+    reasons = false_parts(trace, may_be_whole=not (is_small and has_details))
     if is_small and not reasons:
         return line
     first, _, rest = violation.conjunct.strip().partition("\n")
@@ -40,7 +41,7 @@ def cause_line(trace: Trace) -> str:
         first += " …"
     link = "; it fails because " if first.startswith("expected: ") else ", because "
     shown = () if reasons else violation.values[:MAX_VALUES]
-    values = [(name, text, item_rank(trace._earlier_texts(name), ())) for name, text in shown]
+    values = [(name, text, item_rank(earlier_node_texts(trace, name), ())) for name, text in shown]
     for limit in VALUE_LIMITS:
         line = cut_middle(first, 2 * limit if values or reasons else 3 * limit)
         if reasons:
@@ -58,12 +59,11 @@ def cause_line(trace: Trace) -> str:
 
 def start_hints(trace: Trace) -> list[str]:
     """Return the advice for a user's `always` property that is false in the initial state."""
-    prop = next((p for p in trace.model.properties if p.name == trace.property), None)
-    if trace.steps or prop is None or prop.kind is not PropertyKind.EVERY_STATE:
+    if trace.steps or trace.prop is None or trace.prop.kind is not PropertyKind.EVERY_STATE:
         return []
     # Nobody means a loop in the routes, or a library's property, as a goal.
     is_built_in = trace.model.is_scenario or trace.has_hidden_property
-    if is_built_in or any(predicate.record_hops for predicate in prop.predicates):
+    if is_built_in or any(predicate.record_hops for predicate in trace.prop.predicates):
         return []
     text = (
         f"{trace.shown_name} is false before anything has happened, and `always` means every state."

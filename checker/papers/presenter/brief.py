@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 
+from roamcheck.checker.core.traces.conclusion import conclusion
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.checker.papers.config import ScenarioConfig
@@ -102,7 +103,7 @@ def brief_conclusion(
 ) -> list[str]:
     """Return the violation in words, or with its values if its meaning is not known."""
     if trace.violation is None or trace.property not in EXPLAINERS:
-        return trace.conclusion(clip)
+        return conclusion(trace, clip)
     presenter = trace.system.presenter
     sentence, detail, _ = explain_violation(trace, presenter.messages(trace), config)
     line = f"   {trace.outcome}: {sentence} {detail}".rstrip()

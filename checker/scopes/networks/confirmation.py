@@ -98,7 +98,7 @@ def path_like(found: Trace, model: Model) -> Counterexample | None:
     if not indices.keys() >= {*keys}:  # `start` raises on only one of the two
         return None
     steps = tuple(indices[key] for key in keys)
-    if found.steps and (error := found.steps[-1].error) is not None:
+    if (error := found.error) is not None:
         wanted = StepFailed(found.steps[-1].step, steps[-1], 0, steps[:-1], error)
         failed = real_failure(model, wanted)
         return None if failed is None else path_to_failure(failed)

@@ -9,9 +9,8 @@ import pytest
 from roamcheck import Network, Tell, Walk, check
 from roamcheck.app.pages.chart import Box, Chart, fit_chart, text_width
 from roamcheck.app.pages.export import view_of
-from roamcheck.app.pages.folding import folded_view
 from roamcheck.app.pages.labels import message_labels
-from roamcheck.app.pages.view import INITIAL_ROW, Row
+from roamcheck.app.pages.view import INITIAL_ROW, Row, folded_view
 from roamcheck.checker.core.presenter.export import step_records
 from support.deviating import deviating_trace
 

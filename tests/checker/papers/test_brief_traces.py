@@ -8,6 +8,7 @@ import pytest
 
 from roamcheck import check, load, replay
 from roamcheck.app.pages.export import view_of
+from roamcheck.checker.core.traces.conclusion import conclusion, violation_line
 from roamcheck.checker.core.traces.printing import rows
 from roamcheck.checker.papers.presenter.brief import TOPICS
 from roamcheck.checker.papers.presenter.trace import executed_lines
@@ -39,8 +40,8 @@ def test_the_text_has_every_step_its_algorithm_and_the_pages_critical_step(path)
     for step, part in zip(trace.steps, parts, strict=True):
         assert all(lines.algorithm in part for lines in executed_lines(step)[:1])
     if trace.violation is not None:
-        assert f"{trace.outcome}: {trace.violation_line}" in parts[-1]
-        assert str(trace).endswith("\n".join(trace.conclusion()))
+        assert f"{trace.outcome}: {violation_line(trace)}" in parts[-1]
+        assert str(trace).endswith("\n".join(conclusion(trace)))
     for number in re.findall(r"(?m)^◆ *(\d+)", text):
         assert int(number) == view_of(trace).marked_row
 

@@ -18,6 +18,7 @@ from roamcheck.app.cli.reporter import save_traces, trace_folder
 from roamcheck.app.cli.terminal import report
 from roamcheck.app.cli.terminal.next_steps import details_command, given_words, replay_command
 from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.traces.conclusion import violation_line
 from roamcheck.checker.core.traces.stored.folder import TraceFolder
 from roamcheck.checker.papers.enumeration.space import (
     DEFAULT_KINDS,
@@ -514,7 +515,7 @@ def with_next_step(
             return ending._replace(cause=f"{where}; expected: {cause.conjunct}")
         path, trace, system = examples[cause]
         return ending.showing(trace)._replace(
-            cause=f"{where}: {trace.violation_line}",
+            cause=f"{where}: {violation_line(trace)}",
             commands=[replay_command(path, system)],
         )
     if totals.failed:

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from roamcheck import Inject, Network, Node, start
-from roamcheck.checker.core.traces.folding import clipped_line
+from roamcheck.checker.core.presenter.folding import clipped_line
 from roamcheck.checker.core.traces.printing import rows
 
 

@@ -10,6 +10,7 @@ from itertools import combinations
 import pytest
 
 from roamcheck import Network, Node, Program, check, replay
+from roamcheck.checker.core.traces.conclusion import reason_lines
 
 LIMIT = 1
 SEEN = []
@@ -51,7 +52,7 @@ def counters(net):
 def explanation(prop, kind=Counter, keyword="always"):
     result = check(Network({"s": Sender(), "a": kind(), "b": kind()}, **{keyword: [prop]}))
     [trace] = result.traces.values()
-    lines = trace.reason_lines()
+    lines = reason_lines(trace)
     assert all(line in str(trace) for line in lines)
     return " ".join(" ".join(lines).split())
 
@@ -167,7 +168,7 @@ def test_a_cycle_is_explained_in_a_state_where_the_property_is_false():
 
     [trace] = check(Network({"b": Blinker()}, eventually_always=[closure(1)])).traces.values()
     assert trace.loop_start is not None
-    assert "b.count = 2" in trace.reason_lines()[-1]
+    assert "b.count = 2" in reason_lines(trace)[-1]
 
 
 class Worker(Program):
@@ -192,7 +193,7 @@ class Worker(Program):
 )
 def test_a_property_of_programs_sees_their_globals_and_clocks(prop, expected):
     [trace] = check(Network({"a": Worker(), "b": Worker()}, always=[prop])).traces.values()
-    assert expected in " ".join(trace.reason_lines())
+    assert expected in " ".join(reason_lines(trace))
 
 
 def tells_copies_apart(b):

@@ -10,6 +10,7 @@ import roamcheck as api
 from roamcheck import Network, Node
 from roamcheck.app.pages.export import view_of
 from roamcheck.checker.core.results.replay import Execution, build_trace
+from roamcheck.checker.core.traces.conclusion import conclusion
 from roamcheck.model.interface import Disabled, fire
 from roamcheck.nodes.learned import COMMON_CLOCK
 
@@ -137,7 +138,7 @@ def test_the_page_has_the_same_folds_and_every_step_can_be_shown():
 @pytest.mark.parametrize("within", [None, 2])
 def test_a_finite_trace_ends_with_what_is_false(goal, words, within):
     trace = run(network(goal=goal, converges_within=within), within and goal.__name__, length=15)
-    assert words in trace.conclusion()[0]
+    assert words in conclusion(trace)[0]
     view = view_of(trace)
     assert words in view.sentence + view.detail or "b = " in view.detail
     assert ("after its deadline" in view.end) == bool(within)

@@ -8,8 +8,7 @@ from roamcheck import Inject, Network, Node, start
 from roamcheck.app.pages import chart, page
 from roamcheck.app.pages.builder import OMITTED_CHANGES, OMITTED_STATE
 from roamcheck.app.pages.export import view_of
-from roamcheck.checker.core.presenter import presenter
-from roamcheck.checker.core.traces import folding
+from roamcheck.checker.core.presenter import folding, presenter
 
 INPUTS = 120
 

@@ -1,4 +1,7 @@
-"""Fold the repetitions of a long trace, such as one that takes 256 moves to overflow a counter.
+"""Choose which steps of a long trace are shown, in the terminal and on pages.
+
+First, the periodic rounds of plain nodes on a clock are folded (`rounds.py`). If the text is still
+long, so are its repetitions, as in a trace that takes 256 moves to overflow a counter.
 
 The rounds of a random run overlap, so there is no period to look for. Instead, steps are alike if
 they have the same *shape*: their words, without names and numbers. A rare shape is a move or a race
@@ -14,12 +17,11 @@ from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from itertools import groupby, pairwise
 
+from roamcheck.checker.core.traces.printing import MAX_ROWS, VERY_LONG, Fold, fits, rows
+from roamcheck.checker.core.traces.trace import Trace, TraceStep, numbers_of
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.failures import INDENT
 from roamcheck.model.interface import StepKind
-
-from .printing import MAX_ROWS, VERY_LONG, Fold, rows
-from .trace import Trace, TraceStep, numbers_of
 
 STEP_ROWS = 42  # of a folded trace; its story, violation and closing block take up to 50 more
 RARE = 3  # steps of one shape, at most
@@ -87,33 +89,31 @@ def routine_middles(trace: Trace) -> set[int]:
     return middles - {trace.marked_step, *(clue.step for clue in trace.marked_clues)}
 
 
-def draft_texts(trace: Trace, word: Callable[[TraceStep], Iterable[str]]) -> list[list[str]]:
-    """Return the lines of each merged step, but only the headlines of the `routine_middles`."""
-    middles = routine_middles(trace)
-    return [
-        [f"{step.label:>4}  {step}"] if step.count and step.number in middles else [*word(step)]
-        for step in trace.merged_steps
-    ]
-
-
 class Folding:
     """The steps of a long trace that stay visible, by their positions in `merged_steps`.
 
-    `texts` has the lines of each step: none if those of a later step include it, as for a tick.
-    If `texts` comes from `draft_texts`, pass the same `word`, which completes the steps to show.
+    `word` returns the lines of a step. `draft` has the lines of each step before repetitions are
+    folded: none if those of a later step include it, as for a tick, and only a headline for the
+    `routine_middles`. A caller that has folded `rounds`, or has worded all steps, passes its own.
     """
 
     def __init__(
         self,
         trace: Trace,
-        texts: Sequence[Sequence[str]],
-        word: Callable[[TraceStep], Iterable[str]] | None = None,
+        word: Callable[[TraceStep], Iterable[str]],
+        rounds: Sequence[Fold] = (),
+        draft: Sequence[Sequence[str]] = (),
     ) -> None:
         self.trace = trace
         self.word = word
-        self.drafted = routine_middles(trace) if word else set()
+        self.rounds = rounds
         self.steps = trace.merged_steps
-        self.texts = {k: lines for k, lines in enumerate(texts) if lines}
+        self.drafted = set() if draft else routine_middles(trace)
+        self.draft = draft or [
+            [f"{s.label:>4}  {s}"] if s.count and s.number in self.drafted else [*word(s)]
+            for s in self.steps
+        ]
+        self.texts = {k: lines for k, lines in enumerate(self.draft) if lines}
         names = trace.system.presenter.participants(trace)
 
         def shape(text: str) -> frozenset[str]:
@@ -127,10 +127,17 @@ class Folding:
         routine = sum(count for count in headlines.values() if count >= ROUTINE)
         self.is_repetitive = 2 * routine > len(self.texts)
 
+    def hides_repetitions(self) -> bool:
+        """Return whether to fold a network's steps. Without repetition, any step may matter.
+
+        A very long trace is folded even if only its transitions repeat, and not their words.
+        """
+        return (self.is_repetitive or bool(self.drafted)) and not fits(self.draft)
+
     def text(self, position: int) -> Sequence[str]:
         """Return all lines of a step, also if only its headline was drafted."""
         step = self.steps[position]
-        if self.word and step.count and step.number in self.drafted:
+        if step.count and step.number in self.drafted:
             self.drafted.remove(step.number)
             self.texts[position] = [*self.word(step)]
         return self.texts[position]
@@ -187,6 +194,13 @@ class Folding:
                 text = f"{plural(actions.total(), 'step')} not shown: {counts}"
                 folds[hidden[-1]] = Fold(numbers_of(run), text)
         return folds
+
+    def page_folds(self, hides_repetitions: bool) -> list[Fold]:
+        """Return the folded repetitions, and the rounds outside them, in the trace's order."""
+        folds = [*self.folds(self.shown()).values()] if hides_repetitions else []
+        hidden = {number for fold in folds for number in fold.steps}
+        folds += (fold for fold in self.rounds if hidden.isdisjoint(fold.steps))
+        return sorted(folds, key=lambda fold: fold.steps.start)
 
     def lines(self, in_full: Callable[[TraceStep], list[str]] | None = None) -> Iterator[list[str]]:
         """Yield the lines of each step. `in_full` rewords those that are shown."""

@@ -22,7 +22,7 @@ from roamcheck.checker.core.system import (
 )
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.wording.display import display_heading
-from roamcheck.checker.support.facts import Fact, labelled
+from roamcheck.checker.support.facts import Fact, labelled, listing
 from roamcheck.checker.support.storage.filenames import TraceFiles
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, format_error
 from roamcheck.checker.verdicts.verdict import Exploration, NotApplicable, Verdict
@@ -62,7 +62,6 @@ ALTERNATIVES = (
     ("bounce", "atomic"),
 )
 ALTERNATIVE_LOSSES = 10
-DRAWN_TITLE = "drawn by Hypothesis"  # of each example of `strategies.scenarios`
 OTHER_SCENARIO = "choose a scenario and readings that call its code"
 
 
@@ -129,7 +128,7 @@ class ScenarioSystem(System):
             self.name,
             *([labelled("scenario", title)] if title else []),
             Fact("protocol", protocol, f"protocol {protocol}"),
-            Fact("assumes", "; ".join(assumed(config, self.unlimited_losses))),
+            listing("assumes", *assumed(config, self.unlimited_losses)),
             *([labelled("protocol", f"with the mutant {self.mutant}")] if self.mutant else []),
         ]
 
@@ -387,11 +386,6 @@ class ScenarioReview(Review):
     input_warnings: Sequence[CodedWarning]
     usage: VariantUsage | None
 
-    @property
-    def is_one_example(self) -> bool:
-        """Hypothesis begins with a trivial scenario, so a warning there would fail every test."""
-        return self.system.config.scenario.title == DRAWN_TITLE
-
     def all_verdicts(self, verdicts: Mapping[str, Verdict]) -> dict[str, Verdict]:
         """Return a verdict for each selected property, including those that do not apply."""
         config = self.system.config
@@ -412,7 +406,8 @@ class ScenarioReview(Review):
         yield from self.input_warnings
         if self.guards is not None:
             yield from dict.fromkeys(self.guards.warnings())  # other processes repeat them
-        if self.usage is not None and not self.is_one_example:
+        # Hypothesis begins with a trivial scenario, so a warning there would fail every test.
+        if self.usage is not None and not self.system.config.scenario.is_drawn:
             if exploration is None:
                 yield from self.usage.warnings(f"{OTHER_SCENARIO}, or raise --examples")
             elif exploration.complete:
@@ -439,9 +434,8 @@ class ScenarioReview(Review):
         return self.unsampled()
 
     def unsampled(self) -> Iterator[Unreached]:
-        return (
-            iter(()) if self.usage is None else self.usage.notes(is_one_example=self.is_one_example)
-        )
+        is_drawn = self.system.config.scenario.is_drawn
+        return iter(()) if self.usage is None else self.usage.notes(is_one_example=is_drawn)
 
     def uncovered_guards(self) -> dict[str, list[str]] | None:
         """Return the pseudocode conditions that were never true, never false or never evaluated, or

@@ -16,11 +16,13 @@ class Fact(str):
         label: One or two words, such as "assumes".
         text: What follows the label. It may have several lines.
         is_detail: Whether the verdict means the same without it, so that it needs `-v`.
+        phrases: The parts of `text`, if `listing` has joined it.
     """
 
     label: str
     text: str
     is_detail: bool
+    phrases: tuple[str, ...] = ()
 
     def __new__(
         cls, label: str, text: str, line: str | None = None, is_detail: bool = False
@@ -32,7 +34,7 @@ class Fact(str):
         return fact
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return type(self), (self.label, self.text, str(self), self.is_detail)
+        return type(self), (self.label, self.text, str(self), self.is_detail), vars(self)
 
     def reworded(self, label: str, text: str, line: str | None = None) -> Self:
         """Return a fact of the same kind with other words."""
@@ -49,6 +51,13 @@ class Coverage(Fact):
 def labelled(label: str, line: str) -> Fact:
     """Return the fact for a line that makes sense without its label."""
     return Fact(label, line, line)
+
+
+def listing(label: str, *phrases: str) -> Fact:
+    """Return a fact that joins the phrases, and keeps them for a sweep to compare one by one."""
+    fact = Fact(label, "; ".join(phrases))
+    fact.phrases = phrases
+    return fact
 
 
 def coverage_line(label: str, line: str) -> Coverage:

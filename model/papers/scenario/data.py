@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, fields, is_dataclass, replace
+from dataclasses import dataclass, field, fields, is_dataclass, replace
 from typing import Any, Final
 
 from roamcheck.model.support import formats
@@ -238,6 +238,8 @@ class Scenario:
     assume: Assumptions = Assumptions()
     readings: tuple[tuple[str, str], ...] = ()
     expect: tuple[Expectation, ...] = ()  # used by tests; never affects a verdict
+    # Whether it is one of a Hypothesis test's many examples. No file stores this.
+    is_drawn: bool = field(default=False, compare=False, repr=False)
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
         """Print one line for Hypothesis, which would otherwise take one for each nested field."""
@@ -305,6 +307,6 @@ def _repr_without_defaults(value: object) -> str:
         return f"({', '.join(map(_repr_without_defaults, value))}{',' * (len(value) == 1)})"
     if not is_dataclass(value):
         return repr(value)
-    names = [f.name for f in fields(value) if f.init and getattr(value, f.name) != f.default]
+    names = [f.name for f in fields(value) if f.repr and getattr(value, f.name) != f.default]
     pairs = (f"{name}={_repr_without_defaults(getattr(value, name))}" for name in names)
     return f"{type(value).__name__}({', '.join(pairs)})"

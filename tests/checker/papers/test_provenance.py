@@ -2,12 +2,14 @@
 
 import re
 import shlex
+import tomllib
 from pathlib import Path
 
 import pytest
 from hypothesis import given, settings
 
 from roamcheck import check
+from roamcheck.model.papers.scenario import from_data, to_toml
 from roamcheck.strategies import scenarios
 from support.commands import roamcheck as command
 
@@ -21,6 +23,15 @@ def on_pub(i, z, m, rules):
     return Reaction(i, ())
 
 deaf = variant("mft-pubsub", replace={alg1_mobile_clients.on_pub: on_pub})
+"""
+IDLE = """
+from roamcheck import variant
+from roamcheck.spec.messages import Mig
+
+def on_mig(i, s, m, rules):
+    raise AssertionError("no broker moves")
+
+protocol = variant("mft-pubsub-r", handlers={Mig: on_mig})
 """
 VARIANT = "--protocol", "it's (my) deaf.py:deaf"
 
@@ -95,5 +106,20 @@ def test_drawn_scenario_warns_unless_its_protocol_is_checked(protocol, warns):
         assert (result.ok, result.passes_strict) == (True, not warns)
         for named in (protocol, "mft-pubsub"):
             assert not check(scenario, protocol=named).warnings
+
+    run()
+
+
+def test_only_a_drawn_scenario_counts_as_one_example_whatever_its_title():
+    Path("idle.py").write_text(IDLE)
+
+    @settings(max_examples=1, derandomize=True, deadline=None)
+    @given(scenarios(2, moves=0))
+    def run(scenario):
+        copy = from_data(tomllib.loads(to_toml(scenario)), "mine.toml")
+        assert copy == scenario
+        for each, warns in ((scenario, False), (copy, True)):
+            result = check(each, protocol="idle.py")
+            assert [warning.code for warning in result.warnings] == ["unused-function"] * warns
 
     run()

@@ -13,6 +13,7 @@ from roamcheck.checker.hunts.cause_wording import MOVES
 from roamcheck.checker.papers.presenter.labels import NOTICES
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.sweeps.report.kinds import (
+    CheckSummary,
     DeliverySummary,
     HuntSummary,
     MatrixSummary,
@@ -50,13 +51,14 @@ def draw_sweep_figures(folder: Path, summary: Summary) -> list[Path]:
 
     if isinstance(summary, DeliverySummary):
         exhibits = {"delivery": delivery_exhibit(summary)}
-    elif isinstance(summary, MatrixSummary) and (plots := cost_plots(summary["table"])):
+    elif isinstance(summary, MatrixSummary) and (plots := cost_plots(summary.table)):
         exhibits = {f"costs-{k}": costs_exhibit(plot) for k, plot in enumerate(plots, 1)}
     elif isinstance(summary, HuntSummary):
         exhibits = {"causes": discoveries_exhibit(discoveries(summary))}
     else:
+        assert isinstance(summary, CheckSummary)
         exhibits = {"verdicts": verdicts_exhibit(heat_map(summary))}
-        if summary["rates"]:
+        if summary.rates:
             exhibits["rates"] = rates_exhibit(violation_rates(summary))
     return write_exhibits(folder, exhibits)
 
@@ -151,9 +153,9 @@ def protocol_name(summary: DeliverySummary, label: str) -> str:
     """Return a label without the prefix "base+" of a variant, unless two labels would be equal."""
     short = {
         row["label"]: row["label"].replace(row["protocol"], row["protocol"].split("+", 1)[-1], 1)
-        for row in summary["asked"]["configurations"]
+        for row in summary.asked["configurations"]
     }
-    short |= {cell["label"]: cell["label"] for cell in summary["cells"] if cell["is_model"]}
+    short |= {cell["label"]: cell["label"] for cell in summary.cells if cell["is_model"]}
     return short.get(label, label) if len({*short.values()}) == len(short) else label
 
 
@@ -266,8 +268,8 @@ def plot_delivery(summary: DeliverySummary) -> Figure:
 
     from roamcheck.checker.sweeps.report import delivery_wording as wording
 
-    radios = summary["asked"]["radios"]
-    labels = [*dict.fromkeys(summary["asked"]["labels"])]
+    radios = summary.asked["radios"]
+    labels = [*dict.fromkeys(summary.asked["labels"])]
     titles = {"overall": "% of all events"}
     if not wording.has_models(summary):
         titles["of_owed"] = "% of owed events"
@@ -325,7 +327,7 @@ def delivery_assumptions(summary: DeliverySummary) -> list[str]:
     from roamcheck.checker.sweeps.report.delivery_wording import model_rules
     from roamcheck.checker.sweeps.report.limits import assumptions, merged
 
-    asked = summary["asked"]
+    asked = summary.asked
     settings = {}
     # By world. A model has the links of the protocols beside it, and those come first.
     links: dict[str, list[str]] = {}

@@ -5,9 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from roamcheck.checker.support.text import plural
-from roamcheck.checker.sweeps.report.kinds import (
-    Summary,
-)
+from roamcheck.checker.sweeps.report.kinds import Summary
 
 MAX_NAMED = 3  # more would not fit in two lines of a heading
 
@@ -31,5 +29,5 @@ def sweep_headline(findings: Mapping[str, Sequence[str]], total: int, noun: str)
 
 def with_headline(headline: str, result: Sequence[str], summary: Summary) -> list[str]:
     """Return `result` under the headline, which keeps any notice that the sweep is unfinished."""
-    notices = bool(summary["missing_seeds"]) + bool(summary.unexplored)
+    notices = bool(summary.missing_seeds) + bool(summary.unexplored)
     return [" ".join([*result[:notices], headline]), *result[notices:]]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from math import ceil, floor, log10
 
 from roamcheck.app.pages.chart import Box, draw_text
@@ -11,9 +11,7 @@ from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.report import hunt_overview
 from roamcheck.checker.sweeps.report.hunt_overview import CauseGroup, Discoveries, Outcome
-from roamcheck.checker.sweeps.report.kinds import (
-    Summary,
-)
+from roamcheck.checker.sweeps.report.kinds import HuntSummary
 from roamcheck.checker.sweeps.report.overview import Row, with_rate
 from roamcheck.spec.readings import READINGS
 
@@ -37,7 +35,7 @@ CONVERGENCE_NOTE = (
 )
 
 
-def render_hunt(location: str, summary: Summary, traces: Traces) -> str:
+def render_hunt(location: str, summary: HuntSummary, traces: Traces) -> str:
     """Return the page of the hunt at `location`."""
     groups = [
         group
@@ -57,38 +55,36 @@ def render_hunt(location: str, summary: Summary, traces: Traces) -> str:
     for title, columns, rows, remark in hunt_overview.tables(summary):
         sections[title.capitalize()] = text_table(columns, rows) + note(remark)
     sections["Bounds"] = "".join(f"<p>{escape(line)}</p>" for line in hunt_overview.bounds(summary))
-    runs = plural(sum(hunt["seeds"] for hunt in summary["hunts"]), "run")
-    steps = plural(sum(hunt["steps"] for hunt in summary["hunts"]), "step")
-    result = summary["result"]
+    runs = plural(sum(hunt["seeds"] for hunt in summary.hunts), "run")
+    steps = plural(sum(hunt["steps"] for hunt in summary.hunts), "step")
+    result = summary.result
     overview = failure_rates(summary)
     if any(hunt_overview.comparison_sentences(summary)):  # then the rest is small print
         outcomes = [sentence for sentence in result if isinstance(sentence, Outcome)]
         result = [sentence for sentence in result if not isinstance(sentence, Outcome)]
         overview += "".join(map(note, outcomes))
     if not is_one_subject(summary):
-        result = with_headline(headline(summary["hunts"]), result, summary)
+        result = with_headline(headline(summary.hunts), result, summary)
     return document(location, f"{runs} · {steps}", result, overview, sections)
 
 
-def is_one_subject(summary: Summary) -> bool:
+def is_one_subject(summary: HuntSummary) -> bool:
     """Return whether the first sentence covers the sweep: one model, or a variant and its base."""
-    hunts = summary["hunts"]
+    hunts = summary.hunts
     if len(hunts) == 2:
-        return any(hunt["comparison"] for hunt in hunts) and not summary["errors"]
+        return any(hunt["comparison"] for hunt in hunts) and not summary.errors
     # "Is not shown to break anything" would hide the failures that a lone variant inherits.
     is_compared = any(hunt_overview.comparison_sentences(summary))
-    return len(hunts) == 1 and (
-        not is_compared or any(hunt_overview.blamed(summary["causes"], "own"))
-    )
+    return len(hunts) == 1 and (not is_compared or any(hunt_overview.blamed(summary.causes, "own")))
 
 
-def headline(hunts: list[Row]) -> str:
+def headline(hunts: Sequence[Row]) -> str:
     findings = {text: [h["label"] for h in hunts if h.get(key)] for key, text in FINDINGS.items()}
     sentence = sweep_headline(findings, len(hunts), "configuration")
     return sentence if any(findings.values()) else f"{sentence} That is not a proof."
 
 
-def failure_rates(summary: Summary) -> str:
+def failure_rates(summary: HuntSummary) -> str:
     """Return a bar for each configuration: the share of its seeds that fail, with an interval."""
     rows = []
     for hunt in hunt_overview.failures_first(summary):
@@ -149,7 +145,7 @@ def example(cause: Row, traces: Traces) -> Iterator[str]:
         yield f"<code>{escape(hunt_overview.cause_command(cause))}</code>"
 
 
-def when_to_stop(summary: Summary) -> str:
+def when_to_stop(summary: HuntSummary) -> str:
     plots = "".join(map(plot, hunt_overview.discoveries(summary)))
     if not plots:
         return ""
@@ -192,7 +188,7 @@ def grid(unit: str, columns: dict[float, str], rows: dict[float, str]) -> Iterat
         yield draw_text(label, Box(LEFT - 16, y, 0, 0))
 
 
-def convergence_section(summary: Summary) -> str:
+def convergence_section(summary: HuntSummary) -> str:
     hunts = hunt_overview.failures_first(summary)
     plots = "".join(convergence_plot(hunt) for hunt in hunts if hunt.get("convergence"))
     return plots and f'<div class="plots">{plots}</div>{note(CONVERGENCE_NOTE)}'

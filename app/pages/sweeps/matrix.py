@@ -9,10 +9,7 @@ from roamcheck.app.pages.probability_plot import coordinates
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.report import hunt_overview, matrix
-from roamcheck.checker.sweeps.report.kinds import (
-    HuntSummary,
-    Summary,
-)
+from roamcheck.checker.sweeps.report.kinds import HuntSummary, MatrixSummary
 from roamcheck.checker.sweeps.report.overview import Row
 from roamcheck.checker.sweeps.schema import shown_warnings
 
@@ -25,8 +22,8 @@ COLOURS = ("#0072b2", "#d55e00", "#009e73", "#e69f00", "#cc79a7", "#56b4e9", "#9
 DASHES = ("none", "10 3", "5 3", "none", "7 7", "2 5")
 
 
-def render_matrix(location: str, summary: Summary, traces: Traces) -> str:
-    table = summary["table"]
+def render_matrix(location: str, summary: MatrixSummary, traces: Traces) -> str:
+    table = summary.table
     plots = "".join(cost_plot(plot, table["models"]) for plot in matrix.cost_plots(table))
     bounds = hunt_overview.bounds(summary) if isinstance(summary, HuntSummary) else ()
     warnings = {
@@ -43,7 +40,7 @@ def render_matrix(location: str, summary: Summary, traces: Traces) -> str:
         "Assumptions": combinations(summary) + "".join(map(note, bounds)),
     }
     work = plural(len(table["cells"]), "configuration")
-    return document(location, work, summary["result"], "", sections)
+    return document(location, work, summary.result, "", sections)
 
 
 def cell_grid(table: Row) -> str:

@@ -15,6 +15,7 @@ from roamcheck.checker.support.text import plural, shell_command
 from roamcheck.checker.sweeps.plans.assumptions import in_words
 from roamcheck.checker.sweeps.report import changes, overview, probabilities
 from roamcheck.checker.sweeps.report.kinds import (
+    CheckSummary,
     GridSummary,
     ProbabilitySummary,
     ScenarioSummary,
@@ -36,7 +37,7 @@ VISIBLE_ROWS = 8  # the others of a long table are folded
 OUTCOMES = {"violated": "violated", "errors": "error", "undecided": "undecided", "holds": "holds"}
 
 
-def render_sweep(location: str, summary: Summary, traces: Traces) -> str:
+def render_sweep(location: str, summary: CheckSummary, traces: Traces) -> str:
     """Return the page of the sweep at `location`."""
     if isinstance(summary, ProbabilitySummary):
         bars = ""
@@ -56,15 +57,15 @@ def render_sweep(location: str, summary: Summary, traces: Traces) -> str:
     return document(location, effort(summary), headed_result(summary), bars, sections)
 
 
-def headed_result(summary: Summary) -> list[str]:
+def headed_result(summary: CheckSummary) -> list[str]:
     """Return the result, under a headline unless its first sentence covers every protocol."""
     models = {} if isinstance(summary, ProbabilitySummary) else overview.outcomes_by_model(summary)
-    if len(models) < 2 or summary["comparison"]:
-        return [*summary["result"]]
+    if len(models) < 2 or summary.comparison:
+        return [*summary.result]
     texts = {"violated": "a violation", "errors": "an error", "undecided": "an undecided check"}
     findings = {text: [name for name in models if models[name][key]] for key, text in texts.items()}
     headline = sweep_headline(findings, len(models), "protocol")
-    return with_headline(headline, summary["result"], summary)
+    return with_headline(headline, summary.result, summary)
 
 
 def document(
@@ -101,10 +102,10 @@ def report_page(
     )
 
 
-def effort(summary: Summary) -> str:
-    searches = sum(row["jobs"] for row in summary["totals"] if row["searched"])
-    states = sum(row["states"] for row in summary["totals"])
-    counts = f"{plural(summary['explored'], 'configuration')} · {plural(states, 'state')}"
+def effort(summary: CheckSummary) -> str:
+    searches = sum(row["jobs"] for row in summary.totals if row["searched"])
+    states = sum(row["states"] for row in summary.totals)
+    counts = f"{plural(summary.explored, 'configuration')} · {plural(states, 'state')}"
     sampled = f"{searches:,} random search{'' if searches == 1 else 'es'}"
     return f"{counts} · {sampled}"
 
@@ -142,7 +143,7 @@ def text_table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
 # ---- the sections --------------------------------------------------------------------------------
 
 
-def outcome_bars(summary: Summary) -> str:
+def outcome_bars(summary: CheckSummary) -> str:
     """Return a bar for each protocol, divided by the outcomes of its configurations."""
     bars = []
     for name, counts in overview.outcomes_by_model(summary).items():
@@ -155,7 +156,7 @@ def outcome_bars(summary: Summary) -> str:
     return f'<div class="bars">{"".join(bars)}</div>'
 
 
-def heat_map(summary: Summary) -> str:
+def heat_map(summary: CheckSummary) -> str:
     groups = overview.heat_map(summary)
     columns = [*groups][:MAX_COLUMNS]
     if not columns or not groups[columns[0]]:
@@ -171,7 +172,7 @@ def heat_map(summary: Summary) -> str:
         rows.append(f"<tr><td></td>{''.join(f'<th>{text}</th>' for text in settings)}</tr>")
 
     def is_required(name: str) -> bool:
-        return is_network or overview.is_required(summary["asked"], name)
+        return is_network or overview.is_required(summary.asked, name)
 
     def urgency(name: str) -> tuple[bool, bool]:
         is_violated = any(cells[name].violated for cells in groups.values())
@@ -188,7 +189,7 @@ def heat_map(summary: Summary) -> str:
         "Cells count configurations. Undecided: no violation was found, but not every state was"
         " explored."
     ]
-    if any(row["verdict"] == "never" for row in summary["verdicts"] if is_network):
+    if any(row["verdict"] == "never" for row in summary.verdicts if is_network):
         notes.append("A goal that is unreachable counts as violated.")
     if not is_network and (shared := overview.shared_settings(summary)):
         notes.append(f"In every configuration: {shared}.")
@@ -205,8 +206,8 @@ def heat_cell(counts: Counts) -> str:
     return f'<td class="{counts.status.replace(" ", "-")}"{style}>{first}{rest}</td>'
 
 
-def comparison(summary: Summary, traces: Traces) -> str:
-    if not summary["comparison"]:
+def comparison(summary: CheckSummary, traces: Traces) -> str:
+    if not summary.comparison:
         return ""
     parts = [
         note(
@@ -214,7 +215,7 @@ def comparison(summary: Summary, traces: Traces) -> str:
             " or broken one to see its shortest trace."
         )
     ]
-    rows = ChangeRows(summary["changes"], traces)
+    rows = ChangeRows(summary.changes, traces)
     for change, is_required, title, entries in changes.change_lists(summary):
         count = plural(len(entries), "configuration") if entries else "nothing"
         heading = escape(f"{title[0].upper()}{title[1:]}: {count}")
@@ -226,7 +227,7 @@ def comparison(summary: Summary, traces: Traces) -> str:
             cells = ((entry.name, entry.properties) for entry in entries)
             listing = text_table(["configuration", "properties"], cells)
         if is_required and change == "both_violate":
-            heading += f". {changes.overlap_sentence(summary['comparison'])}".removesuffix(". ")
+            heading += f". {changes.overlap_sentence(summary.comparison)}".removesuffix(". ")
         if is_required and change in changes.VIOLATORS:
             parts.append(f'<h3 class="{change if entries else ""}">{heading}</h3>{listing}')
         elif entries:
@@ -235,7 +236,7 @@ def comparison(summary: Summary, traces: Traces) -> str:
 
 
 def combinations(summary: Summary) -> str:
-    if not isinstance(summary, GridSummary) or not summary["combinations"]:
+    if not isinstance(summary, GridSummary) or not summary.combinations:
         return ""
     properties, rows = overview.combination_table(summary, VISIBLE_ROWS)
     cells = (
@@ -245,8 +246,8 @@ def combinations(summary: Summary) -> str:
     return text_table(["parameters", "states", *properties, "assumes"], cells)
 
 
-def probability_tables(summary: Summary) -> str:
-    rows = summary["probabilities"]
+def probability_tables(summary: ProbabilitySummary) -> str:
+    rows = summary.probabilities
     tables = (
         f"<h3>{escape(title[0].upper() + title[1:])}</h3>{text_table(columns, cells)}"
         for title, columns, cells in probabilities.tables(rows)
@@ -256,7 +257,7 @@ def probability_tables(summary: Summary) -> str:
 
 def errors(summary: Summary) -> str:
     rows = []
-    for row in summary["errors"]:
+    for row in summary.errors:
         seed = None if row["seed"] is None else f"seed {row['seed']}"
         name = row.get("label") or row.get("scenario") or row["place"]
         loss = f"loss {row['loss']}" if "loss" in row else None
@@ -269,32 +270,29 @@ def errors(summary: Summary) -> str:
     return text_table(["job", "error"], rows) + limit
 
 
-def causes(summary: Summary, traces: Traces) -> str:
-    if not summary["causes"]:
-        is_violated = any(row.get("verdict") == "violated" for row in summary["verdicts"])
-        return (
-            note("This folder stores no traces; repeat the sweep to get them.")
-            if is_violated
-            else ""
-        )
+def causes(summary: CheckSummary, traces: Traces) -> str:
+    if not summary.causes:
+        is_violated = any(row.get("verdict") == "violated" for row in summary.verdicts)
+        advice = note("This folder stores no traces; repeat the sweep to get them.")
+        return advice if is_violated else ""
     lines = "" if isinstance(summary, GridSummary) else " and run the same lines of pseudocode"
-    count = plural(len(summary["causes"]), "cause")
+    count = plural(len(summary.causes), "cause")
     introduction = note(
         f"{count}. Violations have one cause if they fail the same condition{lines}."
     )
-    return introduction + render_causes(summary["causes"], traces)
+    return introduction + render_causes(summary.causes, traces)
 
 
-def suspicions(summary: Summary) -> str:
+def suspicions(summary: GridSummary) -> str:
     rows = [
         [row["property"], overview.combination_name(row), row["why"], row["command"]]
-        for row in summary["suspicions"]
+        for row in summary.suspicions
     ]
     return text_table(["property", "combination", "why", "for its trace"], rows) if rows else ""
 
 
-def rates(summary: Summary) -> str:
-    if not summary["rates"]:
+def rates(summary: CheckSummary) -> str:
+    if not summary.rates:
         return ""
     rows = [
         [
@@ -316,13 +314,13 @@ def rates(summary: Summary) -> str:
     return introduction + table(["property", "configurations", "searches", "rate", "0–100%"], rows)
 
 
-def coverage(summary: Summary) -> str:
+def coverage(summary: ScenarioSummary) -> str:
     rows = [
         [
             row["protocol"],
             f"{row['passed']} of {row['lines']}",
             describe(parse_citations(row["never"])) or "none",
         ]
-        for row in summary["coverage"]
+        for row in summary.coverage
     ]
     return text_table(["protocol", "pseudocode lines run", "never run"], rows) if rows else ""

@@ -8,9 +8,7 @@ from roamcheck.checker.core.wording.display import display_heading
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.report import scopes
-from roamcheck.checker.sweeps.report.kinds import (
-    Summary,
-)
+from roamcheck.checker.sweeps.report.kinds import ScopeSummary
 from roamcheck.checker.sweeps.report.overview import Row
 
 from .causes import Traces
@@ -27,7 +25,7 @@ FINDINGS = {
 }
 
 
-def render_scopes(location: str, summary: Summary, traces: Traces) -> str:
+def render_scopes(location: str, summary: ScopeSummary, traces: Traces) -> str:
     """Return the page of the sweep at `location`."""
     sections = dict.fromkeys(("Scopes", "Verdicts", "Errors", "Causes", "Asked for"), "")
     configurations = sorted(scopes.by_configuration(summary), key=lambda each: urgency(each[1]))
@@ -35,7 +33,7 @@ def render_scopes(location: str, summary: Summary, traces: Traces) -> str:
     for entry, own in configurations:
         for status in FINDINGS.keys() & {row["status"] for row in own}:
             findings[FINDINGS[status]].append(entry["label"])
-        causes = [cause for cause in summary["causes"] if cause["label"] == entry["label"]]
+        causes = [cause for cause in summary.causes if cause["label"] == entry["label"]]
         parts = {
             "Scopes": text_table(scopes.COLUMNS, map(scopes.cells, own))
             + "".join(map(note, scopes.remarks(own))),
@@ -44,7 +42,7 @@ def render_scopes(location: str, summary: Summary, traces: Traces) -> str:
                 for verdict, where, properties in scopes.verdict_groups(own)
             ),
             "Causes": "".join(
-                cause_item(cause, scopes.cause_extent(cause), traces, cause is summary["causes"][0])
+                cause_item(cause, scopes.cause_extent(cause), traces, cause is summary.causes[0])
                 for cause in causes
             ),
             "Asked for": "".join(
@@ -56,9 +54,9 @@ def render_scopes(location: str, summary: Summary, traces: Traces) -> str:
                 sections[title] += f"<h3>{escape(entry['label'])}</h3>{markup}"
     sections["Scopes"] = note(scopes.legend(summary)) + sections["Scopes"]
     sections["Errors"] = errors(summary)
-    states = plural(sum(row["states"] or 0 for row in summary["scopes"]), "state")
+    states = plural(sum(row["states"] or 0 for row in summary.scopes), "state")
     result = [scopes.result_sentence(entry["label"], own) for entry, own in configurations]
-    result += summary["result"][len(configurations) :]  # those about the whole sweep
+    result += summary.result[len(configurations) :]  # those about the whole sweep
     if len(configurations) > 1:
         result.insert(0, sweep_headline(findings, len(configurations), "configuration"))
     return document(location, states, result, "", sections)

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
+from roamcheck.checker.support.facts import as_fact
 from roamcheck.model.compiler.faults.base import at_most
 from roamcheck.model.network import ALL
 
@@ -21,6 +22,21 @@ def stated_phrases(record: Mapping[str, Any]) -> list[str] | None:
     """Return all that the JSON of a result assumes, for a sweep to store; None if it is unknown."""
     faults = record.get("fault_model")
     return faults and [*faults, *record.get("program_assumptions", ())]
+
+
+def fact_pairs(lines: Iterable[str], default: str = "bounds") -> list[list[str]]:
+    """Return a label and a text for each phrase of a heading, for a sweep to store as "facts".
+
+    A line that does not show its label goes under `default`, unless it continues the row before.
+    """
+    pairs = []
+    label = default
+    for fact in map(as_fact, lines):
+        has_label = fact.label == label or fact.startswith(f"{fact.label}:")
+        label = fact.label if has_label else default
+        texts = fact.phrases or [fact.text if has_label else str(fact)]
+        pairs += [[label, text] for text in texts if text]
+    return pairs
 
 
 def in_words(fault_model: Iterable[str]) -> Iterator[str]:

@@ -23,6 +23,7 @@ from roamcheck.checker.scopes.verdict import ListsScopes
 from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.support.storage.filenames import safe_stem
 from roamcheck.checker.sweeps.jobs import Job, JobList, ReportsDeaths, signature
+from roamcheck.checker.sweeps.plans.assumptions import fact_pairs
 from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.checker.sweeps.stores.store import SCOPES, Store
@@ -167,6 +168,7 @@ def plan_scopes(
                 "base": system.config.protocol,
                 "properties": list(system.config.properties),
                 "bounds": system.stored_heading()[1:],  # without its name
+                "facts": fact_pairs(system.stored_heading()[1:]),
             }
             for row, (key, system) in zip(names, systems.items(), strict=True)
         ],

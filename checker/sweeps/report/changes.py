@@ -14,9 +14,7 @@ from roamcheck.checker.papers.presenter.scenario import describe_scenario
 from roamcheck.nodes.errors import RoamcheckError
 
 from . import overview
-from .kinds import (
-    Summary,
-)
+from .kinds import CheckSummary
 from .overview import Row
 from .tables import TraceKey
 
@@ -56,9 +54,10 @@ class ChangeList(NamedTuple):
     entries: list[Entry]
 
 
-def change_lists(summary: Summary) -> Iterator[ChangeList]:
+def change_lists(summary: CheckSummary) -> Iterator[ChangeList]:
     """Yield each list, even if it is empty. Those of the required properties come first."""
-    comparison = summary["comparison"]
+    comparison = summary.comparison
+    assert comparison is not None
     varied = overview.varied_settings(summary)
     entries: dict[str, list[Entry]] = {}
     for change in TITLES:
@@ -102,12 +101,13 @@ def overlap_sentence(comparison: Row) -> str:
 
 
 def choose_traces(
-    summary: Summary, keys: Mapping[tuple[str, ...], TraceKey]
+    summary: CheckSummary, keys: Mapping[tuple[str, ...], TraceKey]
 ) -> list[dict[str, Any]]:
     """Return the shortest violation of each broken or fixed configuration, a required one if any.
 
     `keys` has the trace by configuration and property.
     """
+    assert summary.comparison is not None
     chosen: dict[str, list[dict[str, Any]]] = {change: [] for change in VIOLATORS}
     for change, _, _, entries in change_lists(summary):
         if change not in chosen:
@@ -115,7 +115,7 @@ def choose_traces(
         for entry in entries[: MAX_EXPLAINED - len(chosen[change])]:
             row = min(entry.rows, key=lambda row: (not row["required"], row["length"] or 0))
             key = keys[*entry.key, row["property"]]
-            protocol = summary["comparison"][VIOLATORS[change]]
+            protocol = summary.comparison[VIOLATORS[change]]
             chosen[change].append({"change": change, "protocol": protocol, **row, **key._asdict()})
     return [*chosen["broken"], *chosen["fixed"]]
 
@@ -128,7 +128,7 @@ def description(trace: str) -> str | None:
         return None
 
 
-def explanations(summary: Summary, change: str) -> dict[tuple[str, ...], Row]:
+def explanations(summary: CheckSummary, change: str) -> dict[tuple[str, ...], Row]:
     """Return the explained ones of the configurations with this change, by their key."""
-    rows = (row for row in summary["changes"] if row["change"] == change)
+    rows = (row for row in summary.changes if row["change"] == change)
     return {overview.configuration_key(row): row for row in rows}

@@ -15,7 +15,7 @@ from roamcheck.checker.sweeps.plans.sweep import NETWORK, PROBABILITY, SCENARIOS
 from roamcheck.checker.sweeps.stores.store import DEVIATIONS, SCOPES
 from roamcheck.checker.verdicts.ending import Ending, Word
 
-from .kinds import Summary
+from .kinds import HuntSummary, Summary
 from .limits import assumptions, merged, some_of, stored_facts
 from .overview import SETTINGS, is_required
 from .verdict import OLD_ROWS, Configuration, Failure, SweepVerdict
@@ -40,15 +40,15 @@ def sweep_ending(
     gate = verdict.gate
     if isinstance(verdict, SweepVerdict):
         ending = checks_ending(verdict)
-        doubts = verdict.doubts
+        objections = verdict.doubts
     else:
         from .hunt_endings import hunts_ending  # slow to import
 
-        ending = hunts_ending(verdict, summary)
-        doubts = verdict.notices
+        ending = hunts_ending(verdict, summary if isinstance(summary, HuntSummary) else None)
+        objections = verdict.notices
     has_passed = verdict.passes_warnings_aside
     if has_passed and gate.is_strict and not verdict.passes_strict:
-        ending = ending._replace(word=Word.NOT_PASSED, refused=gate.refused(doubts))
+        ending = ending._replace(word=Word.NOT_PASSED, refused=gate.refused(objections))
     if verdict.unfinished:
         resume = "--resume" if is_command else "resume=True"
         ending = ending.adding(
@@ -56,10 +56,10 @@ def sweep_ending(
         )
     # A warning about a property that is not required is no doubt, so it must get no advice.
     excused = {each.label for each in gate.objections(verdict.notices)}
-    excused -= {each.label for each in doubts}
-    notices = [each for each in verdict.notices if each.label not in excused]
+    excused -= {each.label for each in objections}
+    warnings = [each for each in verdict.notices if each.label not in excused]
     # No advice would help old rows.
-    facts = gate.facts(notices, has_passed and OLD_ROWS not in doubts, is_command=is_command)
+    facts = gate.facts(warnings, has_passed and OLD_ROWS not in objections, is_command=is_command)
     return ending.adding(*facts)._replace(exit_code=verdict.exit_code)
 
 
@@ -139,7 +139,7 @@ def assumption_facts(verdict: SweepVerdict) -> Iterator[Fact]:
     asked = verdict.asked
     if verdict.kind == SCOPES:
         yield from merged(
-            [(entry["label"], stored_facts(entry["bounds"])) for entry in asked["configurations"]]
+            [(entry["label"], stored_facts(entry)) for entry in asked["configurations"]]
         )
         return
     if verdict.kind == DEVIATIONS:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from textwrap import shorten
 from typing import NamedTuple
 
@@ -17,15 +17,14 @@ from roamcheck.checker.hunts.totals import Peaks, RunSize
 from roamcheck.checker.papers.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.papers.hunts.cost_wording import cost_sentence
 from roamcheck.checker.papers.hunts.hunt import long_run_note, misses_long_runs
+from roamcheck.checker.support.facts import listing
 from roamcheck.checker.support.text import plural, shell_command
 from roamcheck.checker.support.windows import IS_WINDOWS
 from roamcheck.checker.sweeps.schema import shown_warnings
 from roamcheck.checker.verdicts.unreached import MAX_SHOWN, Unreached
 
 from .hunt_comparison import property_sentences, rate_phrase, seeds_by_property
-from .kinds import (
-    Summary,
-)
+from .kinds import HuntSummary
 from .limits import assumptions
 from .overview import Row, replay_command, variant_options
 
@@ -92,26 +91,26 @@ def size_column(asked: Row) -> str:
     return "nodes" if "nodes" in asked else "brokers"
 
 
-def causes_of(summary: Summary, hunt: Row) -> list[Row]:
-    return [cause for cause in summary["causes"] if cause["number"] == hunt["number"]]
+def causes_of(summary: HuntSummary, hunt: Row) -> list[Row]:
+    return [cause for cause in summary.causes if cause["number"] == hunt["number"]]
 
 
-def failures_first(summary: Summary) -> list[Row]:
+def failures_first(summary: HuntSummary) -> list[Row]:
     worst_first = ("violated", "errors", "suspected")
-    return sorted(summary["hunts"], key=lambda hunt: [not hunt[key] for key in worst_first])
+    return sorted(summary.hunts, key=lambda hunt: [not hunt[key] for key in worst_first])
 
 
-def by_urgency(summary: Summary) -> list[tuple[Row, list[Row]]]:
+def by_urgency(summary: HuntSummary) -> list[tuple[Row, list[Row]]]:
     """Return each configuration with its causes. A variant that breaks something comes first."""
     groups = [(hunt, causes_of(summary, hunt)) for hunt in failures_first(summary)]
     return sorted(groups, key=lambda group: not blamed(group[1], "own"))
 
 
-def causes_by_hunt(summary: Summary) -> list[tuple[Row, list[Row]]]:
+def causes_by_hunt(summary: HuntSummary) -> list[tuple[Row, list[Row]]]:
     return [(hunt, causes) for hunt, causes in by_urgency(summary) if causes]
 
 
-def worst_causes(summary: Summary) -> list[Row]:
+def worst_causes(summary: HuntSummary) -> list[Row]:
     """Return all causes: regressions first, and the inherited and suspected ones last."""
     causes = [cause for _, own in by_urgency(summary) for cause in own]
     return sorted(causes, key=lambda cause: (cause["suspected"], cause["blame"] == "inherited"))
@@ -120,11 +119,11 @@ def worst_causes(summary: Summary) -> list[Row]:
 # ---- the result ----------------------------------------------------------------------------------
 
 
-def result_sentences(summary: Summary) -> list[str]:
+def result_sentences(summary: HuntSummary) -> list[str]:
     return [*comparison_sentences(summary), *outcome_sentences(summary)]
 
 
-def comparison_sentences(summary: Summary) -> Iterator[str]:
+def comparison_sentences(summary: HuntSummary) -> Iterator[str]:
     """Yield what each variant improves, breaks and costs."""
     for hunt, causes in by_urgency(summary):
         if hunt["protocol"] == hunt["base"] and not hunt["mutant"]:
@@ -137,14 +136,15 @@ def comparison_sentences(summary: Summary) -> Iterator[str]:
             yield cost_sentence(hunt["cost"], hunt["label"], hunt["base_label"])
 
 
-def outcome_sentences(summary: Summary) -> list[str]:
+def outcome_sentences(summary: HuntSummary) -> list[str]:
     outcomes = []
     for hunt in failures_first(summary):
         causes = causes_of(summary, hunt)
         outcomes.append(outcome_sentence(hunt, causes))
         if never := hunt["never_judged"]:
             outcomes.append(f"But no seed of {hunt['label']} has judged {', '.join(never)}.")
-        outcomes += warning_sentences(hunt)
+        for text in shown_warnings(hunt):
+            outcomes.append(WarningOutcome(f"Warning for {hunt['label']}: {text}."))
         outcomes += (f"Note for {hunt['label']}: {text}." for text in hunt["notes"])
         if hunt["exercised"] and not causes:
             outcomes += tested_sentences(summary, hunt)
@@ -160,27 +160,21 @@ def outcome_sentences(summary: Summary) -> list[str]:
                 f"{hunt['label']} was not seen to violate {', '.join(others)}. But another failure"
                 f" ended {hunt['cut_short']:,} of its runs early, which can hide a violation."
             )
-    if summary["errors"]:
+    if summary.errors:
         outcomes.append("Some jobs ended in an error, so the results are incomplete.")
     return [text if isinstance(text, Outcome) else Outcome(text) for text in outcomes]
 
 
-def warning_sentences(hunt: Row) -> list[str]:
-    return [
-        WarningOutcome(f"Warning for {hunt['label']}: {text}.") for text in shown_warnings(hunt)
-    ]
-
-
-def tested_sentences(summary: Summary, hunt: Row) -> Iterator[str]:
+def tested_sentences(summary: HuntSummary, hunt: Row) -> Iterator[str]:
     label = hunt["label"]
     sizes = hunt["exercised"]
-    peaks = RunSize(**sizes) if "nodes" in summary["asked"] else Peaks(**sizes)
+    peaks = RunSize(**sizes) if "nodes" in summary.asked else Peaks(**sizes)
     yield f"{label} has exercised {peaks.describe()}."
     runs = hunt["seeds"] - hunt["errors"]
     whole = runs - hunt["cut_short"]
     if partly := [f"{name} in {n:,}" for name, n in hunt["judged_runs"].items() if 0 < n < whole]:
         yield f"It has judged {' and '.join(partly)} of {plural(runs, 'run')}."
-    entry = summary["asked"]["configurations"][hunt["number"]]
+    entry = summary.asked["configurations"][hunt["number"]]
     if isinstance(peaks, Peaks) and misses_long_runs(entry["settings"], peaks.moves):
         note = long_run_note(entry["base"], entry["reading_values"], hunt["inherited"])
         yield f"Note for {label}: {note}."
@@ -231,7 +225,7 @@ def verdict_sentences(hunt: Row, causes: list[Row]) -> Iterator[str]:
         yield f"Compared with {base}, {label} {verdict}.{doubt}"
 
 
-def blamed(causes: list[Row], blame: str | None) -> list[Row]:
+def blamed(causes: Sequence[Row], blame: str | None) -> list[Row]:
     return [cause for cause in causes if cause["blame"] == blame]
 
 
@@ -239,12 +233,12 @@ def shrunk(causes: list[Row]) -> int:
     return sum(cause["shrunk"] for cause in causes)
 
 
-def bounds(summary: Summary) -> list[str]:
+def bounds(summary: HuntSummary) -> list[str]:
     """Return what the seeds drew and assumed. A line names its configurations unless it has all."""
-    entries = summary["asked"]["configurations"]
+    entries = summary.asked["configurations"]
     owners: dict[str, list[str]] = {}
-    for entry, hunt in zip(entries, summary["hunts"], strict=True):
-        lines = bound_lines(summary["asked"], entry, hunt)
+    for entry, hunt in zip(entries, summary.hunts, strict=True):
+        lines = map(display_heading, completed_bounds(entry["bounds"], summary.asked, entry, hunt))
         for line in (*lines, f"checks: {', '.join(entry['properties']) or 'no_exception'}"):
             owners.setdefault(line, []).append(entry["label"])
     return [
@@ -253,15 +247,17 @@ def bounds(summary: Summary) -> list[str]:
     ]
 
 
-def bound_lines(asked: Row, entry: Row, hunt: Row | None) -> list[str]:
-    """Return those of one configuration, given its `entry` in the manifest."""
-    lines = [*entry["bounds"]]
+def completed_bounds(stored: Iterable[str], asked: Row, entry: Row, hunt: Row | None) -> list[str]:
+    """Add a configuration's settings and the sizes that ran to its `stored` lines or facts."""
+    lines = [*stored]
     # The manifest has only the sizes that were asked for.
     if hunt is not None and refused_note() in hunt["notes"]:
         lines[0] = drawn_bounds([row["nodes"] for row in hunt["sizes"]], asked["max_steps"])
     if "network" not in entry:  # whose bounds have its assumptions
-        lines.append(f"assumes: {'; '.join(assumptions(entry, asked['reading']))}")
-    return [*map(display_heading, lines)]
+        lines.append(
+            listing("assumes", *map(display_heading, assumptions(entry, asked["reading"])))
+        )
+    return lines
 
 
 # ---- causes --------------------------------------------------------------------------------------
@@ -338,16 +334,16 @@ def cause_command(cause: Row) -> str:
     return shell_command(*command)
 
 
-def discoveries(summary: Summary) -> list[Discoveries]:
+def discoveries(summary: HuntSummary) -> list[Discoveries]:
     """Return the curves of the configurations that have failures."""
-    before = summary["asked"]["seed"] - 1
+    before = summary.asked["seed"] - 1
 
     def curve(rows: list[Row], seeds: int) -> Curve:
         found = sorted(row["first_seed"] - before for row in rows)
         return Curve(found, max([seeds, *found]))  # an interrupted hunt has gaps
 
     curves = []
-    for hunt in summary["hunts"]:
+    for hunt in summary.hunts:
         if hunt["failures"]:
             shrunk = hunt["last_shrunk_seed"] - before if hunt["shrunk"] else 1
             causes = curve(causes_of(summary, hunt), shrunk)
@@ -356,11 +352,11 @@ def discoveries(summary: Summary) -> list[Discoveries]:
     return curves
 
 
-def stopping_sentences(summary: Summary) -> Iterator[str]:
+def stopping_sentences(summary: HuntSummary) -> Iterator[str]:
     """Yield the evidence on whether more seeds would find more."""
     for label, causes, kinds in discoveries(summary):
         # As Good and Turing observed, what was seen once estimates what was never seen.
-        once = sum(c["label"] == label and c["shrunk"] == 1 for c in summary["causes"])
+        once = sum(c["label"] == label and c["shrunk"] == 1 for c in summary.causes)
         # A rule of thumb: go on until doubling the seeds has shown nothing new.
         is_recent = 2 * max(kinds.found + causes.found) > kinds.seeds
         advice = "keep hunting" if is_recent or once else "more seeds may add little"
@@ -371,7 +367,7 @@ def stopping_sentences(summary: Summary) -> Iterator[str]:
         if once:
             sentence += f". With {plural(once, 'cause')} seen only once, others are likely"
         yield f"{sentence}."
-    for hunt in summary["hunts"]:
+    for hunt in summary.hunts:
         leading = [kind for kind in hunt["failures"] if kind["leading_seeds"]]
         if waiting := sum(not kind["shrunk"] for kind in leading):
             yield (
@@ -383,21 +379,21 @@ def stopping_sentences(summary: Summary) -> Iterator[str]:
 # ---- tables --------------------------------------------------------------------------------------
 
 
-def tables(summary: Summary) -> list[Table]:
+def tables(summary: HuntSummary) -> list[Table]:
     """Return the tables that have rows. They cover all seeds, shrunk or not."""
     candidates = (failure_table(summary), size_table(summary), coverage_table(summary))
     return [table for table in candidates if table.rows]
 
 
-def failure_table(summary: Summary, has_all_hunts: bool = False) -> Table:
+def failure_table(summary: HuntSummary, has_all_hunts: bool = False) -> Table:
     counts: dict[tuple[str, bool], Counter[int]] = {}
-    for hunt in summary["hunts"]:
+    for hunt in summary.hunts:
         for kind in hunt["failures"]:
             seeds = counts.setdefault((kind["property"], kind["suspected"]), Counter())
             seeds[hunt["number"]] += kind["seeds"]
-    entries = summary["asked"]["configurations"]
+    entries = summary.asked["configurations"]
     checked = {name for entry in entries for name in entry["properties"]}
-    failing = [hunt for hunt in summary["hunts"] if has_all_hunts or hunt["failures"]]
+    failing = [hunt for hunt in summary.hunts if has_all_hunts or hunt["failures"]]
     rows = []
     for (name, is_suspected), seeds in sorted(counts.items(), key=lambda item: -item[1].total()):
         cells = []
@@ -415,9 +411,9 @@ def failure_table(summary: Summary, has_all_hunts: bool = False) -> Table:
     )
 
 
-def comparison_table(summary: Summary, max_properties: int | None) -> Table:
+def comparison_table(summary: HuntSummary, max_properties: int | None) -> Table:
     """Return the failing seeds of the configurations side by side, in all and by property."""
-    hunts = summary["hunts"]
+    hunts = summary.hunts
     totals = [f"{hunt['cut_short']:,} of {hunt['seeds'] - hunt['errors']:,}" for hunt in hunts]
     trends = [hunt["comparison"] for hunt in hunts]
     by_property = failure_table(summary, has_all_hunts=True)
@@ -440,10 +436,10 @@ def comparison_table(summary: Summary, max_properties: int | None) -> Table:
     return Table("", ["failing seeds", *by_property.columns[1:]], rows)
 
 
-def size_table(summary: Summary) -> Table:
+def size_table(summary: HuntSummary) -> Table:
     """Return the seeds in bands of 1–2, 3–4, 5–8 brokers and so on. The largest size is apart."""
-    hunts = summary["hunts"]
-    unit = size_column(summary["asked"])
+    hunts = summary.hunts
+    unit = size_column(summary.asked)
     sizes = sorted({row[unit] for hunt in hunts for row in hunt["sizes"]})
     bands: dict[int, list[int]] = {}
     for size in sizes:
@@ -466,10 +462,10 @@ def failing_share(hunt: Row, unit: str, band: list[int]) -> str:
     return f"{failed:,} of {seeds:,} ({share})"
 
 
-def coverage_table(summary: Summary) -> Table:
+def coverage_table(summary: HuntSummary) -> Table:
     rows = []
     note = ""
-    for hunt in summary["hunts"]:
+    for hunt in summary.hunts:
         if coverage := hunt["coverage"]:
             never = describe(parse_citations(coverage["never"])) or "none"
             rows.append([hunt["label"], f"{coverage['passed']} of {coverage['lines']}", never])

@@ -33,9 +33,7 @@ from roamcheck.nodes.errors import RoamcheckError
 from . import queries
 from .hunt_comparison import compare_failures
 from .hunt_overview import result_sentences, size_column
-from .kinds import (
-    HuntSummary,
-)
+from .kinds import HuntSummary
 from .sql import load, select, temporary_database
 
 NAMES = ("label", "protocol", "base", "mutant")

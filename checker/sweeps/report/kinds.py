@@ -1,7 +1,8 @@
 """The summary of each kind of sweep.
 
-A summary is the record of `report --json`, whose keys are released, so it is a dictionary. Its
-class says which keys it has. Those with traces have "causes", "errors" and "result".
+A summary is the record of `report --json` and, for a measurement, what Python returns, so it is a
+dictionary with released keys. Each class declares its keys as attributes. Use those, since mypy
+checks them. A `TypedDict` would not do: the report tells the kinds apart with `isinstance`.
 """
 
 from __future__ import annotations
@@ -9,14 +10,30 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:  # a command must load without pyarrow, to print its install hint
-    from roamcheck.checker.sweeps.schema import Row
+    from roamcheck.checker.sweeps.schema import JobRow, Row
 
 
 class Summary(dict[str, Any]):
+    kind: str
+    asked: Row
+    errors: list[Row]  # a sweep of deviations has neither this nor the next three
+    missing_seeds: int | None  # a sweep of scopes lacks it
+    causes: list[Row]  # a measurement of delivery lacks this and `result`
+    result: list[str]
+    figures: list[str]  # `report` adds this and `html`: the files that it has written
+    html: str | None
+
+    if not TYPE_CHECKING:  # or mypy would accept any name
+
+        def __getattr__(self, key):
+            if key not in self:
+                raise AttributeError(f"{key!r} is missing")
+            return self[key]
+
     @property
     def examples(self) -> list[Row]:
         """The rows that have a "trace"."""
-        return [*self["causes"]]
+        return [*self.causes]
 
     @property
     def unexplored(self) -> int:
@@ -25,56 +42,77 @@ class Summary(dict[str, Any]):
 
 
 class CheckSummary(Summary):
-    """Of a sweep that explores each configuration. It has "totals", "rates" and "slowest"."""
+    """Of a sweep that explores each configuration."""
+
+    questions: int  # how many configurations were planned
+    explored: int
+    outcomes: list[Row]  # a sweep of probabilities lacks this and `verdicts`
+    verdicts: list[Row]
+    totals: list[Row]
+    rates: list[Row]
+    slowest: list[Row]
+    changes: list[Row]
+    comparison: Row | None  # of two protocols
 
     @property
     def examples(self) -> list[Row]:
-        return [*self["causes"], *self["changes"]]
+        return [*self.causes, *self.changes]
 
     @property
     def unexplored(self) -> int:
-        return int(self["questions"] - self["explored"])
+        return self.questions - self.explored
 
 
 class ScenarioSummary(CheckSummary):
-    """It has "outcomes", "verdicts" and "coverage", and with two protocols a "comparison"."""
+    coverage: list[Row]
 
 
 class GridSummary(CheckSummary):
-    """Of a Python model. It has "outcomes", "verdicts", "combinations" and "suspicions"."""
+    """Of a Python model."""
+
+    combinations: list[Row]
+    parameters: list[Row]
+    suspicions: list[Row]
 
 
 class ProbabilitySummary(CheckSummary):
-    """It has "probabilities"."""
+    probabilities: list[JobRow]
 
 
 class HuntSummary(Summary):
-    """It has "hunts", one for each configuration."""
+    hunts: list[Row]  # one for each configuration
 
 
 class ScopeSummary(Summary):
-    """It has "scopes"."""
+    scopes: list[Row]
 
 
 class DeviationSummary(Summary):
-    """It has the number of "jobs", and a "conclusion" that is None until the sweep has finished."""
+    jobs: int
+    conclusion: Row | None  # None until the sweep has finished
 
 
 class DeliverySummary(Summary):
-    """It has "cells", one for each configuration and rate with a measured run, and "errors"."""
+    workload: str
+    cells: list[Row]  # one for each configuration and rate with a measured run
+    failed_runs: int
+    stopped: str
+    exit_code: int
 
 
 class MatrixSummary(Summary):
-    """Of several models. It adds their "table" to the keys of a grid or a hunt."""
+    """Of several models, in a grid or a hunt."""
+
+    table: Row
 
     @property
     def examples(self) -> list[Row]:
-        return [*super().examples, *self["table"]["traces"]]
+        return [*super().examples, *self.table["traces"]]
 
 
 class GridMatrixSummary(MatrixSummary, GridSummary):
-    pass
+    """Of several models that are explored."""
 
 
 class HuntMatrixSummary(MatrixSummary, HuntSummary):
-    pass
+    """Of several models that are hunted."""

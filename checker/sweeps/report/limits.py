@@ -28,7 +28,8 @@ def merged(configurations: Sequence[tuple[str, Iterable[Fact]]]) -> Iterator[Fac
     """Yield each fact once. Unless all have it, the names of its configurations precede it."""
     owners: dict[tuple[str, str], list[str]] = {}
     for name, facts in configurations:
-        for key in dict.fromkeys((fact.label, fact.text) for fact in facts):
+        keys = ((fact.label, text) for fact in facts for text in fact.phrases or [fact.text])
+        for key in dict.fromkeys(keys):
             owners.setdefault(key, []).append(name)
     rows: dict[tuple[str, str], list[str]] = {}
     for (label, text), names in owners.items():
@@ -38,8 +39,17 @@ def merged(configurations: Sequence[tuple[str, Iterable[Fact]]]) -> Iterator[Fac
         yield Fact(label, prefix + "; ".join(texts))
 
 
-def stored_facts(lines: Iterable[str], default: str = "bounds") -> Iterator[Fact]:
-    """Label the lines of a heading. A sweep stores only their text, so this has to parse it."""
+def stored_facts(record: Mapping[str, Any]) -> list[Fact]:
+    """Return the bounds and assumptions of a manifest's entry, or of a stored conclusion."""
+    if "facts" in record:
+        return [Fact(str(label), display_heading(str(text))) for label, text in record["facts"]]
+    if "heading" in record:
+        return [*parse_old_heading(record["heading"][1:], default="assumes")]
+    return [*parse_old_heading(record["bounds"], default="bounds")]
+
+
+def parse_old_heading(lines: Iterable[str], default: str) -> Iterator[Fact]:
+    """Recover the facts of a sweep from release 0.11.0 or before, which stored only lines."""
     label = default
     for line in map(display_heading, lines):
         title, colon, rest = line.partition(":")

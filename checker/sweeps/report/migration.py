@@ -112,6 +112,7 @@ def _require_configurations(asked: Row, asked_types: dict[str, type]) -> None:
     expected: list[tuple[Row, dict[str, type]]] = [(asked, asked_types)]
     expected += [(entry, entry_types) for entry in asked["configurations"]]
     for row, types in expected:
+        dict(row.get("facts", ()))  # raises unless they are pairs
         for name, kind in types.items():
             if not isinstance(row[name], kind):
                 raise TypeError(f"{name!r} is invalid")

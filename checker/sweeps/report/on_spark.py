@@ -14,14 +14,7 @@ from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.sweeps.schema import Row
 from roamcheck.checker.sweeps.stores.parquet import refuse_damaged_file
 
-from .tables import (
-    MAX_ERRORS,
-    MAX_SLOWEST_JOBS,
-    TRACE_FIELDS,
-    Layout,
-    Tally,
-    TraceKey,
-)
+from .tables import MAX_ERRORS, MAX_SLOWEST_JOBS, TRACE_FIELDS, Layout, Tally, TraceKey
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession

@@ -21,11 +21,7 @@ from roamcheck.checker.verdicts.gate import NOT_STRICT
 from roamcheck.spec.properties import PROPERTIES
 
 from . import probabilities
-from .kinds import (
-    GridSummary,
-    ProbabilitySummary,
-    Summary,
-)
+from .kinds import CheckSummary, GridSummary, ProbabilitySummary
 
 Row = Mapping[str, Any]
 Group = tuple[str, ...]  # the phrases that name some configurations, such as ("modular", "n=2")
@@ -105,40 +101,40 @@ HeatMap = dict[Group, dict[str, Counts]]  # by column, then by property
 # ---- the result ----------------------------------------------------------------------------------
 
 
-def result_sentences(summary: Summary) -> list[str]:
+def result_sentences(summary: CheckSummary) -> list[str]:
     """Return the result of the sweep: a sentence per model, and one that compares two protocols."""
     sentences = []
-    if summary["explored"] < summary["questions"]:
+    if summary.explored < summary.questions:
         sentences.append(
-            f"Not finished: {summary['explored']:,} of"
-            f" {plural(summary['questions'], 'configuration')} explored."
+            f"Not finished: {summary.explored:,} of"
+            f" {plural(summary.questions, 'configuration')} explored."
         )
     if isinstance(summary, ProbabilitySummary):
-        return [*sentences, probabilities.result_sentence(summary["probabilities"])]
-    if summary["comparison"]:
-        sentences.append(comparison_sentence(summary["comparison"]))
+        return [*sentences, probabilities.result_sentence(summary.probabilities)]
+    if summary.comparison:
+        sentences.append(comparison_sentence(summary.comparison))
     for name, counts in outcomes_by_model(summary).items():
         sentences.append(outcome_sentence(name, counts))
-    if invalid := sum(r["errors"] for r in summary["outcomes"] if model_name(summary, r) is None):
+    if invalid := sum(r["errors"] for r in summary.outcomes if model_name(summary, r) is None):
         sentences.append(f"{plural(invalid, 'scenario')} could not be loaded.")
     return sentences or ["The sweep has no configurations."]
 
 
-def model_name(summary: Summary, row: Row) -> str | None:
+def model_name(summary: CheckSummary, row: Row) -> str | None:
     """Return a row's protocol or network. An invalid scenario has none."""
     if isinstance(summary, GridSummary):
-        return str(summary["asked"].get("network") or "The network")
+        return str(summary.asked.get("network") or "The network")
     return row["protocol"] or None
 
 
-def outcomes_by_model(summary: Summary) -> dict[str, Counter[str]]:
+def outcomes_by_model(summary: CheckSummary) -> dict[str, Counter[str]]:
     """Return the number of configurations per outcome, for each protocol or for the network."""
     models: dict[str, Counter[str]] = {}
-    for row in summary["outcomes"]:
+    for row in summary.outcomes:
         if name := model_name(summary, row):
             counts = {key: value for key, value in row.items() if isinstance(value, int)}
             models.setdefault(name, Counter()).update(counts)
-    comparison = summary["comparison"]
+    comparison = summary.comparison
     order = [comparison["first"], comparison["second"]] if comparison else [*models]
     order.sort(key=lambda name: not models[name]["violated"])
     return {name: models[name] for name in order}
@@ -195,7 +191,7 @@ def is_required(asked: Row, name: str) -> bool:
 # ---- the heat map --------------------------------------------------------------------------------
 
 
-def heat_map(summary: Summary) -> HeatMap:
+def heat_map(summary: CheckSummary) -> HeatMap:
     """Return the verdicts by group of configurations. Each group has the same properties."""
     if not isinstance(summary, GridSummary):
         return scenario_heat_map(summary)
@@ -205,12 +201,12 @@ def heat_map(summary: Summary) -> HeatMap:
         if len(values) > 1
         for value, cells in values.items()
     }
-    if by_parameter and len(summary["combinations"]) > MAX_COMBINATION_COLUMNS:
+    if by_parameter and len(summary.combinations) > MAX_COMBINATION_COLUMNS:
         return by_parameter
     verdicts = verdicts_by_combination(summary)
     return {
         (combination_name(combination),): network_cells(verdicts, [combination])
-        for combination in summary["combinations"]
+        for combination in summary.combinations
     }
 
 
@@ -237,9 +233,9 @@ def natural_order(text: str) -> list[tuple[int, str]]:
     return [(len(part) if part.isdigit() else 0, part) for part in re.split(r"(\d+)", text)]
 
 
-def scenario_heat_map(summary: Summary) -> HeatMap:
+def scenario_heat_map(summary: CheckSummary) -> HeatMap:
     names = varied_settings(summary)
-    applicable = [row for row in summary["verdicts"] if row["jobs"] > row["not_applicable"]]
+    applicable = [row for row in summary.verdicts if row["jobs"] > row["not_applicable"]]
     # If every job failed, one row still shows that.
     properties = ordered_properties(applicable) or ["any property"]
     verdicts: dict[Group, list[Row]] = {}
@@ -247,7 +243,7 @@ def scenario_heat_map(summary: Summary) -> HeatMap:
         verdicts.setdefault(scenario_group(row, names), []).append(row)
     ran = Counter[Group]()
     errors = Counter[Group]()
-    for row in summary["outcomes"]:
+    for row in summary.outcomes:
         if row["protocol"] and row["configurations"] > row["not_applicable"]:
             group = scenario_group(row, names)
             ran[group] += row["configurations"] - row["not_applicable"] - row["no_verdicts"]
@@ -263,21 +259,21 @@ def scenario_heat_map(summary: Summary) -> HeatMap:
     }
 
 
-def setting_values(summary: Summary, name: str) -> set[str]:
-    return {row[name] for row in summary["outcomes"] if row["protocol"]}
+def setting_values(summary: CheckSummary, name: str) -> set[str]:
+    return {row[name] for row in summary.outcomes if row["protocol"]}
 
 
-def varied_settings(summary: Summary) -> list[str]:
+def varied_settings(summary: CheckSummary) -> list[str]:
     """Return the settings that the sweep varied, and the radio if the scenarios differ in it."""
     return [
         name
         for name, key in SETTINGS.items()
         if len(setting_values(summary, name)) > 1
-        and (name == "radio" or any(summary["asked"].get(key) or ()))
+        and (name == "radio" or any(summary.asked.get(key) or ()))
     ]
 
 
-def shared_settings(summary: Summary) -> str:
+def shared_settings(summary: CheckSummary) -> str:
     """Return the settings in which all configurations of a sweep of scenarios agree."""
     values = {name: setting_values(summary, name) for name in SETTINGS}
     return ", ".join(setting_text(name, *one) for name, one in values.items() if len(one) == 1)
@@ -300,10 +296,10 @@ def combination_name(row: Row) -> str:
     return ", ".join(filter(None, (row["label"], row["world"]))) or "the default parameters"
 
 
-def counts_by_parameter(summary: Summary) -> dict[str, dict[str, dict[str, Counts]]]:
+def counts_by_parameter(summary: GridSummary) -> dict[str, dict[str, dict[str, Counts]]]:
     """Return the verdicts by parameter, value and property. The world counts as a parameter."""
     groups: dict[str, dict[str, list[Row]]] = {}
-    for row in summary["combinations"]:
+    for row in summary.combinations:
         for name, value in {**row["params"], "--world": row["world"]}.items():
             if value is not None:
                 groups.setdefault(name, {}).setdefault(value, []).append(row)
@@ -314,10 +310,10 @@ def counts_by_parameter(summary: Summary) -> dict[str, dict[str, dict[str, Count
     }
 
 
-def verdicts_by_combination(summary: Summary) -> dict[str, dict[int, Row]]:
+def verdicts_by_combination(summary: CheckSummary) -> dict[str, dict[int, Row]]:
     """Return a network's verdicts by property, and then by the number of the combination."""
     verdicts: dict[str, dict[int, Row]] = {}
-    for row in sorted(summary["verdicts"], key=lambda row: row["property"]):
+    for row in sorted(summary.verdicts, key=lambda row: row["property"]):
         verdicts.setdefault(row["property"], {})[row["number"]] = row
     return verdicts
 
@@ -342,15 +338,17 @@ def network_cells(
     return tally(properties, counted, len(combinations) - errors, errors)
 
 
-def combination_table(summary: Summary, room: int) -> tuple[list[str], list[tuple[Row, list[str]]]]:
+def combination_table(
+    summary: GridSummary, room: int
+) -> tuple[list[str], list[tuple[Row, list[str]]]]:
     """Return the properties, and each combination with its states and verdicts in words.
 
     If there is `room` for only some rows, the failing ones come first, and those that hold last.
     """
     verdicts = verdicts_by_combination(summary)
-    combinations = summary["combinations"]
+    combinations: Sequence[Row] = summary.combinations
     if len(combinations) > room:
-        failing = {row["number"] for row in summary["verdicts"] if row["verdict"] in FAILING}
+        failing = {row["number"] for row in summary.verdicts if row["verdict"] in FAILING}
         combinations = sorted(
             combinations, key=lambda row: (row["number"] not in failing, row["outcome"] == "holds")
         )
@@ -404,12 +402,12 @@ def with_rate(row: Row) -> dict[str, Any]:
     return {**row, "rate": rate, "low": low, "high": high}
 
 
-def violation_rates(summary: Summary) -> list[dict[str, Any]]:
+def violation_rates(summary: CheckSummary) -> list[dict[str, Any]]:
     """Return the rates above zero by "group" and property, the highest and surest first."""
     is_network = isinstance(summary, GridSummary)
     names = [] if is_network else varied_settings(summary)
     sums: dict[tuple[str, str], Counter[str]] = {}
-    for row in summary["rates"]:
+    for row in summary.rates:
         group = combination_name(row) if is_network else ", ".join(scenario_group(row, names))
         counts = sums.setdefault((group, row["property"]), Counter())
         counts.update(violated=row["violated"], searches=row["searches"])

@@ -11,16 +11,13 @@ from roamcheck.checker.core.networks.loading import split_target
 from roamcheck.checker.support.windows import relative_path
 from roamcheck.checker.sweeps.stores.store import DIRECTORY, Store
 
-from .kinds import (
-    GridSummary,
-    Summary,
-)
+from .kinds import GridSummary, Summary
 
 
 def with_local_paths(summary: Summary, store: Store) -> Summary:
     """Give each example whose file has another path from here a "local_file". Return the report."""
     folders = source_folders(store)
-    suspicions = summary["suspicions"] if isinstance(summary, GridSummary) else ()
+    suspicions = summary.suspicions if isinstance(summary, GridSummary) else ()
     for row in (*summary.examples, *suspicions):
         stored = row.get("variant") or row.get("place")
         if stored and (local := local_target(stored, folders)) != stored:

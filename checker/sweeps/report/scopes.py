@@ -8,10 +8,9 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Container, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Sequence
 from itertools import product
 from operator import itemgetter
-from typing import Any
 
 from roamcheck.checker.core.results.result import display_status
 from roamcheck.checker.papers.hunts.blame import BLAMES
@@ -30,9 +29,7 @@ from roamcheck.checker.verdicts.gate import NOT_STRICT
 from roamcheck.model.papers.scenario.parser import parse_scenario
 
 from .hunts import NAMES, example_network, recorded_variant_file
-from .kinds import (
-    ScopeSummary,
-)
+from .kinds import ScopeSummary
 
 COLUMNS = ("scope", "result", "states", "at rest", "seconds")
 LEGEND = (
@@ -81,13 +78,13 @@ def summarize_scopes(store: Store, asked: Row, passing: Container[int] = ()) -> 
         for row in scopes
         if row["error"] is not None
     ]
-    summary = {"kind": SCOPES, "asked": asked, "scopes": scopes}
+    summary = ScopeSummary(kind=SCOPES, asked=asked, scopes=scopes)
     result = [result_sentence(entry["label"], own) for entry, own in by_configuration(summary)]
     return ScopeSummary(summary, causes=causes, errors=errors, result=result)
 
 
-def legend(summary: Mapping[str, Any]) -> str:
-    return GRAPH_LEGEND if "nodes" in summary["asked"] else LEGEND
+def legend(summary: ScopeSummary) -> str:
+    return GRAPH_LEGEND if "nodes" in summary.asked else LEGEND
 
 
 def scope_entry(number: int, configuration: Row, scope: str, stored: JobRow | None) -> Row:
@@ -196,10 +193,10 @@ def cause_extent(cause: Row) -> str:
 # ---- words and cells -----------------------------------------------------------------------------
 
 
-def by_configuration(summary: Mapping[str, Any]) -> Iterator[tuple[Row, list[Row]]]:
+def by_configuration(summary: ScopeSummary) -> Iterator[tuple[Row, list[Row]]]:
     """Yield each configuration's entry in the manifest, with its scopes."""
-    for entry in summary["asked"]["configurations"]:
-        yield entry, [row for row in summary["scopes"] if row["label"] == entry["label"]]
+    for entry in summary.asked["configurations"]:
+        yield entry, [row for row in summary.scopes if row["label"] == entry["label"]]
 
 
 def result_sentence(label: str, scopes: Sequence[Row]) -> str:

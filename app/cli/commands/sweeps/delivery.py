@@ -23,7 +23,7 @@ from roamcheck.checker.verdicts.gate import Gate
 def print_delivery(summary: DeliverySummary, lines: report.JsonLines) -> Ending:
     lines.add(summary)
     lines.close()
-    if summary["cells"] and not lines.quiet:
+    if summary.cells and not lines.quiet:
         for title, rows in wording.tables(summary):
             report.prose(title)
             report.table(wording.columns(summary), rows)
@@ -52,6 +52,6 @@ def report_delivery(
     summary["html"] = html
     if html is not None:
         write_text(Path(html), render_delivery(folder, summary))
-    files = Fact("figures", listed_files(summary["figures"])), Fact("page", html or "")
+    files = Fact("figures", listed_files(summary.figures)), Fact("page", html or "")
     commands = [] if html else [report_command(folder, Gate(), "--html", "report.html")]
     return print_delivery(summary, lines).adding(*files, commands=commands)

@@ -19,9 +19,7 @@ from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.support.storage.jsonlines import parse_object
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.report.endings import required_failures, sweep_ending
-from roamcheck.checker.sweeps.report.kinds import (
-    DeviationSummary,
-)
+from roamcheck.checker.sweeps.report.kinds import DeviationSummary
 from roamcheck.checker.sweeps.report.limits import merged, stored_facts
 from roamcheck.checker.sweeps.report.places import local_target, source_folders
 from roamcheck.checker.sweeps.report.verdict import SweepVerdict
@@ -103,9 +101,7 @@ def print_deviations(
         lines.close()
         ending = sweep_ending(verdict)
         if conclusion is None:
-            return ending._replace(
-                headline=f"no verdict yet after {plural(summary['jobs'], 'job')}"
-            )
+            return ending._replace(headline=f"no verdict yet after {plural(summary.jobs, 'job')}")
         if not lines.quiet:
             paths = [path and Path(path) for path in conclusion["traces"]]
             report.property_table(COLUMNS, conclusion["rows"], paths)
@@ -113,7 +109,7 @@ def print_deviations(
             for warning in () if "row" in conclusion else shown_warnings(conclusion):
                 report.warn(f"warning: {warning}")  # the verdict lacks those of an older release
         print_warnings(verdict, lines.quiet, is_asked=not lines.quiet and "row" in conclusion)
-        facts = merged([("", stored_facts(conclusion["heading"][1:], default="assumes"))])
+        facts = merged([("", stored_facts(conclusion))])
         return ending.adding(*facts, commands=replay_commands(folder, conclusion, verdict))
     except (LookupError, TypeError, ValueError) as error:
         raise FileError(f"{folder}: the stored verdict is damaged ({error!r})") from None

@@ -26,7 +26,6 @@ from roamcheck.app.sweep_setup import local_folder, require_extra
 from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.core.networks.loading import split_target
 from roamcheck.checker.core.wording.display import display_text
-from roamcheck.checker.papers.coverage.line_coverage import printed_lines
 from roamcheck.checker.questions.sweeps import Sweep
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.interrupts import defer_interrupts
@@ -51,7 +50,6 @@ from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.warning_codes import Code
-from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 if TYPE_CHECKING:
     from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
@@ -139,7 +137,7 @@ def sweep_report(
             from .delivery import report_delivery
 
             ending = report_delivery(folder, summary, figure_folder, html, lines)
-            conclude(ending, ExitCode(summary["exit_code"]), lines)
+            conclude(ending, ExitCode(summary.exit_code), lines)
         assert verdict is not None
         code = verdict.exit_code if strict else ExitCode.HOLDS
         if gate != Gate():
@@ -157,12 +155,12 @@ def sweep_report(
         if isinstance(summary, ScopeSummary):
             reject_options(["figures"], "does not apply to a sweep of scopes, which has no plots")
         if isinstance(summary, HuntSummary | ScopeSummary):
-            save_scenarios(summary["causes"], trace_folder)
+            save_scenarios(summary.causes, trace_folder)
         texts = save_traces(summary.examples, trace_folder)
-        shown = with_shown_names(summary, summary["asked"])
+        shown = with_shown_names(summary, summary.asked)
         obstacle = None
         if html is not None:
-            page = type(summary)(shown, result=[*shown["result"], *gate_sentences(verdict)])
+            page = type(summary)(shown, result=[*shown.result, *gate_sentences(verdict)])
             obstacle = write_page(Path(html), folder, page, texts, model)
         paths = [] if figure_folder is None else draw_sweep_figures(figure_folder, shown)
         summary["figures"] = shown["figures"] = [*map(str, paths)]
@@ -178,7 +176,7 @@ def sweep_report(
         print_report(shown)
     if obstacle:
         report.warn(f"note: the page lists a trace instead of drawing it: {obstacle}")
-    for row in summary["errors"]:
+    for row in summary.errors:
         # Name a failed job by its parameters or else its origin, without repeating that prefix.
         place = row.get("label") or row["place"]
         if isinstance(summary, HuntSummary):
@@ -203,7 +201,7 @@ def report_ending(folder: str, summary: Summary, verdict: SweepVerdict | HuntsVe
 
     ending = sweep_ending(verdict, summary)
     if isinstance(summary, CheckSummary):
-        runs = sum(row["runs"] for row in summary["totals"] if row["searched"])
+        runs = sum(row["runs"] for row in summary.totals if row["searched"])
         ending = ending.adding(Fact("sampled", plural(runs, "random run") if runs else ""))
     commands = []
     example = worst_example(summary) if ending.word is Word.FAILED else None
@@ -212,11 +210,11 @@ def report_ending(folder: str, summary: Summary, verdict: SweepVerdict | HuntsVe
             ending = ending._replace(cause=example_text(summary, example))
         if can_replay(example):
             commands.append(Command(f"{replay_command(example)} --open"))
-    if not summary["html"]:
+    if not summary.html:
         commands.append(report_command(folder, verdict.gate, "--html", "report.html"))
     if not report.is_verbose():
         commands.append(report_command(folder, verdict.gate, "-v"))
-    files = Fact("figures", listed_files(summary["figures"])), Fact("page", summary["html"] or "")
+    files = Fact("figures", listed_files(summary.figures)), Fact("page", summary.html or "")
     return ending.adding(*files, commands=commands)
 
 
@@ -225,18 +223,18 @@ def worst_example(summary: Summary) -> Row | None:
     from roamcheck.checker.sweeps.report.hunt_overview import worst_causes
     from roamcheck.checker.sweeps.report.overview import is_required
 
+    rows: Sequence[Row]
     match summary:
         case HuntSummary():
             rows = [row for row in worst_causes(summary) if not row["suspected"]]
         case ScopeSummary():
-            rows = [row for row in summary["causes"] if not row["suspected"]]
-            rows.sort(key=lambda row: row["blame"] != "own")
+            confirmed = (row for row in summary.causes if not row["suspected"])
+            rows = sorted(confirmed, key=lambda row: row["blame"] != "own")
         case ScenarioSummary():
-            rows = [row for row in summary["changes"] if row["change"] == "broken"]
-            rows += summary["causes"]
-            rows = [row for row in rows if is_required(summary["asked"], row["property"])]
+            rows = [row for row in summary.changes if row["change"] == "broken"] + summary.causes
+            rows = [row for row in rows if is_required(summary.asked, row["property"])]
         case _:
-            rows = summary["causes"]
+            rows = summary.causes
     return next(iter(rows), None)
 
 
@@ -293,7 +291,6 @@ def run_queries(
     """
     from roamcheck.checker.cluster.session import spark_session
     from roamcheck.checker.sweeps.plans.provenance import require_own_rows
-    from roamcheck.checker.sweeps.plans.sweep import SCENARIOS
     from roamcheck.checker.sweeps.report.hunt_overview import WarningOutcome
     from roamcheck.checker.sweeps.report.migration import (
         open_sweep,
@@ -336,24 +333,19 @@ def run_queries(
             if gate != Gate() or manifest["kind"] == SCOPES:
                 verdict = judge_sweep(store, gate)
                 passing = verdict.passing if isinstance(verdict, SweepVerdict) else ()
-                return summarize(store, known_lines, set_status, passing), verdict
+                return summarize(store, set_status, passing), verdict
             # The summary comes first, since its reader explains a damaged file better.
-            summary = summarize(store, known_lines, set_status)
+            summary = summarize(store, set_status)
             verdict = judge_sweep(store, gate)
             # Unasked, the page and JSON only count warnings. But this one means that a pass is not
             # about the protocol that failed.
-            if manifest["kind"] == SCENARIOS and any(
-                row["holds_not_strict"] for row in summary["outcomes"]
+            if isinstance(summary, ScenarioSummary) and any(
+                row["holds_not_strict"] for row in summary.outcomes
             ):
-                for notice in verdict.notices:
-                    if notice.code is Code.OTHER_PROTOCOL:
-                        summary["result"].append(WarningOutcome(f"warning: {notice.shown}"))
+                for warning in verdict.notices:
+                    if warning.code is Code.OTHER_PROTOCOL:
+                        summary.result.append(WarningOutcome(f"warning: {warning.shown}"))
             return summary, verdict
-
-
-def known_lines(protocol: str) -> Collection[str]:
-    """Return the pseudocode lines of a bundled protocol. A report does not load a variant."""
-    return printed_lines(protocol) if protocol in KNOWN_PROTOCOLS else ()
 
 
 def write_page(
@@ -367,34 +359,33 @@ def write_page(
     from roamcheck.app.pages.sweeps.scopes import render_scopes
 
     model = models[-1] if models else None
-    is_hunt = isinstance(summary, HuntSummary)
-    rows = summary["asked"].get("configurations", ())
+    rows = summary.asked.get("configurations", ())
     if isinstance(summary, ScenarioSummary):
-        rows = summary["outcomes"]
+        rows = summary.outcomes
     has_variant = any("+" in (row.get("protocol") or "") for row in rows)
-    if not isinstance(summary, GridSummary) and "nodes" not in summary["asked"] and not has_variant:
-        subject = (
-            "a sweep of scopes" if isinstance(summary, ScopeSummary) else "a sweep of scenarios"
-        )
-        warn_unused(["model"], f"on {'a hunt' if is_hunt else subject} without a variant")
+    if not isinstance(summary, GridSummary) and "nodes" not in summary.asked and not has_variant:
+        subject = "a hunt" if isinstance(summary, HuntSummary) else "a sweep of scenarios"
+        if isinstance(summary, ScopeSummary):
+            subject = "a sweep of scopes"
+        warn_unused(["model"], f"on {subject} without a variant")
         model = None
-    render = (
-        render_hunt
-        if is_hunt
-        else render_scopes
-        if isinstance(summary, ScopeSummary)
-        else render_sweep
-    )
     targets = {}
     if isinstance(summary, MatrixSummary):
-        render = render_matrix
         model = None
-        targets = targets_by_place({cell["place"] for cell in summary["table"]["cells"]}, models)
+        targets = targets_by_place({cell["place"] for cell in summary.table["cells"]}, models)
     elif len(models) > 1:
         report.warn(f"warning: --model {models[0]} has no effect: only the last one applies here")
     with report.status() as set_status, report.redirect_model_output():
         traces = Traces(texts, model, set_status, targets)
-        write_text(path, render(folder, summary, traces))
+        match summary:
+            case MatrixSummary():
+                write_text(path, render_matrix(folder, summary, traces))
+            case HuntSummary():
+                write_text(path, render_hunt(folder, summary, traces))
+            case ScopeSummary():
+                write_text(path, render_scopes(folder, summary, traces))
+            case CheckSummary():
+                write_text(path, render_sweep(folder, summary, traces))
     return next(iter(traces.obstacles), None)
 
 

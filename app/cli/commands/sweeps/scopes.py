@@ -29,7 +29,7 @@ def print_scopes(
     out = total["out"]
     has_files = isinstance(store, LocalStore)
     folder = store.location if out.startswith("file:") else out
-    for cause in summary["causes"]:
+    for cause in summary.causes:
         stem = Path(folder, FINDINGS, cause["scenario"])
         cause["scenario_file"] = f"{stem}.toml" if has_files and cause["scenario_text"] else None
         cause["trace"] = f"{stem}.jsonl" if has_files and cause["trace"] else None
@@ -38,5 +38,5 @@ def print_scopes(
     lines.close()
     if not lines.quiet:
         print_scope_report(with_shown_names(summary, plan.asked))
-    for row in summary["errors"]:
+    for row in summary.errors:
         report.warn(f"error: {row['label']}: {row['error']}")

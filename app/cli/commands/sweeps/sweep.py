@@ -20,12 +20,7 @@ from roamcheck.app.cli.commands.papers.enumerate import (
 )
 from roamcheck.app.cli.options.common import debug_option, refuse, refuse_target
 from roamcheck.app.cli.options.flags import QuestionCommand, ask
-from roamcheck.app.cli.options.sweeps import (
-    NO_SPARK,
-    RESUME_HINT,
-    report_command,
-    starting_spark,
-)
+from roamcheck.app.cli.options.sweeps import NO_SPARK, RESUME_HINT, report_command, starting_spark
 from roamcheck.app.cli.terminal import report
 from roamcheck.app.sweep_setup import require_extra
 from roamcheck.checker.cluster.failures import SparkJobError

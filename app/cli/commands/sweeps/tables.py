@@ -33,6 +33,7 @@ from roamcheck.checker.sweeps.report import (
     scopes,
 )
 from roamcheck.checker.sweeps.report.kinds import (
+    CheckSummary,
     GridSummary,
     HuntSummary,
     MatrixSummary,
@@ -72,27 +73,27 @@ def print_report(summary: Summary) -> None:
     """Print the sections of the report."""
     match summary:
         case MatrixSummary():
-            print_matrix(summary["table"])
-            print_matrix_traces(summary["table"]["traces"])
+            print_matrix(summary.table)
+            print_matrix_traces(summary.table["traces"])
         case HuntSummary():
             print_hunt_report(summary)
         case ScopeSummary():
             print_scope_report(summary)
         case ProbabilitySummary():
             print_result(summary)
-            print_probabilities(summary["probabilities"])
+            print_probabilities(summary.probabilities)
             print_work(summary, ["label", "scenario", "protocol", "world", "loss"])
-        case GridSummary() if summary["explored"]:
+        case GridSummary() if summary.explored:
             print_network_report(summary)
-        case ScenarioSummary() if summary["explored"]:
+        case ScenarioSummary() if summary.explored:
             print_scenario_report(summary)
     if isinstance(summary, GridSummary):
-        print_suspicions(summary["suspicions"])
+        print_suspicions(summary.suspicions)
 
 
 def print_result(summary: Summary) -> None:
     """Print the sentences with which the page begins. `print_warnings` has the warnings."""
-    for sentence in summary["result"]:
+    for sentence in summary.result:
         if not isinstance(sentence, hunt_overview.WarningOutcome):
             print_text(sentence)
 
@@ -199,14 +200,14 @@ def text_cells(row: Row, columns: Iterable[str]) -> list[str]:
     return ["" if row[name] is None else str(row[name]) for name in columns]
 
 
-def print_work(summary: Summary, names: Sequence[str]) -> None:
+def print_work(summary: CheckSummary, names: Sequence[str]) -> None:
     """Print what took the time, with -v. `names` are the columns that identify a job."""
     if report.is_verbose():
-        print_slowest(summary["slowest"], names)
-        print_totals(summary["totals"])
+        print_slowest(summary.slowest, names)
+        print_totals(summary.totals)
 
 
-def print_totals(totals: list[Row]) -> None:
+def print_totals(totals: Sequence[Row]) -> None:
     """Print the totals by outcome, for exhaustive explorations and for random searches."""
     rows = [
         [
@@ -242,10 +243,10 @@ def print_counts(title: str, cells: dict[str, Counts]) -> None:
         report.say("no property applies")
 
 
-def print_rates(summary: Summary) -> None:
+def print_rates(summary: CheckSummary) -> None:
     """Print the fraction of random searches that violated each property."""
     rates = overview.violation_rates(summary)
-    if summary["rates"] and not rates:
+    if summary.rates and not rates:
         report.say("\nno random search found a violation")
     if not report.is_verbose():
         return
@@ -265,7 +266,7 @@ def print_rates(summary: Summary) -> None:
     print_omitted(len(rates))
 
 
-def print_slowest(jobs: list[Row], names: Sequence[str]) -> None:
+def print_slowest(jobs: Sequence[Row], names: Sequence[str]) -> None:
     """Print the states and time of each job. `names` are the columns that identify a job."""
     rows = []
     for row in jobs:
@@ -288,9 +289,9 @@ def print_probabilities(rows: Sequence[JobRow]) -> None:
 # ---- sweeps of networks --------------------------------------------------------------------------
 
 
-def print_network_report(summary: Summary) -> None:
+def print_network_report(summary: GridSummary) -> None:
     """Print the sections for a sweep of a Python model over combinations of its parameters."""
-    combinations = summary["combinations"]
+    combinations = summary.combinations
     # The columns that identify a combination: its parameters ("label"), and its network assumptions
     # ("world") if the sweep set them.
     names = ["label", "world"] if any(row["world"] for row in combinations) else ["label"]
@@ -304,7 +305,7 @@ def print_network_report(summary: Summary) -> None:
     print_work(summary, names)
 
 
-def print_combinations(summary: Summary, names: list[str]) -> None:
+def print_combinations(summary: GridSummary, names: list[str]) -> None:
     """Print the verdicts of each combination. If not all fit, failing ones come first.
 
     A combination is one choice of the model's parameters. `names` are the columns that identify it.
@@ -312,7 +313,7 @@ def print_combinations(summary: Summary, names: list[str]) -> None:
     properties, table = overview.combination_table(summary, MAX_PRINTED_ROWS)
     rows = [[*text_cells(combination, names), *cells] for combination, cells in table]
     # "asked" holds the inputs of the sweep, and its "network" names the model.
-    title = f"verdicts of {summary['asked'].get('network') or 'the network'}"
+    title = f"verdicts of {summary.asked.get('network') or 'the network'}"
     print_section(title, [*names, "states", *properties], rows, keys=len(names))
     if report.is_verbose():
         print_fault_models([combination for combination, _ in table], names)
@@ -338,12 +339,12 @@ def print_fault_models(combinations: Sequence[Row], names: list[str]) -> None:
         )
 
 
-def print_parameters(summary: Summary) -> None:
+def print_parameters(summary: GridSummary) -> None:
     """Print a table for each varied parameter, unless it would repeat the combinations."""
-    combinations = len(summary["combinations"])
+    combinations = len(summary.combinations)
     for name, values in overview.counts_by_parameter(summary).items():
         # The parameter must have several values, and some value must occur more than once.
-        if summary["verdicts"] and 1 < len(values) < combinations:
+        if summary.verdicts and 1 < len(values) < combinations:
             properties = [*next(iter(values.values()))]
             rows = [[value, *map(str, cells.values())] for value, cells in values.items()]
             print_section(f"combinations by {name}", [f"{name}=", *properties], rows)
@@ -358,15 +359,15 @@ def print_suspicions(suspicions: Sequence[Row]) -> None:
     print_omitted(len(suspicions))
 
 
-def print_network_causes(summary: Summary) -> None:
+def print_network_causes(summary: CheckSummary) -> None:
     """Print each distinct cause of a violation, and the command that replays its shortest trace.
 
     Each cause names a property and the part of it that failed ("conjunct"), and counts the
     combinations of parameters that show it ("questions").
     """
-    causes = summary["causes"]
+    causes = summary.causes
     if not causes:
-        if any(row["verdict"] == "violated" for row in summary["verdicts"]):
+        if any(row["verdict"] == "violated" for row in summary.verdicts):
             report.say("\nthis folder stores no traces; repeat the sweep to get them")
         return
     print_title("the shortest trace of each distinct cause")
@@ -374,7 +375,7 @@ def print_network_causes(summary: Summary) -> None:
         # Print the name only once if the failed part is the whole property.
         print_text(": ".join(dict.fromkeys([row["property"], row["conjunct"]])))
         print_text(
-            f"in {row['questions']:,} of {plural(summary['explored'], 'combination')};"
+            f"in {row['questions']:,} of {plural(summary.explored, 'combination')};"
             f" {plural(row['length'], 'step')} with {overview.combination_name(row)}",
             INDENT,
         )
@@ -423,19 +424,19 @@ def print_matrix_traces(traces: Sequence[Row]) -> None:
 # ---- sweeps of scenarios -------------------------------------------------------------------------
 
 
-def print_scenario_report(summary: Summary) -> None:
+def print_scenario_report(summary: ScenarioSummary) -> None:
     """Print the sections for a sweep of TOML scenarios."""
     print_verbose_result(summary)
     print_protocols(summary)
-    if summary["comparison"]:
+    if summary.comparison:
         if not report.is_verbose():
-            print_text(overview.comparison_sentence(summary["comparison"]))
+            print_text(overview.comparison_sentence(summary.comparison))
         print_comparison(summary)
     if report.is_verbose():
         for group, cells in overview.heat_map(summary).items():
             print_counts(f"configurations of {', '.join(group)}", cells)
     print_rates(summary)
-    print_causes(summary["causes"])
+    print_causes(summary.causes)
     print_work(summary, ["scenario", "protocol", "readings", "radio"])
     # Per protocol: how many pseudocode lines were executed, of how many, and which never were.
     rows = [
@@ -443,13 +444,13 @@ def print_scenario_report(summary: Summary) -> None:
             *text_cells(row, ["protocol", "passed", "lines"]),
             describe(parse_citations(row["never"])) or "none",
         ]
-        for row in summary["coverage"]
+        for row in summary.coverage
     ]
     columns = ["protocol", "covered", "total", "not covered"]
     print_section("coverage of the papers' pseudocode lines", columns, rows)
 
 
-def print_protocols(summary: Summary) -> None:
+def print_protocols(summary: CheckSummary) -> None:
     """Print how many configurations have each outcome and violation, in a column per protocol."""
     models = overview.outcomes_by_model(summary)
     rows = [
@@ -459,11 +460,11 @@ def print_protocols(summary: Summary) -> None:
     ]
     violated = Counter[tuple[str, str]]()
     judged = Counter[tuple[str, str]]()
-    for row in summary["verdicts"]:
+    for row in summary.verdicts:
         violated[row["property"], row["protocol"]] += row["violated"]
         judged[row["property"], row["protocol"]] += row["violated"] + row["holds"]
-    for name in overview.ordered_properties(row for row in summary["verdicts"] if row["violated"]):
-        remark = "" if overview.is_required(summary["asked"], name) else " (not promised)"
+    for name in overview.ordered_properties(row for row in summary.verdicts if row["violated"]):
+        remark = "" if overview.is_required(summary.asked, name) else " (not promised)"
         # A bare 0 would clear a protocol for which the property was never decided.
         cells = (
             f"{violated[name, each]:,}" if judged[name, each] else "no verdict" for each in models
@@ -472,7 +473,7 @@ def print_protocols(summary: Summary) -> None:
     print_table(["configurations that", *models], rows)
 
 
-def print_comparison(summary: Summary) -> None:
+def print_comparison(summary: CheckSummary) -> None:
     """Print the configurations in which the second protocol differs from the first."""
     for change, is_required, title, entries in changes.change_lists(summary):
         if not entries or change == "both_violate":
@@ -492,7 +493,7 @@ def print_comparison(summary: Summary) -> None:
         print_omitted(len(entries), room())
 
 
-def print_causes(causes: list[Row]) -> None:
+def print_causes(causes: Sequence[Row]) -> None:
     """Print the distinct causes of violations, each with its shortest trace.
 
     A cause groups the violations that agree in protocol, property, failed condition and executed
@@ -522,7 +523,7 @@ def print_causes(causes: list[Row]) -> None:
 # ---- scopes --------------------------------------------------------------------------------------
 
 
-def print_scope_report(summary: Summary) -> None:
+def print_scope_report(summary: ScopeSummary) -> None:
     print_result(summary)
     for entry, own in scopes.by_configuration(summary):
         print_title(f"scopes of {entry['label']}")
@@ -531,7 +532,7 @@ def print_scope_report(summary: Summary) -> None:
             print_text(remark)
         for verdict, where, properties in scopes.verdict_groups(own):
             print_text(f"{verdict} in {where}: {properties}")
-        for cause in summary["causes"]:
+        for cause in summary.causes:
             if cause["label"] == entry["label"]:
                 print_text(f"cause: {hunt_overview.cause_title(cause)}")
                 print_text(scopes.cause_extent(cause), INDENT)
@@ -544,22 +545,22 @@ def print_scope_report(summary: Summary) -> None:
 # ---- hunts ---------------------------------------------------------------------------------------
 
 
-def print_hunt_tables(summary: Summary) -> None:
+def print_hunt_tables(summary: HuntSummary) -> None:
     """Print the failing seeds and the names of the causes, as `sweep` does at the end of a hunt."""
     if isinstance(summary, MatrixSummary):
-        print_matrix(summary["table"])
+        print_matrix(summary.table)
         return
     # With --regressions, most rows would count failures that the user has not asked about.
-    print_failing_seeds(summary, room() if summary["asked"].get("regressions") else None)
+    print_failing_seeds(summary, room() if summary.asked.get("regressions") else None)
     for hunt, causes in hunt_overview.causes_by_hunt(summary):
         for blame, title, group in hunt_overview.cause_groups(hunt, causes):
             if blame is None or report.is_verbose():  # the closing block sums up the others
                 (print_cause_extents if blame == "own" else print_cause_names)(title, group)
 
 
-def print_failing_seeds(summary: Summary, max_properties: int | None = None) -> None:
+def print_failing_seeds(summary: HuntSummary, max_properties: int | None = None) -> None:
     print_verbose_result(summary)
-    hunts = summary["hunts"]
+    hunts = summary.hunts
     if len(hunts) > 1 or any(hunt["failures"] for hunt in hunts):
         table = hunt_overview.comparison_table(summary, max_properties)
         print_table(table.columns, table.rows)
@@ -610,7 +611,7 @@ def print_cause_extents(title: str, causes: Sequence[Row], has_files: bool = Fal
     print_omitted(len(causes), room())
 
 
-def print_hunt_report(summary: Summary) -> None:
+def print_hunt_report(summary: HuntSummary) -> None:
     is_verbose = report.is_verbose()
     print_failing_seeds(summary)
     for hunt, causes in hunt_overview.causes_by_hunt(summary):
@@ -619,7 +620,7 @@ def print_hunt_report(summary: Summary) -> None:
                 print_cause_names(title, group)
             else:
                 print_cause_extents(title, group, has_files=True)
-    for hunt in summary["hunts"]:
+    for hunt in summary.hunts:
         if hunt["cost"] and is_verbose:
             print_title(f"costs of {hunt['label']} against {hunt['base_label']}")
             print_cost_changes(hunt["cost"])

@@ -57,9 +57,9 @@ class SeedRunner(ReportsDeaths, SharesSetup):
     @abstractmethod
     def seed_columns(self, number: int, seed: int) -> JobRow: ...
 
-    def job_columns(self, job: Job) -> JobRow:
-        assert job.seed is not None
-        return self.seed_columns(job.number, job.seed)
+    def finding_columns(self, number: int, seed: int, name: str) -> JobRow:
+        """Shrink a seed's violation of the property `name`. Only a hunt plans such jobs."""
+        raise NotImplementedError
 
     def run_together(self, jobs: Iterable[Job]) -> list[Row]:
         rows = []
@@ -94,7 +94,9 @@ class SeedRunner(ReportsDeaths, SharesSetup):
         if job.number in self.refusals:
             return row | self.refusals[job.number]
         try:
-            return row | self.job_columns(job)
+            if job.seed is None:
+                return row | self.finding_columns(job.number, *job.payload)
+            return row | self.seed_columns(job.number, job.seed)
         except Exception as error:
             columns = exception_columns(error)
             if isinstance(error, ModelError):
@@ -127,11 +129,6 @@ class SeedWorker(SeedRunner, Generic[R, F]):
     @abstractmethod
     def details(self, number: int, finding: F) -> JobRow:
         """Return the columns of a finding that only this kind of hunt has."""
-
-    def job_columns(self, job: Job) -> JobRow:
-        if job.seed is None:
-            return self.finding_columns(job.number, *job.payload)
-        return super().job_columns(job)
 
     def finding_columns(self, number: int, seed: int, name: str) -> JobRow:
         hunter = self.hunter_for(number, seed)
@@ -205,7 +202,7 @@ class HuntWorker(SeedWorker[BrokerRun, SeedFinding]):
         blame = None
         if hunter.hunt.regressions and run.failures:
             blame = "inherited" if run.inherited else "own"
-        row = seed_columns(run) | size_columns(run) | fact_columns(seed, facts, judge.warnings())
+        row = run_columns(run) | size_columns(run) | fact_columns(seed, facts, judge.warnings())
         assert run.peaks is not None
         row |= cast(JobRow, run.peaks._asdict())
         if run.long_burst is not None:
@@ -241,7 +238,7 @@ class HuntWorker(SeedWorker[BrokerRun, SeedFinding]):
         return row
 
 
-def seed_columns(run: HuntRun) -> JobRow:
+def run_columns(run: HuntRun) -> JobRow:
     is_violated = run.failures and not run.failures[0].is_suspected
     code = ExitCode.VIOLATED if is_violated else ExitCode.UNDECIDED
     return {

@@ -11,6 +11,7 @@ import pyarrow.parquet as pq
 import pytest
 
 from roamcheck.checker.sweeps.report import hunt_overview
+from roamcheck.checker.sweeps.report.kinds import HuntSummary
 from support.commands import roamcheck
 from support.endings import closing
 from support.reports import FIRST_SEED, SEEDS, report_json, small_hunt
@@ -124,7 +125,7 @@ def test_the_curve_of_causes_ends_at_the_last_shrunk_seed(hunt):
     summary = report_json(hunt)
     published = summary["hunts"][0]
     published["seeds"] = 1_000
-    ((_, causes, kinds),) = hunt_overview.discoveries(summary)
+    ((_, causes, kinds),) = hunt_overview.discoveries(HuntSummary(summary))
     last = published["last_shrunk_seed"] - FIRST_SEED + 1
     assert causes.corners()[-1] == (last, len(summary["causes"]))
     assert kinds.corners()[-1] == (1_000, len(published["failures"]))

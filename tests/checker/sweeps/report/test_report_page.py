@@ -13,6 +13,7 @@ from roamcheck.app.pages.figures import plot_verdicts
 from roamcheck.app.pages.sweeps import causes as sweep_causes
 from roamcheck.app.pages.sweeps import changes as sweep_changes
 from roamcheck.checker.sweeps.plans.rows import error_columns
+from roamcheck.checker.sweeps.report.kinds import ScenarioSummary
 from roamcheck.checker.sweeps.report.overview import Counts, heat_map
 from roamcheck.checker.sweeps.report.summary import trace_name
 from roamcheck.checker.sweeps.stores.parquet import to_table
@@ -82,7 +83,9 @@ def test_violation_of_a_random_search_counts_and_undecided_is_no_fix(tmp_path, m
     assert summary["comparison"]["fixed"] == []
     assert "delivered" in properties(summary["comparison"]["second_undecided"])
     assert summary["result"][0].endswith("1 could not be compared in full.")
-    cells = {text.get_text() for text in plot_verdicts(heat_map(summary)).axes[0].texts}
+    cells = {
+        text.get_text() for text in plot_verdicts(heat_map(ScenarioSummary(summary))).axes[0].texts
+    }
     assert cells == {"violated", "undecided", "not applicable"}
     stdout, page = page_of(folder, tmp_path)
     long = [line for line in stdout.splitlines() if len(line) > 80 and str(tmp_path) not in line]
@@ -163,7 +166,7 @@ def test_failed_job_neither_holds_nor_fixes(has_verdicts, pair, tmp_path):
     summary = report_json(folder)
     assert summary["comparison"]["fixed"] == []
     assert summary["result"][-1] == f"{REPAIRED} ends in an error in 1 of 1 configuration."
-    statuses = {counts.status for counts in heat_map(summary)[REPAIRED,].values()}
+    statuses = {counts.status for counts in heat_map(ScenarioSummary(summary))[REPAIRED,].values()}
     assert statuses - {"not applicable"} == {"undecided" if has_verdicts else "error"}
     assert "the worker died" in page_of(folder, tmp_path)[1]
 

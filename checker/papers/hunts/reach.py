@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
+from dis import Instruction, get_instructions, hasconst
 from functools import partial
 from types import CodeType, FunctionType
 from typing import Any, cast
@@ -147,13 +148,23 @@ class VariantReach:
 
 
 def instructions(function: object) -> object:
-    """Return what a function shares with a copy of its text in another file."""
+    """Return a function's bytecode, in a form that equals the bytecode of a copy in another file.
+
+    Docstrings are left out, so a user's copy still matches after a release has reworded one. A
+    docstring shifts the indices of the other constants, so those are compared by value.
+    """
     if not isinstance(function, FunctionType):
         return function
     return [
-        (code.co_code, code.co_names, [c for c in code.co_consts if type(c) is not CodeType])
+        (code.co_names, [(each.opcode, operand(each)) for each in get_instructions(code)])
         for code in nested_code(function.__code__)
     ]
+
+
+def operand(instruction: Instruction) -> object:
+    if instruction.opcode not in hasconst:
+        return instruction.arg
+    return None if type(instruction.argval) is CodeType else instruction.argval
 
 
 def callee_keys(roots: Iterable[object]) -> set[str]:

@@ -70,7 +70,7 @@ nav:
       - A property suite: docs/guides/suite.md
       - Reading a counterexample: docs/guides/traces.md
       - When a search is too large: docs/guides/large.md
-      - Odds: docs/guides/probability.md
+      - Probability: docs/guides/probability.md
       - Spark: docs/guides/spark.md
       - Running nodes: docs/guides/run.md
   - Reference:

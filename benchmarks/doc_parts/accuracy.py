@@ -42,14 +42,14 @@ AODV_RATE = Measure("aodv", "overall_rate", "points")
 ROWS = {
     "delivery rate, points": RATE,
     "delivery rate against the published median, points": RATE._replace(statistic="median"),
-    "share of all events, points": Measure("mft-pubsub", "overall_rate", "points"),
+    "overall delivery rate, points": Measure("mft-pubsub", "overall_rate", "points"),
     "delay, times": DELAY,
     "delay against the published median, times": MEDIAN_DELAY,
     "migrations per subscriber, times": MIGRATIONS,
     "counted events, times": Measure("mft-pubsub", "to_receive", "times"),
     "frames per node, times": FRAMES,
     "hops, difference": HOPS,
-    "AODV: share of all events, points": AODV_RATE,
+    "AODV: overall delivery rate, points": AODV_RATE,
     # The published means have three decimals, too few for AODV's 2 ms in C2.
     "AODV: delay against the published median, times": MEDIAN_DELAY._replace(protocol="aodv"),
     "AODV: frames per node, times": Measure("aodv", "sent", "times"),

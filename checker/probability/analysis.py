@@ -112,7 +112,7 @@ class Analysis:
         if self.builder.system.learned.clock_readers:
             raise UsageError(
                 "probability cannot take a model that reads a clock, whose states never repeat;"
-                " estimate the odds with `simulate --loss`"
+                " estimate the probability with `simulate --loss`"
             )
         skipped = self.skipped(model)
         # A search goes on where it was if the model has only gained steps.

@@ -35,7 +35,7 @@ class ScopeSizes(Question):
         None,
         "K",
         "Check every network of the given sizes. Allow any number of moves, but only this many"
-        " between two moments of rest.",
+        " between two idle states.",
     )
     pending: int | None = option(
         None,

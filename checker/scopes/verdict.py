@@ -58,7 +58,7 @@ class SearchedScope(ABC, Generic[S]):
     def remarks(self) -> Iterator[str]: ...
 
     def lines(self) -> Iterator[str]:
-        state = "closed (fully explored)" if self.is_closed else "not closed"
+        state = "fully explored" if self.is_closed else "not fully explored"
         yield coverage_line("scopes", f"{state}: {self.scope}")
         yield detail("searched", f"{self.scope.label()}: {self.counts()}; {self.seconds:.1f} s")
         yield from (coverage_line("scopes", f"  {text}") for text in self.remarks())
@@ -83,7 +83,9 @@ class ScopesStats(Stats):
 
     def coverage(self) -> str:
         total = "" if self.complete else f"{self.closed_scopes} of "
-        return f"{total}{plural(self.scopes, 'scope')} closed, {plural(self.states, 'state')}"
+        return (
+            f"{total}{plural(self.scopes, 'scope')} fully explored, {plural(self.states, 'state')}"
+        )
 
     def extent(self) -> str:
         return self.coverage()
@@ -123,7 +125,7 @@ def open_verdict(stats: ScopesStats, is_judged: bool) -> Verdict:
     """Return the verdict on a property without a failure, if some scope is not closed."""
     if is_judged:
         return HoldsWithin(f"not violated in {stats.states:,} states")
-    return Unknown("not every scope is closed")
+    return Unknown("not every scope is fully explored")
 
 
 @dataclass(frozen=True, repr=False, kw_only=True)

@@ -40,10 +40,11 @@ class Levels:
         return f"{text}, and {further:,} with deviations" if further else text
 
     def ending_lines(self) -> Iterator[str]:
-        endings = ", ".join(f"{count:,} {how}" for how, count in self.endings.items())
+        shown = {"at rest": "quiescent"}  # the keys of `endings` are also those of the JSON
+        endings = ", ".join(f"{n:,} {shown.get(how, how)}" for how, n in self.endings.items())
         if self.calm_count:
             yield (
-                f"{plural(self.calm_count, 'execution')} never came to rest, and ended as calm"
+                f"{plural(self.calm_count, 'execution')} never became quiescent, and ended as calm"
                 " once only repeating timers were left"
             )
         if self.times and self.completed:

@@ -41,7 +41,7 @@ def test_a_complete_level_passes_within_the_bounds_that_it_names():
     assert result["no_exception"].bounded
     assert result.summary().endswith(f"; {count} executions with up to 1 deviation")
     calm_count = result.stats.levels.endings["calm"]
-    assert f"{calm_count} executions never came to rest" in str(result)
+    assert f"{calm_count} executions never became quiescent" in str(result)
     assert "200 steps" in result.stats.levels.to_json()["calm_bound"]
 
 

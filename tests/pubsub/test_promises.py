@@ -104,5 +104,5 @@ def test_a_comparison_shows_what_is_not_promised(options):
     options += " --set kinds=join"  # without hand-overs, whose costs take long to measure
     text = printed(f"sweep m.py:modest m.py:lossy {options} --master none --out t.d", 1)
     rows = [" ".join(line.split()) for line in text.splitlines()]
-    assert any(row.startswith("modest doubled") for row in rows), text
+    assert any(row.startswith("modest duplicated") for row in rows), text
     assert any(row.startswith("lossy lost") for row in rows), text

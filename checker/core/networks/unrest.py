@@ -48,7 +48,7 @@ Search = Callable[[System, EngineOptions], Result]
 def unrest_warning(system: System, name: str) -> CodedWarning:
     return CodedWarning(
         Code.FALSE_IN_CYCLE,
-        f"{system.label(name)} is false in a cycle that never comes to rest, where when_quiescent"
+        f"{system.label(name)} is false in a cycle that is never quiescent, where when_quiescent"
         " does not judge it; list it in eventually_always, or, if the nodes are right to keep"
         " retrying there, make it true while they do",
         system.label(name),
@@ -76,11 +76,11 @@ def with_unrest_warnings(result: Result, options: EngineOptions, search: Search)
     except KeyboardInterrupt as cause:
         return stopped_by(result, cause)
     except (MemoryError, RoamcheckError) as cause:
-        text = f"the search for cycles that never come to rest failed: {cause!r}"
+        text = f"the search for cycles that are never quiescent failed: {cause!r}"
         warning = CodedWarning(Code.UNFINISHED_SEARCH, text)
         return replace(result, warnings=(*result.warnings, warning))
     if is_likely and not is_complete and not found:
-        note = f"cycles that never come to rest were sought in {limits.max_states:,} states only"
+        note = f"cycles that are never quiescent were sought in {limits.max_states:,} states only"
         stats = replace(stats, notes=(*stats.notes, note))
     warnings = (unrest_warning(system, name) for name in found)
     return replace(result, stats=stats, warnings=(*result.warnings, *warnings))

@@ -18,8 +18,8 @@ from .slow_path import SearchedRun
 from .system import GraphSystem
 
 NEEDS = {  # what a run must do to judge a property
-    PropertyKind.QUIESCENT: "comes to rest",
-    PropertyKind.TERMINATION: "comes to rest",
+    PropertyKind.QUIESCENT: "becomes quiescent",
+    PropertyKind.TERMINATION: "becomes quiescent",
     PropertyKind.EVENTUALLY_ALWAYS: "settles",
     PropertyKind.LEADS_TO: "meets its trigger and then settles",
 }

@@ -21,8 +21,8 @@ DROPOUTS = {
 }
 METHOD = (
     "In a pair, both protocols make the same moves on the same network, each move once the network"
-    " is at rest. So races and losses are not measured. A message counts once for each link that it"
-    " crosses, with its size in the radio simulation. ± gives a 95% interval."
+    " is quiescent. So races and losses are not measured. A message counts once for each link that"
+    " it crosses, with its size in the radio simulation. ± gives a 95% interval."
 )
 
 

@@ -121,10 +121,10 @@ class SeedFinding(Finding):
 
 
 def never_judged_warning(name: str) -> CodedWarning:
-    text = f"no run came to rest, so none has judged {name}; raise --steps or --examples"
+    text = f"no run became quiescent, so none has judged {name}; raise --steps or --examples"
     if name in NEED_OWED_EVENT:  # one text for both reasons, since runs may differ in theirs
         text = (
-            f"no run came to rest with an event owed to an attached subscriber, so none has judged"
+            f"no run was quiescent with an event owed to an attached subscriber, so none has judged"
             f" {name}; raise --examples, --moves or --steps"
         )
     return CodedWarning(Code.NEVER_JUDGED, text, name)

@@ -32,7 +32,7 @@ from .views import with_views
 PUBLISHER = "p1"
 FORGETS_EVENTS = "(forgets events)"
 NOT_STRANDED = "no-stranded-event"
-STAYS_IN_PLAY = "while the network is at rest, so it may stay in play for ever"
+STAYS_IN_PLAY = "while the network is idle, so it may stay in play for ever"
 LAST_NAME_IN_PLAY = "e9"  # in the order of strings
 
 

@@ -46,15 +46,15 @@ class ScopeResult(SearchedScope[Scope]):
         )
 
     def counts(self) -> str:
-        return f"{plural(self.states, 'state')}, {self.rest_states:,} at rest"
+        return f"{plural(self.states, 'state')}, {self.rest_states:,} idle"
 
     def remarks(self) -> Iterator[str]:
         for reduction, why in self.refuted.items():
             yield f"searched without {reduction.value}: {why}"
         if self.max_publications is not None:
             yield (
-                f"at most {plural(self.max_publications, 'publication')} between two moments of"
-                f" rest, since {self.echo} answers an event without naming it"
+                f"at most {plural(self.max_publications, 'publication')} between two idle"
+                f" states, since {self.echo} answers an event without naming it"
             )
         if self.max_copies is not None:
             yield f"no more moves once a queue has over {self.max_copies} copy of an event"

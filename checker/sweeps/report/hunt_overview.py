@@ -188,7 +188,7 @@ def outcome_sentence(hunt: Row, causes: list[Row]) -> str:
     if not hunt["seeds"]:
         return f"{hunt['label']} has run no seed."
     seeds = plural(hunt["seeds"], "seed")
-    suspected = "is suspected of never settling" if "network" in hunt else "does not come to rest"
+    suspected = "is suspected of never settling" if "network" in hunt else "is never quiescent"
     phrases = {
         "violated": "violates a property in",
         "suspected": f"{suspected} in",

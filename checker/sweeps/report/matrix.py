@@ -201,11 +201,17 @@ def rows_of(matrix: Row) -> Iterator[tuple[str, list[Row | None]]]:
         yield model, [cells.get((model, column)) for column in matrix["columns"]]
 
 
+def shown_word(entry: Row) -> str | None:
+    """Return the word for a property's violation. Sweeps store "duplicated" as "doubled"."""
+    word: str | None = entry["word"]
+    return "duplicated" if word == "doubled" else word
+
+
 def failures(cell: Row) -> dict[str, str]:
     """Return the words for what goes wrong, by property."""
     words = {}
     for name, each in cell["properties"].items():
-        word = each["word"] or f"fails {name}"
+        word = shown_word(each) or f"fails {name}"
         texts = {"violated": word, "suspected": f"{word} (suspected)", "never": f"never {name}"}
         if each["status"] in texts:
             words[name] = texts[each["status"]]
@@ -216,7 +222,7 @@ def remarks(cell: Row) -> Iterator[str]:
     """Yield what a cell clears, what it leaves open, and its method."""
     properties = cell["properties"].items()
     cleared = [
-        f"{DENIALS[each['status']]} {each['word']}" if each["word"] else f"passes {name}"
+        f"{DENIALS[each['status']]} {shown_word(each)}" if each["word"] else f"passes {name}"
         for name, each in properties
         if each["status"] in DENIALS
     ]

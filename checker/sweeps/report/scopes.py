@@ -31,23 +31,24 @@ from roamcheck.model.papers.scenario.parser import parse_scenario
 from .hunts import NAMES, example_network, recorded_variant_file
 from .kinds import ScopeSummary
 
-COLUMNS = ("scope", "result", "states", "at rest", "seconds")
+COLUMNS = ("scope", "result", "states", "idle", "seconds")
 LEGEND = (
     "A scope such as b3-s1-f2-e1 has every network of 3 brokers, 1 subscriber, 2 filters and 1"
     " event in play at a time, under any number of moves. concurrentK allows K moves between two"
-    " moments of rest, and pendingK a move while fewer than K messages or detections are pending."
+    " idle states, and pendingK a move while fewer than K messages or detections are pending."
 )
 GRAPH_LEGEND = (
     "A scope such as n3-concurrent2 has every graph of 3 nodes, under any number of moves, at most"
-    " 2 of them between two moments of rest. One that is called limited has only as many moves as"
+    " 2 of them between two idle states. One that is called limited has only as many moves as"
     " its model allows, and n3-moves2 has at most 2 moves in all."
 )
 HOLDS = "holds (bounded)"
+SHOWN_STATUSES = {"closed": "fully explored", "not closed": "not fully explored"}
 # Both in the order of a report, the worst first.
 STATUSES = {
     "violated": "violates a property in",
     "error": "ends in an error in",
-    "suspected": "may never come to rest in",
+    "suspected": "may never become idle in",
     "not closed": "is undecided in",
     "not run": "has not been checked in",
     "closed": HOLDS + " in",
@@ -214,9 +215,9 @@ def cells(scope: Row) -> list[str]:
         "" if scope.get(key) is None else f"{scope[key]:,}" for key in ("states", "rest_states")
     )
     seconds = "" if scope["seconds"] is None else f"{scope['seconds']:,.1f}"
-    status = scope["status"]
+    status = SHOWN_STATUSES.get(scope["status"], scope["status"])
     if status in ("violated", "suspected") and not scope["closed"]:
-        status += ", not closed"
+        status += ", not fully explored"
     return [scope["scope"], status, *counts, seconds]
 
 

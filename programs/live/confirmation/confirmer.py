@@ -280,7 +280,7 @@ class Confirmer:
         except Diverges as diverges:
             return self.reject(lead.name, live, str(diverges))
         self.ledger.suspicions[lead.name] = Suspected(
-            f"{text}, and nothing has retrieved the exception; the programs never come to rest, so"
+            f"{text}, and nothing has retrieved the exception; the programs are never quiescent, so"
             " something still might",
             initial=run.initial,
             steps=tuple(run.steps),

@@ -156,12 +156,12 @@ class Gate:
         is_declared = prop.name != NO_EXCEPTION
         has_end = search.endings[End.REST] or search.endings[End.CALM]
         if kind is PropertyKind.QUIESCENT and is_declared and not has_end:
-            return Unknown("not checked: no execution comes to rest or becomes calm")
+            return Unknown("not checked: no execution becomes quiescent or calm")
         if kind in LIVENESS_KINDS and search.endings[End.CUT_OFF] == driver.executions:
             return Unknown("every execution leaves the bounds")
         endless = search.endings[End.CALM] + search.endings[End.STEP_BOUND]
         if kind is PropertyKind.TERMINATION and endless:
-            return Unknown(f"{plural(endless, 'execution')} did not come to rest")
+            return Unknown(f"{plural(endless, 'execution')} did not become quiescent")
         if kind is PropertyKind.LEADS_TO and prop.name not in self.coverage.triggered:
             return Holds("its premise never holds")
         return Holds()

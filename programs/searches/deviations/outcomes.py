@@ -22,7 +22,7 @@ STARVED = (
     "an execution reached the bound on steps before the timer of {node} from {site} fired; slow"
     " down the faster loops, or list them in dormant_timers"
 )
-NEVER_QUIESCENT = "it fails at the end of an execution whose timers keep it from coming to rest"
+NEVER_QUIESCENT = "it fails at the end of an execution whose timers prevent quiescence"
 
 
 class PlanOutcome(NamedTuple):

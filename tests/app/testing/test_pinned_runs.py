@@ -46,7 +46,7 @@ def test_only_named_properties_are_judged_and_only_along_the_run(roamcheck):
         ({"always": [even]}, 2, "even", "even is violated after step 1"),
         ({"always": [odd]}, 1, "odd", "odd is violated after step 0"),
         ({"when_quiescent": [odd]}, 2, "odd", "odd is violated after step 2"),
-        ({"when_quiescent": [odd]}, 1, "odd", "bring the run to rest"),
+        ({"when_quiescent": [odd]}, 1, "odd", "make the run quiescent"),
         ({"eventually_always": [even]}, 2, "even", "one run cannot decide even"),
         ({"always": [even]}, 0, "evn", "unknown property"),
         ({"always": [even]}, 3, "even", "step 3: .* is not enabled"),

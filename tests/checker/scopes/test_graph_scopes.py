@@ -83,7 +83,7 @@ def test_programs_are_refused():
             ({"flaw": "expires"}, "unknown", "'expiry' keeps expiring"),
             ({"flaw": "expires", "latency": 1}, "holds", ""),
             ({"flaw": "expires, deaf"}, "violated", ""),
-            ({"flaw": "echoes"}, "unknown", "never come to rest"),
+            ({"flaw": "echoes"}, "unknown", "never become idle"),
             ({"flaw": "mute", "kind": "when_quiescent"}, "violated", ""),
             ({"kind": "", "terminates": True}, "violated", ""),
             ({"kind": "sometimes"}, "comes-about", ""),

@@ -170,7 +170,7 @@ THEOREMS = {
     ),
     "eventual-quiescence": Theorem(
         "if moves stop and leave a finite forest, as the overlay does, then reversals and events"
-        " come to rest, in any order of steps and however late failures are detected. That the"
+        " become quiescent, in any order of steps and however late failures are detected. That the"
         " exchange of filters ends is not proved, only checked",
         (termination,),
         caveat="not filters",

@@ -78,7 +78,7 @@ def test_one_event_says_nothing_about_order(tmp_path, monkeypatch):
     monkeypatch.setattr(networks, "COST_SIZES", range(2, 3))
     sizes = [f"--set={text}" for text in ("brokers=2", "moves=1", "events=1", "topics=a")]
     done = sweep(tmp_path, RIVALS / "jedi.py", RIVALS / "rebeca.py", *sizes)
-    assert "doubled; not lost; not judged: in_order; checked" in done.stdout
+    assert "duplicated; not lost; not judged: in_order; checked" in done.stdout
     assert statuses(tmp_path, "--html", "p.html") == [
         ("jedi", "holds", "violated", "not judged"),
         ("rebeca", "holds", "holds", "not judged"),

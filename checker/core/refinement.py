@@ -1,9 +1,13 @@
-"""Search a timed network on a coarse scale, and refine it while it yields impossible paths.
+"""Search a timed network with a coarse clock, and refine it if a path found is impossible.
 
-`model/compiler/faults/ticks.py` explains widening. A widened model has every real execution, so
-`holds` and `unreachable` are final on any scale. A counterexample or witness is final once real
-times have been found for it. If there are none, the durations in the conflict select the next
-scale. Each refinement shortens the tick or multiplies the horizon, or else ends the widening.
+Exact clock ticks can make a model huge. A *widened* model rounds durations outward to a coarser
+tick, and lets long timers fire at any time after `horizon` ticks (see
+`model/compiler/faults/ticks.py`). The tick and the horizon are its *scale*.
+
+Widening only adds executions, so `holds` and `unreachable` are final on any scale. A counterexample
+or witness is final once its steps have been given real times. If that is impossible, the durations
+that contradict each other (the *conflict*) select the next scale. It has a shorter tick, a longer
+horizon, or no widening.
 """
 
 from __future__ import annotations
@@ -44,25 +48,27 @@ if TYPE_CHECKING:
     from roamcheck.checker.verdicts.conflict import Duration
 
 
-# A widened search may be cut short for a finer scale once it has this many states. A smaller one
-# runs to its end, which decides the other properties.
+# A widened search may restart on a finer scale once it has this many states. A smaller search runs
+# to its end, and so decides the other properties.
 STATES_BEFORE_REFINING = 20_000
-VALUES_BEFORE_GROWTH_TEST = 10_000  # of slots
+VALUES_BEFORE_GROWTH_TEST = 10_000  # distinct values of nodes, channels and other parts of a state
 HORIZON_FACTOR = 4
 MAX_HORIZON = 100_000  # ticks, each of which is a step of a trace
-# A tick that divides the durations is worth this many times more ticks: it leaves no slack.
+# Prefer a tick that divides the durations, and so needs no rounding, even if it takes this many
+# times more ticks.
 EXACTNESS_FACTOR = 4
-AFFORDABLE_TICKS = 10_000  # in one duration; up to here, exact ticks may succeed where others fail
-# Its counterexamples are the paths to quiescent states.
+# Exact ticks are tried as a fallback if no duration takes more ticks than this.
+AFFORDABLE_TICKS = 10_000
+# A property that fails in every quiescent state, so that a search yields a path to such a state.
 RESTS = Property("rests", PropertyKind.QUIESCENT, (Predicate((), lambda _: Violation("at rest")),))
 
 
 @record()
 class Refinement:
-    """The scales of one command's searches. It does nothing unless a model is widened."""
+    """Chooses the scale for each search of one check. It does nothing unless a model is widened."""
 
     builder: ModelBuilder
-    settled: dict[str, PropertyResult] = field(default_factory=dict)  # on coarser scales
+    settled: dict[str, PropertyResult] = field(default_factory=dict)  # decided on coarser scales
 
     @property
     def scale(self) -> Scale | None:
@@ -72,7 +78,7 @@ class Refinement:
         return scale if scale is not None and scale.is_widened else None
 
     def completed(self, result: Result) -> Result:
-        """Return the result with what coarser scales have decided and it has not."""
+        """Return the result with its undecided properties filled in from coarser scales."""
         if not self.settled:
             return result
         is_trusted = result.exit_code is not ExitCode.DISAGREES
@@ -85,9 +91,9 @@ class Refinement:
         return replace(result, properties={**result.properties, **known})
 
     def with_real_rest(self, result: Result, model: Model, max_states: int | None) -> Result:
-        """Withdraw each `holds` of `at_rest` unless a real execution reaches a quiescent state.
+        """Withdraw each `holds` about quiescent states if the path to such a state is impossible.
 
-        Otherwise widening could hide that there was nothing to check.
+        Otherwise widening could hide that no real execution becomes quiescent.
         """
         at_rest = (prop.name for prop in model.properties if prop.kind is PropertyKind.QUIESCENT)
         names = [name for name in at_rest if isinstance(result[name].verdict, Holds)]
@@ -113,7 +119,7 @@ class Refinement:
         return result
 
     def next_scale(self, result: Result) -> Scale | None:
-        """Return a scale without the result's shortest impossible path; None if there is none."""
+        """Return a scale that should rule out the result's shortest impossible path, or None."""
         verdicts = self.completed(result).verdicts.values()
         mistimed = [verdict for verdict in verdicts if isinstance(verdict, Mistimed)]
         scales = (self.without(v.conflict) for v in sorted(mistimed, key=lambda v: v.length))
@@ -128,7 +134,7 @@ class Refinement:
         if (scale := self.next_scale(result)) is not None:
             return scale
         is_at_limit = options.max_states is not None and result.stats.states >= options.max_states
-        # A checkpoint is kept for a search with a higher limit.
+        # Keep the scale if there is a checkpoint, which the user may resume with a higher limit.
         if is_at_limit and not result.stats.complete and options.checkpoint is None:
             # Widening adds executions, which may outweigh the ticks that it saves.
             return self.scale_without_growth() or self.affordable_exact()
@@ -136,7 +142,7 @@ class Refinement:
 
     @contextmanager
     def retrying_exactly(self) -> Iterator[None]:
-        """Search on exact ticks if a property or move raises: no real run may get that far."""
+        """Restart on exact ticks if a property or move raises: the state may be impossible."""
         try:
             yield
         except Exception as error:
@@ -202,14 +208,14 @@ class Refinement:
 
 @record()
 class WideningWatch:
-    """Tells as early as it can that a long search of a widened model needs a finer scale."""
+    """Watches a running search of a widened model, to tell early that it needs a finer scale."""
 
     refinement: Refinement
     model: Model
     observer: Callable[[Progress], None] | None
-    states: int = 0  # these two as last observed
+    states: int = 0  # `states` and `values` are from the latest progress report
     values: int = 0
-    examined: int = 0  # how many findings
+    examined: int = 0  # how many of the search's paths have been examined
     has_tested_growth: bool = False
 
     def observe(self, progress: Progress) -> None:
@@ -219,7 +225,7 @@ class WideningWatch:
             self.observer(progress)
 
     def needed_scale(self, found: Sequence[RecordedPath], is_urgent: bool) -> Scale | None:
-        """Examine the paths that the search has found so far. It must be paused."""
+        """Return a finer scale if the paused search's paths or growth call for one."""
         scale = None
         if is_urgent or self.states >= STATES_BEFORE_REFINING:
             scale = self.refinement.scale_without_paths(found[self.examined :], self.model)
@@ -232,19 +238,20 @@ class WideningWatch:
 
 
 def finer_scale(scale: Scale, durations: Sequence[Duration]) -> Scale | None:
-    """Return a scale that renders the durations better; None if `scale` renders them exactly."""
+    """Return a scale that represents the durations better; None if `scale` has them exactly."""
     assert scale.horizon is not None
     counted = [each for each in durations if scale.timer_ticks(each.low, each.high)[1] >= 0]
     uncounted = [each for each in durations if each not in counted]
-    # If their minimums are counted, the rounding is a likelier cause than their missing deadlines.
+    # `uncounted` durations are so long that their timers have no deadline. If their minimums lie
+    # within the horizon, rounding is the likelier cause of the conflict.
     if all(each.low // scale.tick <= scale.horizon for each in uncounted):
         minimums = [each._replace(high=each.low) for each in uncounted]
         if (finer := finer_tick(scale, [*counted, *minimums])) is not None or not uncounted:
             return finer
     if len(uncounted) == 1:
-        # It has to outlast something short, for which a few more ticks may do.
+        # The one long timer has to outlast something short, so a few more ticks may do.
         return replace(scale, horizon=HORIZON_FACTOR * scale.horizon)
-    # They race, so the shortest has to be counted in full.
+    # Several long timers race, so the horizon must cover the shortest in full.
     shortest = min(scale.rounded(each.low, each.high)[1] for each in uncounted)
     return replace(scale, horizon=max(2 * scale.horizon, shortest + FEW_TICKS))
 
@@ -271,7 +278,10 @@ def common_divisor(durations: Sequence[Duration]) -> int:
 
 
 def keeps_order(tick: int, durations: Sequence[Duration]) -> bool:
-    """Return whether each duration that outlasts one or two others in a row does so on `tick`."""
+    """Return whether rounding to `tick` keeps the order of the durations.
+
+    A duration that exceeds another, or the sum of two, must still do so after rounding.
+    """
     rounded = Scale(tick).rounded
     chains = [*combinations(durations, 1), *combinations_with_replacement(durations, 2)]
     return all(

@@ -1,9 +1,10 @@
-"""`System`: a model with all its settings, independent of the kind of input it came from.
+"""The interfaces through which the checker uses a model, whatever input it was loaded from.
 
-`loader.load` returns a `NetworkSystem` or a `ScenarioSystem`, and all other code uses the
-interfaces here. A system is an immutable description. It hands out three roles:
+A `System` is an immutable description of a model and its settings. `loader.load` returns a
+`NetworkSystem` for a user's Python code, or a `ScenarioSystem` for a TOML scenario. A system
+provides three helpers:
 
-* a `ModelBuilder` compiles it, and holds whatever the searches of one command learn;
+* a `ModelBuilder` compiles it into a `Model` that can be searched;
 * `TraceFiles` names and encodes its traces;
 * a `Deployment` runs its nodes over sockets.
 """
@@ -60,8 +61,9 @@ class System(ABC):
 
     file: str | None = None  # the target as the user wrote it
     selected: tuple[str, ...] = ()  # the properties requested by name; empty: all
-    # What its model is built with at first; see `ModelBuilder`. Step indices and the state layout
-    # depend on it, so a result or trace refers to a system with what its own search had learned.
+    # Facts about the user's code with which the first model is built; see `ModelBuilder`. Step
+    # indices and the state layout depend on them, so each result or trace keeps a system with the
+    # facts of its own search.
     learned: Learned = field(default_factory=Learned, compare=False)
 
     default_max_states: ClassVar[int | None] = None
@@ -91,7 +93,10 @@ class System(ABC):
         """Return a line that names the model, then the lines that state its assumptions."""
 
     def fault_model(self) -> list[str]:
-        """Return the phrases that state the assumed faults. A search may refine the tick."""
+        """Return the phrases that state the assumed faults.
+
+        The length of a clock tick that they name may still change during a search.
+        """
         return []
 
     def fault_model_lines(self) -> list[str]:
@@ -99,7 +104,7 @@ class System(ABC):
         return []
 
     def symmetry_notes(self) -> list[CodedWarning]:
-        """Return the line that says why a declared symmetry is not used, if that is so."""
+        """Return a warning if the model declares a symmetry that is not used, with the reason."""
         return []
 
     def log_notes(self) -> list[str]:
@@ -137,7 +142,7 @@ class System(ABC):
         return PLAIN_RUNTIME
 
     def refuse_cut_handlers(self, feature: str) -> None:
-        """Raise UsageError if a crash may fall within a handler, which `feature` cannot do."""
+        """Raise UsageError if nodes may crash in mid-handler, which `feature` does not support."""
         return
 
     def refuse_opaque_nodes(self, feature: str, advice: str) -> None:
@@ -162,7 +167,7 @@ class System(ABC):
         return 0
 
     def racing_settings(self) -> Mapping[str, object]:
-        """Return the parameters that turn races on, if only a default has them off."""
+        """Return parameter values that would allow races, if races are off only by default."""
         return {}
 
     def stored_name(self, name: str) -> str:
@@ -180,7 +185,7 @@ class System(ABC):
         """Return the system restricted to `properties`; unchanged if there are none."""
 
     def with_all_properties(self) -> Self:
-        """Return the system with its required properties, beside those that were selected."""
+        """Return the system with its default properties added to the selected ones."""
         return self
 
     def with_learned(self, more: Learned) -> Self:
@@ -232,7 +237,10 @@ class System(ABC):
 
 @record(frozen=True)
 class OtherMeaning:
-    """A `system` in which the property `name` means what it would if `condition` were true."""
+    """Another interpretation of the ambiguous property `name`, and a `system` that checks it.
+
+    `condition` words that interpretation, and `advice` says how to remove the ambiguity.
+    """
 
     name: str
     system: System
@@ -242,10 +250,10 @@ class OtherMeaning:
 
 @record(frozen=True, kw_only=True)
 class Uses:
-    """The reductions that a command's search can use, and the records that it wants."""
+    """Which state-space reductions a command's search allows, and which coverage it records."""
 
     widening: bool = False  # a timed model may round its durations outwards; see `refinement.py`
-    # Whether states of class nodes that differ only in dict order count as one. None: as recorded.
+    # Whether node states that differ only in dict order count as one. None: as already learned.
     merged_dicts: bool | None = None
     symmetry_obstacle: str | None = ONLY_CHECK  # why the declared symmetry is not used, if so
     reach: bool = False  # for `Review.unreached`
@@ -256,17 +264,18 @@ class ModelBuilder(ABC):
     """Compiles a system for one command, and keeps what that command's searches learn about it.
 
     Some facts about a network show only when its handlers run, such as how many outcomes a step
-    has. A search that meets one raises RebuildModel. The builder then records the fact by
-    replacing `system`, compiles that system, and repeats the search.
+    has. A search that discovers such a fact raises RebuildModel. The builder then adds the fact to
+    `system`, compiles it again, and repeats the search.
     """
 
     system: System  # the one that the latest model was built from
     context: SearchContext = NO_CONTEXT  # for the searches of that model
-    keeps_model = False  # between calls of `with_model`, for a caller that takes single steps
+    # Whether to reuse the model between calls of `with_model`, as when taking single steps.
+    keeps_model = False
 
     @abstractmethod
     def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
-        """As `with_model`, and also pass the mapping of nodes and links to slots."""
+        """Return `use(model, layout)`, where `layout` locates the nodes and links in a state."""
 
     def with_model(self, use: Callable[[Model], T]) -> T:
         """Return `use(model)`. `use` must let RebuildModel propagate, and may be called again."""
@@ -284,17 +293,17 @@ class ModelBuilder(ABC):
         """Return the guards that watch the globals of the user's code."""
 
     def prepare(self, uses: Uses) -> None:
-        """Say what the command can use, before the first build. A model may have no use for it."""
+        """Set the allowed reductions, before the first build. A builder may ignore them."""
         return
 
     def without_memos(self) -> AbstractContextManager[object]:
-        """Return a context whose steps run their handlers anew, and leave no result behind."""
+        """Return a context in which steps run their handlers without reading or filling caches."""
         return nullcontext()
 
     # ---- about the latest model ------------------------------------------------------------------
 
     def with_symmetry(self, model: Model, context: SearchContext) -> tuple[Model, SearchContext]:
-        """Return both, prepared for symmetry reduction if the system uses it."""
+        """Return the model and context, prepared for symmetry reduction if the system uses it."""
         return model, context
 
     def can_exclude(self, error: BaseException) -> bool:
@@ -305,7 +314,7 @@ class ModelBuilder(ABC):
     def review(self) -> Review: ...
 
     def observations(self) -> list[tuple[str, ...]]:
-        """Return what the review needs of the steps that this process has run."""
+        """Return what this process has seen of the user's code, for another process to `merge`."""
         return []
 
     def merge(self, observations: Iterable[Sequence[str]]) -> None:
@@ -322,7 +331,7 @@ class ModelBuilder(ABC):
 
 
 class Review(ABC):
-    """What a result must say, besides its verdicts, about the searches of the latest model."""
+    """Supplies a result's caveats about the latest searches: warnings and unreached code."""
 
     def all_verdicts(self, verdicts: Mapping[str, Verdict]) -> dict[str, Verdict]:
         """Return `verdicts` with the properties that do not apply added."""
@@ -343,11 +352,11 @@ class Review(ABC):
         return iter(())
 
     def guard_bounds(self) -> list[str]:
-        """Return the bounds that disable steps, so that no engine sees them prune anything."""
+        """Describe the bounds that work by disabling steps, which an engine cannot see."""
         return []
 
     def runtime_warnings(self) -> Iterator[CodedWarning]:
-        """Yield those `warnings` that any further call of the user's code may add to."""
+        """Yield the warnings that arise from running the user's code, and so may still grow."""
         return iter(())
 
     def other_meanings(self) -> Iterator[OtherMeaning]:
@@ -359,7 +368,7 @@ class Review(ABC):
         return False
 
     def uncovered_guards(self) -> dict[str, list[str]] | None:
-        """Return the guards of a published algorithm that were never true, false or reached."""
+        """Return the conditions of a paper's algorithm that were never true, false or reached."""
         return None
 
 
@@ -398,7 +407,7 @@ class Deployment(ABC):
 
     @abstractmethod
     def alternatives(self) -> Iterator[tuple[str, System]]:
-        """Yield variants that differ in one assumption, likeliest first, with the difference."""
+        """Yield (description, system) for each change of one assumption, the likeliest first."""
 
 
 def json_digest(value: object) -> str:

@@ -1,7 +1,8 @@
-"""Fold the periodic rounds of plain nodes on a clock, for the terminal and for pages.
+"""Shorten a printed trace by hiding the routine steps of periodic timers, such as heartbeats.
 
-`traces/news.py` chooses the steps that stay. A fold still says what its steps have changed in all,
-so a reader can follow each node's state through the whole trace.
+A step brings *news* if it is more than routine, as `traces/news.py` decides. Steps with news are
+shown. Each run of other steps becomes a *fold*: a summary of their net changes, so that a reader
+can still follow each node's state.
 """
 
 from __future__ import annotations
@@ -35,19 +36,19 @@ from roamcheck.model.interface import Property, PropertyKind
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.snapshot import Snapshot
 
-# So many steps, apart from ticks, are quickly read. A trace with no more routine is shown whole. So
-# is such a cycle, in which the lack of news is the failure.
+# This many steps, not counting clock ticks, are quickly read. Nothing is folded unless more steps
+# would be hidden. A cycle this short is shown whole, since its lack of news is the failure.
 FEW_STEPS = 10
-MAX_TRUTH_STEPS = 4  # each move of a burst may break convergence for a while
-MAX_CHANGES = 6  # of one node in a fold; a dict may gain a key in every round
-# In steps with news, each of which takes about four lines.
+MAX_TRUTH_STEPS = 4  # a property may flip at each of many moves; keep only the last flips
+MAX_CHANGES = 6  # listed per node in a fold; a dict may gain a key in every round
+# These three lengths count steps with news, each of which takes about four lines.
 LONG_PHASE = 40
 FIRST_STEPS = 15  # the cause is mostly here
 LAST_STEPS = 8
 
 
 def round_folds(trace: Trace) -> list[Fold]:
-    """Return a fold for each run of steps that is left out. None crosses the cycle's start."""
+    """Return a fold for each run of hidden steps. No fold spans the start of the trace's cycle."""
     if len(without_ticks(trace.steps)) <= FEW_STEPS:
         return []
     truths = Truths(trace)
@@ -70,11 +71,11 @@ def round_folds(trace: Trace) -> list[Fold]:
 
 
 def long_middles(trace: Trace, news: set[int]) -> Iterator[range]:
-    """Yield the numbers of the steps in the middle of each long phase without a disturbance.
+    """Yield the middle of each long stretch without a move or fault, as a range of step numbers.
 
-    In a count to infinity, a withdrawal may chase the stale route, so that every message is news.
-    To see that a network does not settle, a reader needs only how that begins and how it ends. A
-    violation of safety may depend on any one step, so its trace keeps them all.
+    While routers count to infinity, every message may be news. To see that the network does not
+    settle, a reader needs only the beginning and the end. A safety violation may depend on any
+    step, so nothing is yielded for its trace.
     """
     if not liveness_properties(trace):
         return
@@ -85,7 +86,7 @@ def long_middles(trace: Trace, news: set[int]) -> Iterator[range]:
 
 
 def without_middles(trace: Trace, news: set[int], truths: Truths) -> set[int]:
-    """Return the steps to show. In a middle, those are the ones that change a property's truth."""
+    """Return `news` without the routine steps in `long_middles`, unless they flip a property."""
     middles = {number for middle in long_middles(trace, news) for number in middle}
     if not middles:
         return news
@@ -94,7 +95,7 @@ def without_middles(trace: Trace, news: set[int], truths: Truths) -> set[int]:
 
 
 def truth_steps(trace: Trace, truths: Truths) -> Iterator[int]:
-    """Yield the number of each step that makes a whole property of liveness true or false."""
+    """Yield the number of each step that makes a liveness property, as a whole, true or false."""
     for prop in liveness_properties(trace):
         values = pairwise(whole_truths(prop, truths))
         yield from (number for number, (old, new) in enumerate(values, 1) if old != new)
@@ -118,7 +119,7 @@ def whole_truths(prop: Property, truths: Truths) -> Iterator[bool]:
 
 
 def last_truth_steps(trace: Trace) -> list[int]:
-    """Return steps that must outlast the folding of repetitions, to which they look like any."""
+    """Return the last steps that flip a liveness property, lest they be folded as repetitions."""
     return sorted(truth_steps(trace, Truths(trace)))[-MAX_TRUTH_STEPS:]
 
 
@@ -142,14 +143,14 @@ def fold_of(run: Sequence[TraceStep], news: News) -> Fold:
 
 
 def extent(run: Sequence[TraceStep]) -> str:
-    """Say "until t = 18.1 s: 9 timeouts, 12 messages"."""
+    """Return a summary of the steps, such as "until t = 18.1 s: 9 timeouts, 12 messages"."""
     counts = Counter(step.action for step in run)
     parts = (plural(counts[key], noun) for key, noun in ROUTINE_ACTIONS.items() if counts[key])
     return f"until {time_after(run[-1])}: {', '.join(parts)}"
 
 
 def net_changes(run: Sequence[TraceStep], recurring: Sequence[Place]) -> Iterator[str]:
-    """Yield how far each node has counted, and which of its changes have recurred."""
+    """Yield lines on each node's net change over `run`, and on its attributes in `recurring`."""
     presenter = run[0].presenter
     for spec, old, new in zip(run[0].model.layout.slots, run[0].before, run[-1].after, strict=True):
         if not isinstance(old, NodeState) or presenter.is_hidden(spec.name):
@@ -167,7 +168,7 @@ def first_few(texts: Sequence[str]) -> str:
 
 
 def folded_lines(trace: Trace, folds: Sequence[Fold]) -> Iterator[list[str]]:
-    """Yield the lines of each of `trace.merged_steps`. Each step has its time, so ticks go."""
+    """Yield the lines of each of `trace.merged_steps`, with a time in place of clock ticks."""
     by_step = {number: fold for fold in folds for number in fold.steps}
     for step in trace.merged_steps:
         fold = by_step.get(step.number)
@@ -194,7 +195,7 @@ def change_lines(step: TraceStep) -> Iterator[str]:
 
 
 def timer_switches(step: TraceStep) -> Iterator[SlotChange]:
-    """Yield that timers start or stop, which the lines on their deadlines say too."""
+    """Yield the changes that say a timer starts or stops, which the deadline lines say too."""
     before, after = (step.presenter.nodes(step.model, s) for s in (step.before, step.after))
     for name, node in before.items():
         if isinstance(node, Snapshot) and node is not after[name]:

@@ -1,4 +1,8 @@
-"""A trace shows only changes. A state in full also has queues, counters and connections."""
+"""Format a whole state of a model as text, whereas a trace shows only each step's changes.
+
+A state is a tuple of *slots*. A slot holds a node, a message queue, a connection, or a *budget*
+(how many faults or moves may still happen).
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,7 @@ from .fault_text import format_due
 
 
 class Wording(Protocol):
-    """The part of a `NodePresenter` that a state in full needs."""
+    """The methods of `NodePresenter` that this module needs to format a state."""
 
     @property
     def network(self) -> Network | None: ...
@@ -138,7 +142,7 @@ def format_ticks(earliest: int, latest: int) -> str:
 
 
 def format_queued(item: Any, show: Callable[[Any], str]) -> str:
-    """Format a message of a queue in full, with its counters."""
+    """Format a queued message, with the time until it is due if the model is timed."""
     if isinstance(item, Timed):
         return f"{show(payload(item))} ({format_ticks(item.earliest, item.latest)})"
     return show(payload(item))
@@ -159,7 +163,7 @@ def format_fault_slot(label: str, value: Any, connection_text: Callable[[int], s
 
 
 def format_connection(item: Ended | channels.End | Opening, show: Callable[[Any], str]) -> str:
-    """Format what a slot says about a tcp connection, other than its number."""
+    """Format the status of a tcp connection, or its unread messages if it is `Ended`."""
     if isinstance(item, Ended):
         unread = ", ".join(format_queued(message, show) for message in item.messages)
         return unread or "nothing left to read"

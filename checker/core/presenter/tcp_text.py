@@ -1,4 +1,8 @@
-"""The wording in traces of tcp connections."""
+"""Describe, for a printed trace, how each step opens, uses or ends tcp connections.
+
+Each node numbers its own *end* of a connection. The trace shows one number for both ends, the
+connection's *name*.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,8 @@ from roamcheck.checker.core.traces.trace import Presenter, TraceStep
 from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.model.interface import State
 
-# By handler. A program's dial arrives through `receive`.
+# The label in a sequence chart, by the handler that runs. An asyncio program's attempt to connect
+# (a dial) arrives through `receive`.
 LINK_LABELS = {"opened": "connect", "link_up": "accept", "link_down": "close", "receive": "dial"}
 
 
@@ -28,7 +33,7 @@ class LinkLine(NamedTuple):
 
 
 def live_names(names: ConnectionNames, step: TraceStep, state: State, a: str, b: str) -> set[int]:
-    """Return the names of the live connections between two nodes, whichever knows them."""
+    """Return the names of the live connections between two nodes, even if only one node knows."""
     ends = names.ends(LinkSlots.of(step.model), state)
     return {name for end, name in ends if end.is_live and {end.node, end.peer} == {a, b}}
 
@@ -41,7 +46,7 @@ def ended_text(step: TraceStep, a: str, b: str) -> str:
 
 
 def step_end(step: TraceStep) -> End | None:
-    """Return the end of a tcp connection at which a step delivers, or notices that it has ended."""
+    """Return the connection end at which a step delivers a message or notices a disconnect."""
     match step.action, step.arguments:
         case "notice", {"node": node, "of": peer, "connection": own}:
             return node, peer, int(own)
@@ -111,7 +116,7 @@ def tcp_headline(step: TraceStep) -> str | None:
 
 
 def link_line(step: TraceStep) -> LinkLine | None:
-    """Return a chart's line between two nodes, if the step connects or disconnects them."""
+    """Return the line to draw in a sequence chart if the step connects or disconnects two nodes."""
     match step.action, step.arguments:
         case (("disconnect" | "connection timeout"), {"a": a, "b": b}):
             return LinkLine((a, b), step.action.removeprefix("connection "))

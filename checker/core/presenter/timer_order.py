@@ -1,6 +1,7 @@
-"""Without a `latency`, an expiry of 14 s can fire before an update of 4 s.
+"""Add a note to a trace whose timers may have fired in an order that real time forbids.
 
-A protocol that is correct in real time then fails, and nothing in the steps of its trace says why.
+A network without a `latency` is untimed, so a 14 s expiry timer can fire before a 4 s update timer.
+A protocol that is correct in real time then fails, and the trace's steps do not show why.
 """
 
 from __future__ import annotations

@@ -1,1 +1,4 @@
-"""From an engine's paths to a `Result`: each is executed again before it is reported."""
+"""Turn the outcome of a search into the `Result` that the user sees.
+
+Each counterexample is executed again before it is reported.
+"""

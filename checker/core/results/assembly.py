@@ -1,4 +1,4 @@
-"""Make a `Result` of an engine's verdicts, and combine the results of several searches."""
+"""Build a check's `Result` from a search engine's verdicts, and merge the results of searches."""
 
 from __future__ import annotations
 
@@ -162,7 +162,8 @@ def combine(earlier: Result, later: Result) -> Result:
         properties[f"{NO_EXCEPTION}-{len(earlier.failures) + 1}"] = later[NO_EXCEPTION]
     return replace(
         later,
-        system=earlier.system.with_learned(later.system.learned),  # no exclusions
+        # The earlier system excludes no steps, so the traces of exceptions replay on it.
+        system=earlier.system.with_learned(later.system.learned),
         properties=properties,
         disagreements=(*earlier.disagreements, *later.disagreements),
     )
@@ -187,7 +188,7 @@ def best_result(earlier: PropertyResult, later: PropertyResult) -> PropertyResul
 
 
 def stopped_by(result: Result, cause: BaseException) -> Result:
-    """Return the result so far, with why the search could not go on."""
+    """Return the result, marked as interrupted or with a warning that `cause` ended the search."""
     if isinstance(cause, KeyboardInterrupt):
         return replace(result, stats=replace(result.stats, interrupted=True))
     search = "the search beyond the exception" if result.failure else "the rest of the search"

@@ -1,7 +1,8 @@
-"""Report violations while the search goes on.
+"""Report violations to the user while the search is still running.
 
-A violation is reported only once it has passed the tests of a final result: the deferred guards of
-the user's code, and a replay. Both run between the steps of the search, and change no count.
+A violation must first pass the same tests as a final result: the deferred checks that the user's
+code is pure, and a replay of its path. Both run between steps of the search, and do not affect its
+statistics.
 """
 
 from __future__ import annotations
@@ -21,8 +22,9 @@ from roamcheck.nodes.support.records import record
 if TYPE_CHECKING:
     from roamcheck.checker.core.traces.trace import Trace
 
-# A search that ends sooner than this leaves its violations to the final report. Processor time
-# makes that independent of the machine's load. The clock is for a search that waits, as on Spark.
+# Violations are held back until either time has passed, so a quick search has only its final
+# report. CPU time is independent of the machine's load. Wall time covers a search that waits, as on
+# Spark.
 QUIET_CPU_SECONDS = 0.25
 QUIET_SECONDS = 2.0
 
@@ -33,7 +35,7 @@ class EarlyViolation:
 
     name: str
     trace: Trace
-    states: int  # how many had been found by then; 0 if the search did not say
+    states: int  # the number of states found by then; 0 if the search did not say
 
 
 ViolationListener: TypeAlias = Callable[[Sequence[EarlyViolation | Unconfirmed]], None]
@@ -58,7 +60,7 @@ class Announcer:
         self.seed = seed
         self.began = monotonic()
         self.began_cpu = process_time()
-        self.examined = 0  # how many of `findings.found`
+        self.examined = 0  # how many paths of `findings.found` have been examined
         self.confirmed: set[str] = set()  # the names of the properties
         self.waiting: list[EarlyViolation] = []  # confirmed, and not yet passed on
 
@@ -69,14 +71,14 @@ class Announcer:
             self.waiting.append(violation)
 
     def announce(self, model: Model, is_urgent: bool) -> None:
-        """Pass on what is new and replays on `model`, the latest one of the builder."""
+        """Pass `listener` the new violations that replay on `model`, the builder's latest model."""
         is_quiet = (
             process_time() - self.began_cpu < QUIET_CPU_SECONDS
             and monotonic() - self.began < QUIET_SECONDS
         )
         if is_quiet and not is_urgent:
             return
-        # A search may check further properties, such as the premises of a scenario's.
+        # Ignore helper properties that a search adds, such as a scenario's premises.
         names = {NO_EXCEPTION, *(prop.name for prop in model.properties)}
         for finding in self.findings.found[self.examined :]:
             if finding.name in names and self.is_wanted(finding.name) and not finding.is_witness:

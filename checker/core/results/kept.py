@@ -1,6 +1,8 @@
-"""Confirm the paths that the searches of a check have recorded, and add them to its result.
+"""Add to a check's result the counterexamples and witnesses that any of its searches found.
 
-`verdicts/findings.py` explains why they are recorded.
+A check may run several searches, and the last need not find every path again. So each search
+records its paths as *findings* (`verdicts/findings.py`). A finding counts only if it replays on the
+latest model.
 """
 
 from __future__ import annotations
@@ -23,12 +25,12 @@ if TYPE_CHECKING:
 def with_findings(
     exploration: Exploration, findings: Findings, system: TraceSource, model: Model
 ) -> Exploration:
-    """Return the exploration of `model` with every recorded path that is better than its own."""
+    """Return `exploration`, updated with each recorded path that is new or shorter and replays."""
     verdicts = dict(exploration.verdicts)
     not_shortest = set(exploration.not_shortest)
     for finding in sorted(findings.found, key=lambda f: (f.path.length, not f.is_shortest)):
         name = finding.name
-        # A search may check further properties, such as the premises of a scenario's.
+        # Ignore helper properties that a search adds, such as a scenario's premises.
         if name not in verdicts and name != NO_EXCEPTION:
             continue
         if name in verdicts and (own := path_of(verdicts[name])) is not None:
@@ -74,7 +76,7 @@ def aborted_search(findings: Findings, model: Model) -> Exploration:
 
 
 def invalidates_paths(cause: BaseException) -> bool:
-    """Return whether the cause of an abort may also have produced the paths found before.
+    """Return whether the error that aborted a search makes the paths found so far untrustworthy.
 
     A model that breaks a rule, say by changing a global, may have corrupted the memoized steps, and
     a replay would not show that.

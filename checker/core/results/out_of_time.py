@@ -19,9 +19,10 @@ R = TypeVar("R", bound=Result)
 
 
 class NothingDecided(Result):
-    """The time was up before the search had a result, perhaps while the model was being built.
+    """The result of a check whose time ran out before the search had any result.
 
-    To state the model's assumptions would begin that work again, so this only names it.
+    The model may not have been built yet. Listing its assumptions would start the build again, so
+    this result only names the model.
     """
 
     @property
@@ -46,10 +47,10 @@ def result_in_time(
     search: Callable[[], Result],
     findings: Findings = NO_FINDINGS,
 ) -> Result:
-    """As `in_time`, with a result even if the search has none. Then nothing is decided.
+    """Run `search` under the time limit. If it has no result in time, return `NothingDecided`.
 
-    The limit may fall in a rebuild of the model, or soon after the search has begun again. The
-    result then has the counts of the largest search, which the `findings` have kept.
+    Time may run out during a rebuild of the model, or soon after the search has restarted. The
+    result then has the counts of the largest search, which `findings` has kept.
     """
     began = monotonic()
     try:
@@ -81,10 +82,10 @@ def in_time(limit: TimeLimit, search: Callable[[], R]) -> R:
 
 
 def partial_verdict(result: R, limit: TimeLimit) -> R:
-    """Keep the traces, and withdraw every claim about all states.
+    """Return the result with its traces, but with each `holds` and `unreachable` withdrawn.
 
-    Even a complete search has not earned its claims, since the audit or a second search that might
-    have refuted them was cut short.
+    This applies even to a complete search, since a later cross-check that might have refuted those
+    verdicts was cut short.
     """
     why = f"{limit} was reached before this was confirmed"
     properties = dict(result.properties)

@@ -1,4 +1,9 @@
-"""Find the path of a trace in another build of its model, whose steps or time scale may differ."""
+"""Carry a trace over to a rebuilt model, so that it can be replayed there.
+
+A check builds its model again when it learns more about the user's code. Builds may differ in the
+numbering of steps, in the length of a clock tick, and in whether they *merge* states that differ
+only in the order of a dict's keys.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +38,7 @@ def path_in(model: Model, trace: Trace) -> Execution:
 
 
 def is_rescaled(model: Model, trace: Trace) -> bool:
-    """Return whether the model's ticks are no mere subdivision of those of the trace."""
+    """Return whether the model and the trace differ in time scale, and either rounds durations."""
     if model is trace.model or model_tick(model) is None:
         return False
     scale = model_scale(model)
@@ -82,13 +87,13 @@ def path_by_times(model: Model, trace: Trace) -> Execution | None:
 
 
 def indices_in(model: Model, steps: Iterable[Step]) -> tuple[int, ...]:
-    """Return the indices of steps of an earlier build of the model. Raises KeyError."""
+    """Return the indices in `model` of steps from an earlier build. Raises KeyError."""
     indices = {(s.action, s.arguments): i for i, s in enumerate(model.steps)}
     return tuple(indices[s.action, s.arguments] for step in steps for s in refined(model, step))
 
 
 def refined(model: Model, step: Step) -> list[Step]:
-    """Return the steps that replace one in a later build of its model, whose tick may be finer."""
+    """Return `[step]`, or for a tick, as many of `model`'s ticks as take the same time."""
     if not tick_seconds(step):
         return [step]
     # Search from the end for the model's tick, and repeat it to cover the same time.
@@ -97,7 +102,7 @@ def refined(model: Model, step: Step) -> list[Step]:
 
 
 def position_in(model: Model, trace: Trace, position: int) -> int:
-    """Return how many steps of a later build of the model the first steps of the trace become."""
+    """Return how many steps of `model` correspond to the trace's first `position` steps."""
     prefix = replace(trace, steps=trace.steps[:position], loop_start=None)
     if is_rescaled(model, trace) and (moved := path_by_times(model, prefix)):
         return len(moved.steps)

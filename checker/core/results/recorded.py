@@ -1,4 +1,10 @@
-"""Replay a trace file: find each recorded step in the model, and compare every state's digest."""
+"""Replay a stored trace file on the current model, and confirm that it behaves the same.
+
+For each step, the file has a *label* (an action and its arguments) and a *digest* (a hash of the
+resulting state). The replay runs the step with that label, and compares the digests. A file from an
+older release may differ because of a known bug fix in roamcheck, a *correction*, which only causes
+a warning.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +35,7 @@ from .replay import (
 )
 
 MAX_STEPS_LISTED = 8
-MAX_DETOURS = 20_000  # states that a search without digests may visit in vain
+MAX_DETOURS = 20_000  # extra states that `relabellings` may visit if it is lenient
 
 
 def replay_recording(system: System, recording: Recording) -> Trace:
@@ -49,7 +55,8 @@ def starts_in(recording: Recording, model: Model) -> bool:
 def matching_starts(recording: Recording, model: Model) -> list[int]:
     """Return the indices of the initial states that may be the recorded one, the likeliest first.
 
-    They are numbered by exact digests, so where those may differ, any can be meant.
+    Initial states are numbered by digest. If another Python wrote the file, its digests may differ,
+    and so may the stored index.
     """
     stored = recording.header.initial
     states = model.initial_states
@@ -83,14 +90,15 @@ def replay_in(system: System, recording: Recording, model: Model) -> Trace:
 def relabellings(
     presenter: Presenter, model: Model, recording: Recording, is_lenient: bool
 ) -> Iterator[Recording]:
-    """Yield the recording with the labels of each path that has its actions and states.
+    """Yield a relabelled recording for each path that has the recorded actions and states.
 
-    A handler's outcomes and the messages of an unordered channel are numbered by exact digests, so
-    another version of Python numbers them differently. Its digests are coarse, so several steps may
-    match, and only a later one shows which was meant. Hence this is a depth-first search.
+    A label numbers a handler's outcomes (`way`) and an unordered channel's messages (`which`), and
+    another version of Python numbers them differently. The digests that all versions share are
+    coarse, so several steps may match until a later state tells them apart. Hence this is a
+    depth-first search.
 
-    If `is_lenient`, some states match any digest. Then only those numbers may differ from the
-    recorded labels, and the search is bounded.
+    If `is_lenient`, the recording accepts some states without comparing digests. Then only `way`
+    and `which` may differ from the recorded labels, and the search is bounded.
     """
     header = recording.header
     start = model.initial_states[header.initial]
@@ -202,7 +210,7 @@ def replay_steps(
             possible = [other for other in (step, *others) if isinstance(other, TraceStep)]
             step = max(possible, key=partial(is_recorded, recording), default=step)
         if isinstance(step, Disabled) and corrections and recorded.kind == "relink":
-            continue  # it served a request that is now dropped
+            continue  # the step served a link request that the corrected model drops
         if isinstance(step, Disabled):
             raise mismatch(f"{recorded} cannot fire; unmet guard: {step.guard}")
         # A trace of an exception must raise in its last step, and nowhere else.
@@ -228,7 +236,7 @@ def replay_steps(
 def execute_ticks(
     presenter: Presenter, model: Model, recorded: RecordedStep, state: State
 ) -> tuple[TraceStep, ...] | Disabled:
-    """Execute the ticks that a file has folded into a step."""
+    """Execute the clock ticks that precede a recorded step, which the file stores as a count."""
     ticks: list[TraceStep] = []
     while len(ticks) < recorded.ticks:
         if (tick := next_tick(presenter, model, state)) is None:
@@ -248,8 +256,8 @@ def is_recorded(recording: Recording, step: TraceStep | Disabled) -> bool:
 def step_mismatch(model: Model, state: State, number: int, reason: str) -> ReplayMismatch:
     """Return the error for step `number`, with the steps that are enabled instead.
 
-    If the step is missing only because the network has too few branches so far, listing the
-    enabled steps raises RebuildModel, and the replay starts again.
+    The step may be missing only because the model has yet to learn that a handler has more
+    outcomes. Listing the enabled steps then raises RebuildModel, and the replay starts again.
     """
     names = [str(step) for step in enabled_steps(model, state)]
     listed = ", ".join(names[:MAX_STEPS_LISTED]) or "nothing"

@@ -1,14 +1,15 @@
-"""Run the schedule of a stored trace against changed code (`replay --steps-only`).
+"""Test whether changed code still fails on a stored trace's steps (`replay --steps-only`).
 
 A *schedule* says who acts in each step: which channel delivers, which node times out, who crashes.
-It leaves out states, and the numbers of outcomes, timers and unordered messages, because an edit
-changes those. Several executions may therefore follow one schedule, and a violation is gone only
-if none of them shows it. `ScheduleSearch` explores them all, closest to the recorded labels first.
+It omits what an edit may change: states, and the numbering of outcomes, timers and unordered
+messages. So several executions may follow one schedule, and a violation is gone only if none shows
+it. `ScheduleSearch` explores them all, starting with those closest to the recording.
 
-A lasso's schedule repeats its cycle without end, so the search looks for cycles among the pairs
-(position in the schedule, state). They may close in a later round than before.
+A liveness counterexample is a *lasso*, which ends in a cycle that repeats forever. The search then
+looks for a cycle of *points*, which are pairs (position in the schedule, state). The new cycle may
+span several rounds of the old one.
 
-Whatever is reported as a violation passes `with_violation`, like any other counterexample.
+`with_violation` confirms each violation before it is reported.
 """
 
 from __future__ import annotations
@@ -41,13 +42,13 @@ from roamcheck.nodes.values.identity import identity
 from .replay import Execution, build_trace, with_violation
 
 MAX_STATES = 20_000
-MAX_ROUNDS = 100  # of a cycle that does not close, for example because it increments a counter
+MAX_ROUNDS = 100  # how often to follow a cycle whose states never repeat, as with a counter
 MAX_TOUR_EDGES = 2_000  # a cycle through all edges of an SCC takes quadratic time to build
 NUMBERINGS = ("way", "which", "move")  # the arguments of a step that an edit may renumber
 CAVEAT = "One schedule proves nothing about the others; repeat the check or hunt."
-# These are judged only where an execution has come to rest, or goes on forever.
+# These kinds of property are judged only in a quiescent state, or on an infinite execution.
 FINAL_KINDS = (PropertyKind.QUIESCENT, *LIVENESS_KINDS)
-# A state in which the predicates of these are true can be no part of a violation.
+# A property of these kinds can be violated only through a state in which a predicate is false.
 STATE_KINDS = (PropertyKind.QUIESCENT, PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.RECURRENT)
 
 
@@ -132,7 +133,7 @@ class ScheduleResult:
 
 
 def replay_schedule(system: System, recording: Recording) -> ScheduleResult:
-    """Follow the recorded schedule in `system`, whatever its states. Raises UsageError."""
+    """Follow the recorded schedule in `system`, ignoring the recorded states. Raises UsageError."""
     builder = system.builder()
 
     def follow(model: Model) -> ScheduleResult:
@@ -163,7 +164,7 @@ def turns_of(model: Model, recording: Recording) -> Iterator[Turn]:
             yield from [Turn(recorded, [tick])] * recorded.ticks
         seconds = dict(recorded.arguments).get("seconds", "")
         if tick is not None and recorded.kind == "tick" and re.fullmatch(r"[\d.e-]+", seconds):
-            # New durations may need a finer tick, and then several cover the same time.
+            # The changed code may have a shorter clock tick; take enough to cover the same time.
             count = max(1, round(float(seconds) / tick_seconds(model.steps[tick])))
             yield from [Turn(recorded, [tick])] * count
         else:
@@ -178,8 +179,8 @@ def matching_steps(model: Model, recording: Recording, recorded: RecordedStep) -
     same = same or recording.steps_with_legacy_label(model, recorded)
     if same or "message" not in wanted:
         return same
-    # An injected message is part of its step's label, and its fields may have changed. Those that
-    # share the most words with the recorded one stand for it.
+    # An injected message is part of its step's label, and its fields may have changed. Match the
+    # steps whose message shares the most words with the recorded message.
     ignored = (*NUMBERINGS, "message")
     shared = {
         i: len(words(dict(step.arguments).get("message", "")) & words(wanted["message"]))
@@ -211,10 +212,10 @@ class Point:
     """A state at a position of the schedule, with the first path that has reached it."""
 
     state: State
-    position: int  # of the next turn; the number of turns once a finite schedule has ended
-    awaited: tuple[bool, ...]  # for each pair of a `leads_to`: whether its goal is still due
+    position: int  # the index of the next turn; `len(turns)` once a finite schedule has ended
+    awaited: tuple[bool, ...]  # for each (premise, goal) of a `leads_to`: is the goal still due?
     parent: Point | None = None
-    step: int = 0  # from the parent; without one, the index of the initial state
+    step: int = 0  # the index of the step from `parent`, or else of the initial state
     depth: int = 0
     deviations: int = 0  # how many steps of the path differ from the recorded labels
     edges: list[tuple[int, int]] = field(default_factory=list)  # step, and the target's number
@@ -280,7 +281,7 @@ class ScheduleSearch:
         trace = self.trace_of(execution(last))
         if self.doubt is not None:
             return self.result(Status.UNDECIDED, self.doubt, trace)
-        # The last step may lead back to a known point, and so end no path of its own.
+        # A step into an already known point adds no deeper point, so count outgoing edges too.
         reached = max(point.depth + bool(point.edges) for point in self.points)
         return self.impossible(last, trace) if reached < len(self.turns) else self.gone(trace)
 
@@ -354,11 +355,11 @@ class ScheduleSearch:
     def further_steps(self) -> list[int]:
         """Return the steps that may follow the end of the schedule.
 
-        Changed code may have work left there, such as one more message. That alone must not make
-        a violation at rest disappear, so the execution goes on, without any further fault.
+        Changed code may still have work there, such as one more message. That alone must not hide a
+        violation in a quiescent state, so the execution goes on, without further faults.
         """
         violation = self.header.violation
-        was_late = violation is not None and LATENESS in dict(violation.values)  # and not at rest
+        was_late = violation is not None and LATENESS in dict(violation.values)  # a missed deadline
         if self.kind not in FINAL_KINDS or was_late:
             return []
 
@@ -382,7 +383,7 @@ class ScheduleSearch:
     # ---- the property ----------------------------------------------------------------------------
 
     def awaited(self, state: State, before: tuple[bool, ...]) -> tuple[bool, ...]:
-        """Return `Point.awaited` for a state, given that of its predecessor."""
+        """Return for each `leads_to` pair whether its goal is due in `state`, given `before`."""
         if self.prop is None or self.kind is not PropertyKind.LEADS_TO:
             return ()
         # The predicates alternate: premise, goal. `evaluate` returns None if one is true.
@@ -393,7 +394,7 @@ class ScheduleSearch:
         )
 
     def is_suspect(self, point: Point) -> bool:
-        """Return False if the property cannot be violated by staying in, or returning to, here."""
+        """Return whether ending at `point`, or cycling through it, might violate the property."""
         if self.prop is None:
             return False
         if self.kind is PropertyKind.LEADS_TO:
@@ -404,7 +405,7 @@ class ScheduleSearch:
         return self.confirmed(point, ()) if self.is_suspect(point) else None
 
     def closed_at(self, point: Point, number: int) -> Trace | None:
-        """Return the lasso, if `point` repeats one on its own path and that is a violation."""
+        """Return a trace if `point` repeats an earlier point of its path in a violating cycle."""
         known = self.points[number]
         if known is point or known not in (path := point.path()):
             return None
@@ -446,8 +447,9 @@ class ScheduleSearch:
                 states = [start.state, *(point.state for _, point in cycle[:-1])]
                 unfairness = why_unfair(self.space, steps, states)
                 self.unfairness = self.unfairness or unfairness
-                # A step that the tour starves is starved by each of its cycles. But a cycle that
-                # avoids one of its losses or goals may be a violation, although the tour is none.
+                # The tour takes every edge of the SCC. If it starves a step, so does every smaller
+                # cycle. But a smaller cycle that avoids a loss or a goal may be a violation even if
+                # the tour is not.
                 has_loss = any(self.space.fairness.is_loss[step] for step in steps)
                 if len(edges) == len(scc) or (unfairness and not has_loss):
                     continue

@@ -1,6 +1,8 @@
-"""Show a `History` as its clients see it: the calls and returns, and not the monitor's state.
+"""Show the clients' operations in a trace as a table of calls and returns.
 
-The monitor forgets each call that has returned. So its notes are read off the trace's steps.
+Clients report each call and return as a *note* to a `History`, a monitor node that compares them
+with a sequential specification. The monitor forgets calls that have returned, so this module
+recovers the notes by running the trace's steps again.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ from .fates import ExecutedStep
 
 
 def notes(step: ExecutedStep, slot: int) -> list[Any]:
-    """Return what a step tells the node in this slot, such as a `History`, in order."""
+    """Return the notes that a step sends to the monitor at `slot` of the state, in order."""
     if step.error is not None:
         return []
     context = step_input(step.step, step.before)
@@ -87,7 +89,7 @@ def operations(
 ) -> list[Operation]:
     """Return the operations in the order of their calls, up to the step in which one fails.
 
-    Of those within the nodes' `start`, only the pending and the failing ones are known.
+    Operations made in a node's `start` method are listed only if they are pending or fail.
     """
 
     def monitor(number: int) -> Any:
@@ -111,7 +113,7 @@ def operations(
 
 
 def blame(failure: Failure, rows: list[Operation]) -> None:
-    """Mark the failure among the rows of its step, unless several of them look alike."""
+    """Add the expected result to the row that failed, unless several of `rows` match it."""
     returned = failure.returned
     wanted = client_text(returned.client), repr(failure.call), stable_repr(returned.value)
     matches = {id(row): row for row in rows if (row.client, repr(row.call), row.result) == wanted}

@@ -1,4 +1,7 @@
-"""Word the violation that a trace shows, and put it below the trace's steps."""
+"""Write the lines below a printed trace that say which property is violated, and why.
+
+A *lasso* is a trace that ends in a cycle, which can repeat forever.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,7 @@ from .trace import Trace, numbers_of
 if TYPE_CHECKING:
     from .reasons import Because
 
-# Why a lasso violates these kinds of property. The stored violation says only that it is infinite.
+# How a lasso violates each kind of property. Its stored violation says only that it never ends.
 CYCLE_FAILURES = {
     PropertyKind.EVENTUALLY_ALWAYS: "it is false",
     PropertyKind.LEADS_TO: "the goal is never reached",
@@ -71,7 +74,7 @@ def displayed_violation(trace: Trace) -> Violation | None:
                 if message := message_in_cycle(trace, prop):
                     text += f": {message}"
                 if trace.has_plain_clock:
-                    values = ()  # the cycle's first steps, which are the same in any round
+                    values = ()  # they only list the cycle's first steps, alike in any round
             else:
                 text += f", and {failure}"
         elif names and (is_late or repeats_name):
@@ -86,7 +89,7 @@ def displayed_violation(trace: Trace) -> Violation | None:
 
 
 def message_in_cycle(trace: Trace, prop: Property) -> str:
-    """Return the text that a user's property returns in the cycle, which files do not store."""
+    """Return the message that a user's property returns in the cycle. Trace files lack it."""
     if trace.violation is None or trace.model.is_scenario:
         return ""
     from .reasons import returned_message
@@ -96,8 +99,8 @@ def message_in_cycle(trace: Trace, prop: Property) -> str:
 
 
 def unsettled_lines(trace: Trace) -> list[str]:
-    """Return what is still false, and who still waits, after a run that violates nothing."""
-    if trace.time is None or not trace.has_plain_clock:  # only programs wait
+    """Return lines on the false properties and waiting tasks after a run without a violation."""
+    if trace.time is None or not trace.has_plain_clock:  # only asyncio programs have tasks
         return trace.system.presenter.waiting_lines(trace)
     space = ReferenceSpace(trace.model)
     lines = []
@@ -138,7 +141,7 @@ def violation_line(trace: Trace) -> str:
 
 
 def reason_lines(trace: Trace) -> list[str]:
-    """Return which element or part makes the property false, if that can be told."""
+    """Return lines on the element or subcondition that makes the property false, if known."""
     return [line for reason in false_parts(trace) for line in reason.lines()]
 
 
@@ -149,14 +152,14 @@ def false_parts(trace: Trace, may_be_whole: bool = False) -> list[Because]:
     from .reasons import find_reasons
 
     states, loop = trace.unfolded.vectors, trace.unfolded.loop_start
-    # The guards raise only as their block ends.
+    # Suppress outside `imports()`, whose checks of the user's code raise only on exit.
     with suppress(ModelError), trace.system.imports():
         return find_reasons(trace.model, trace.prop, trace.violation, states, loop, may_be_whole)
     return []
 
 
 def table_lines(trace: Trace) -> list[str]:
-    """Return the calls of each `History` that the violation names, and who waits in a hang."""
+    """Return the tables of client calls for the violation, then the tasks that are left waiting."""
     return [*call_lines(trace), *trace.system.presenter.waiting_lines(trace)]
 
 
@@ -174,7 +177,8 @@ def call_lines(trace: Trace) -> list[str]:
 def conclusion(trace: Trace, clip: Callable[[str], str] | None = None) -> list[str]:
     """Return the lines that state the violation, with its values or traceback.
 
-    A folded trace passes `clip`, since a line for each item of a full log would swamp it.
+    `clip` shortens a long line. Abridged traces pass it, so that a large value does not dwarf their
+    steps.
     """
     if (violation := displayed_violation(trace)) is None:
         return [f"   {line}" for line in unsettled_lines(trace)]

@@ -1,4 +1,8 @@
-"""Read from a step which tcp connections it opens, and which end of one gets its number."""
+"""Find which tcp connections a step opens, so that a trace can name them.
+
+Each node numbers its own *end* of a connection. Until the node learns of the connection, in a
+"learn" step, its end has a provisional number.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +38,7 @@ def announced_ends(step: Transition) -> list[End]:
 
 
 def learned_end(step: Transition) -> Learned | None:
-    """Return the end that gets its number in this step, although its connection opened earlier."""
+    """Return the end that gets its final number in this step, or None if there is none."""
     if step.step.action != "learn" or not (announced := announced_ends(step)):
         return None
     before, after = map(LinkSlots.of(step.model).unknown_ends, (step.before, step.after))

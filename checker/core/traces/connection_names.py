@@ -26,14 +26,17 @@ if TYPE_CHECKING:
 
 @record(frozen=True, slots=True)
 class ConnectionNames:
-    """The names at one position of a trace. A number that is free keeps its last name."""
+    """The connections' names at one point of a trace.
+
+    A node's number keeps its name after the connection closes, until the number is reused.
+    """
 
     by_end: Mapping[End, int] = field(default_factory=dict)
-    readers: frozenset[str] = frozenset()  # the nodes whose handlers get their own numbers
+    readers: frozenset[str] = frozenset()  # nodes whose handlers take a `connection` parameter
 
     @staticmethod
     def initially(model: Model, state: State) -> ConnectionNames:
-        """Name the initial links, of which two nodes have at most one."""
+        """Name the connections of the initial state. Each pair of nodes has at most one."""
         links: dict[frozenset[str], int] = {}
         by_end = {
             (node, peer, number): links.setdefault(frozenset((node, peer)), len(links))
@@ -58,7 +61,7 @@ class ConnectionNames:
         return replace(self, by_end=by_end)
 
     def name(self, node: str, peer: str, number: int) -> int:
-        """Return the name of a node's connection. Outside a trace, that is the node's number."""
+        """Return the name of a node's connection, or the node's own number if it has no name."""
         return self.by_end.get((node, peer, number), number)
 
     def ends(self, slots: LinkSlots, state: State) -> list[tuple[ConnectionEnd, int]]:
@@ -68,7 +71,10 @@ class ConnectionNames:
         ]
 
     def aside(self, node: str, peer: str, number: int, *, always: bool = False) -> str:
-        """Return the node's own number as a remark, if it differs and can be in its state."""
+        """Return a remark such as " (b calls it 0)" if the node's number differs from the name.
+
+        Unless `always`, the remark is made only for nodes whose handlers see their numbers.
+        """
         matters = number >= 0 and (always or node in self.readers)
         differs = self.name(node, peer, number) != number
         return f" ({node} calls it {number})" if matters and differs else ""

@@ -1,9 +1,12 @@
-"""Follow each timer, message and link request of a timed execution from its start to its end.
+"""Find when each timer and message of an execution starts and ends, to give steps real times.
 
-States do not say which item is which: two messages can be equal, and a restarted timer can look
-like the old one. So each step is fired again in a *tagged* state, in which an item's `latest`
-counter holds a unique number. Steps only copy counters and test them for zero, so the tags come out
-wherever the items went, and what has no tag is new. No rule of any fault is repeated here.
+In a timed model, each *item* (a timer, message or link request) has two counters: the ticks until
+it may happen (`earliest`), and until it must (`latest`). States do not identify items: two messages
+can be equal, and a restarted timer can look like the old one.
+
+So each step is run again in a *tagged* state, where each `latest` is replaced by a unique number.
+Steps only copy counters and test them for zero, so tags travel with their items, and an untagged
+item is new. Thus this module need not know what each fault does.
 """
 
 from __future__ import annotations
@@ -63,15 +66,16 @@ class Countdown:
     low: int  # its exact bounds, in microseconds
     high: int
     start: int  # the event that started it
-    end: int  # the last event before which it exists
+    end: int  # the last event that begins while the item exists
     uses: list[int] = field(default_factory=list)  # the events that need `low` to have passed
 
 
 def recounted(value: Any, recount: Recount) -> Any:
-    """Return the value of a timed slot with other counters."""
+    """Return a node, queue or connection with `recount` applied to the counters of each item."""
     if isinstance(value, NodeState):
         clocks = ((name, *recount(name, *counters)) for name, *counters in value.clocks)
-        return value.with_clocks().with_clocks(tuple(clocks))  # equal ones may differ in type
+        # Clear the clocks first, since the new counters may equal the old ones but differ in type.
+        return value.with_clocks().with_clocks(tuple(clocks))
     if isinstance(value, Timed):
         return Timed(value.item, *recount(None, value.earliest, value.latest))
     if isinstance(value, tuple):
@@ -82,7 +86,7 @@ def recounted(value: Any, recount: Recount) -> Any:
 
 
 def in_microseconds(value: Any) -> Any:
-    """Mark the counters of any slot as real time, for a model whose tick is a microsecond."""
+    """Return `value` with its counters typed as `Microseconds`, for a model whose tick is 1 µs."""
     if not any(True for _ in countdowns([value])):
         return value
     return recounted(value, lambda _, low, high: (Microseconds(low), Microseconds(high)))
@@ -109,7 +113,7 @@ def layout_of(model: Model) -> NetworkLayout:
 
 
 def without_countdowns(model: Model, state: State) -> dict[str, object]:
-    """Return by slot name what a state has in common with its counterparts on other scales."""
+    """Return a state's values by name, with zeroed counters, to compare across tick lengths."""
     values: list[Any] = [*state]
     is_fifo = layout_of(model).policy.is_fifo
     for slot in model.steps[-1].footprint.appends:
@@ -125,7 +129,7 @@ class Countdowns:
     def __init__(self, model: Model, initial: State) -> None:
         self.model = model
         self.tick = model.steps[-1]
-        self.slots = self.tick.footprint.appends  # the timed ones
+        self.slots = self.tick.footprint.appends  # the parts of a state that have counters
         self.layout = layout_of(model)
         self.latency = parse_duration(self.layout.net.latency, "latency", is_maximum=True)
         self.by_tag: dict[int, Countdown] = {}
@@ -172,7 +176,7 @@ class Countdowns:
         self.add_state(after)
 
     def refire(self, executed: ExecutedStep) -> tuple[list[int], State]:
-        """Return the tags of the items that a step serves, and the tagged state after it."""
+        """Run the step in the tagged state; return the used items' tags and the new state."""
         step = executed.step
         state: list[Any] = [*self.states[-1]]
         used: list[int] = []
@@ -206,9 +210,10 @@ class Countdowns:
         return tags_in(next(numbered, queue))[:1]
 
     def prepare_timeout(self, executed: ExecutedStep, state: list[Any]) -> int:
-        """Return the tag of the timer that fires, and restore in `state` which ones are ready.
+        """Return the firing timer's tag, and restore the node's `earliest` counters in `state`.
 
-        The steps of a node's timeouts are numbered among its ready timers.
+        A timeout step selects its timer by position among the ready timers, so readiness must be as
+        in the real state.
         """
         step = executed.step
         assert step.serves is not None
@@ -221,19 +226,20 @@ class Countdowns:
         return int(tags[fairness_class[-1]])
 
     def lossy_channel(self, executed: ExecutedStep) -> Slot | None:
-        """Return the FIFO channel of a loss, or None if the step is a move of that name."""
+        """Return the FIFO channel of a loss; None for a user's move that is named "lose"."""
         arguments = dict(executed.step.arguments)
         return self.layout.slot.get((arguments.get("from", ""), arguments.get("to", "")))
 
     def refire_loss(self, executed: ExecutedStep, channel: Slot) -> tuple[list[int], State]:
-        """As `refire`, for a loss from a FIFO channel.
+        """Run a loss from a FIFO channel; return the lost message's tag, and the new tagged state.
 
-        These steps are numbered among the distinct ready messages, so the channel stays untagged.
+        A loss selects its message by position among the distinct ready messages. Tags would make
+        equal messages distinct, so the step runs on the untagged channel.
         """
         state: list[Any] = [*self.states[-1]]
         queue = state[channel]
         old: Any = executed.before[channel]
-        if executed.error:  # the loss of any ready message may have raised it
+        if executed.error:  # the loss of any ready message may have raised the error
             ready = [
                 each.latest for each, real in zip(queue, old, strict=True) if not real.earliest
             ]
@@ -265,16 +271,17 @@ class Countdowns:
         slot = self.places[event][tag]
         state: list[Any] = [*self.states[event]]
         if self.layout.names[slot] in self.layout.channels and not self.layout.policy.is_fifo:
-            # Tags make equal messages distinct, for which the model may have too few steps.
+            # Keep only this message: tags make equal messages distinct, and the model may have too
+            # few delivery steps for so many.
             state[slot] = tuple(each for each in state[slot] if each.latest == tag)
         state[slot] = recounted(state[slot], lambda _, __, t: (0, 0) if t == tag else (1, t))
         try:
             return failed_constraint(self.tick, state) is not None
-        except Exception:  # something happens that no search has seen yet, so it is enabled
+        except Exception:  # a step does something that no search has seen, so it is enabled
             return True
 
     def urgent_spans(self, tag: int) -> Iterator[tuple[int, int]]:
-        """Yield the longest spans of events during which the item would stop time."""
+        """Yield each maximal span (first, end) of events in which the item `stops_time`."""
         countdown = self.by_tag[tag]
         first = None
         for event in range(countdown.start, countdown.end + 1):

@@ -1,7 +1,8 @@
-"""Solve difference constraints over integer times, in which a period may occur as a parameter.
+"""Solve constraints of the form `time[b] >= time[a] + gap`, to give a trace's steps real times.
 
-Bellman-Ford finds the earliest solution, or a cycle of constraints that contradict each other. The
-length of such a cycle is linear in the period, which tells how far the period must grow.
+A constraint may also add a multiple of an unknown *period*, the duration of the trace's repeating
+part. Bellman-Ford finds the earliest integer solution, or a cycle of constraints that contradict
+each other. That cycle's length is linear in the period, which tells how far the period must grow.
 """
 
 from __future__ import annotations
@@ -54,7 +55,7 @@ def earliest_times(
 ) -> tuple[list[int], list[Constraint]]:
     """Return the earliest times, and a contradictory cycle, which is empty if they are valid."""
     times = [0] * count
-    causes: dict[int, Constraint] = {}  # by time, the constraint that raised it last
+    causes: dict[int, Constraint] = {}  # for each time, the constraint that last raised it
     while True:
         is_stable = True
         for constraint in constraints:
@@ -70,7 +71,7 @@ def earliest_times(
 
 
 def find_cycle(causes: dict[int, Constraint]) -> list[Constraint]:
-    """Return a cycle among the causes. If there is one, it raises its own times forever."""
+    """Return a cycle of constraints in `causes`, or []. A cycle would raise its times forever."""
     reached_from: dict[int, int] = {}
     for start in causes:
         index = start

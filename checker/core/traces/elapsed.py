@@ -1,4 +1,7 @@
-"""Elapsed time in traces. States hold no clock, so it is the sum of the ticks taken."""
+"""Represent and format the elapsed time that a trace shows.
+
+States hold no clock, so the elapsed time is the sum of the clock ticks taken.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,7 @@ from roamcheck.model.compiler.step_times import tick_seconds as tick_seconds
 
 
 class Microseconds(int):
-    """A countdown in real time, in place of one in ticks."""
+    """The time left on a timer or message, in microseconds instead of ticks."""
 
     __slots__ = ()
 

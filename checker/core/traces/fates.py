@@ -1,6 +1,6 @@
-"""A message's *fate*: delivered, lost, returned, dropped or in flight.
+"""Tell what one step of a trace does with a message, such as deliver, lose or return it.
 
-This module reads one step. `tracking.py` follows each message through a trace.
+That outcome is the message's *fate*. `tracking.py` follows each message through a whole trace.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ FATE_TEXTS = {  # each completes "PUB e1 from b1 to b2 …"
     HELD: "is held by the partition",
     CUT_OFF: "is cut off with its connection",
 }
-UNSENT_FATES = {  # by the event of a send that enters no channel
+UNSENT_FATES = {  # the fate of a send that enters no channel, by the event that it records
     UNLINKED: DROPPED,
     DISCARDED: DROPPED,
     UNRECEIVED: LOST,
@@ -78,7 +78,7 @@ class Unsent(NamedTuple):
 
     @property
     def text(self) -> str:
-        """The words that follow the message, as in FATE_TEXTS. JSON stores those for DISCARDED."""
+        """A phrase such as "is sent but lost: b is down". JSON stores the phrase for DISCARDED."""
         if self.fate == CUT_OFF:
             return "is sent but cut off: the connection has ended"
         outcome = {DROPPED: "dropped", LOST: "lost", RETURNED: "returned to its sender"}[self.fate]
@@ -109,7 +109,7 @@ def is_crashed(executed: ExecutedStep, node: str) -> bool:
 
 
 def is_handed_back(executed: ExecutedStep, slot: int, sender: str) -> bool:
-    """Return whether `returned` gets the message that a step removes from a queue of returns."""
+    """Return whether the step passes a message from `slot` to its sender's `returned` handler."""
     return executed.step.footprint.takes == slot and not is_crashed(executed, sender)
 
 
@@ -123,7 +123,7 @@ def input_fate(executed: ExecutedStep) -> str:
 
 
 def is_reported(executed: ExecutedStep) -> bool:
-    """Return whether a step drops a message on arrival, and its sender's `returned` gets it."""
+    """Return whether a step drops an arriving message and calls the sender's `returned`."""
     if executed.step.action not in DELIVERIES or input_fate(executed) == DELIVERED:
         return False
     return any(event == "returned" for _, event, _ in executed.events)

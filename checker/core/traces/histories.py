@@ -1,4 +1,7 @@
-"""Find the `History` monitors of a model, whose states a trace replaces by `call_tables.py`."""
+"""Find a model's `History` nodes, which monitor the calls and returns of clients.
+
+A trace shows a table of calls (`call_tables.py`) in place of such a node's state.
+"""
 
 from __future__ import annotations
 

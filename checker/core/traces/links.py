@@ -1,4 +1,9 @@
-"""Read channels, partitions and tcp connections from a state vector."""
+"""Read the messages in flight, partitions and tcp connections from a state, for traces.
+
+A state is a tuple of labelled *slots*, such as "a→b" for a channel. Each node numbers its own *end*
+of a tcp connection. If two nodes have several live connections, each uses its own channel, called a
+*lane*.
+"""
 
 from __future__ import annotations
 
@@ -16,8 +21,9 @@ from roamcheck.model.interface import Model, State, Step
 from roamcheck.nodes.interface import NodeState
 
 DELIVERIES = ("deliver", "deliver again later", "deliver ended", DELIVER_TOGETHER)
-# Sender, receiver and, over tcp, the receiver's number for the connection, which it keeps when the
-# connection ends. The number is negative until the receiver learns of the connection.
+# Identifies a queue: the sender, the receiver and, over tcp, the receiver's number for the
+# connection. That number is negative until the receiver learns of the connection, and stays the
+# same when the connection ends.
 QueueKey = tuple[str, str, int | None]
 
 
@@ -46,7 +52,8 @@ class LinkSlots:
         self.blocking = find("blocked ")  # by a partition
         self.live = find("live ")  # empty unless the transport is tcp
         self.ended = find("ended ")  # connections whose end the receiver has yet to notice
-        # The rest is empty unless two nodes can have several live connections; see `faults/tcp.py`.
+        # `ends`, `openings` and extra lanes exist only if two nodes can have several live
+        # connections; see `faults/tcp.py`.
         self.ends = find("ends ")
         self.openings = find("opening ")
         self.lanes = [self.channels, *takewhile(bool, (find(f"{LANE}{n} ") for n in count(1)))]
@@ -56,12 +63,12 @@ class LinkSlots:
         """Return the link slots of a model, cached by its slot labels and node names."""
         labels = tuple(spec.name for spec in model.layout.slots)
         slots = zip(labels, model.initial_states[0], strict=True)
-        values = (slot for slot in slots if type(slot[1]) not in (tuple, bool))  # few, so quicker
+        values = (slot for slot in slots if type(slot[1]) not in (tuple, bool))  # a quick prefilter
         nodes = (n for n, v in values if isinstance(v, NodeState) or is_published_node(v))
         return _cached_slots(labels, tuple(nodes))
 
     def holder(self, slot: int) -> Channel | None:
-        """Return the node whose numbers for connections are in this slot, and its peer."""
+        """Return (node, peer) if this slot holds the node's connection numbers for that peer."""
         if channel := self.ended.get(slot) or self.openings.get(slot):
             peer, node = channel
             return node, peer
@@ -95,12 +102,12 @@ class LinkSlots:
         for slot, pair in self.ends.items():
             if pair == (node, peer):
                 return state[slot][-1].number if state[slot] else None
-        # With one lane, it is the live connection or else the last ended one.
+        # With one lane, sends use the live connection, or else the last ended one.
         numbers = [end.number for end in self.connections(state) if end[:2] == (node, peer)]
         return numbers[-1] if numbers else None
 
     def unknown_ends(self, state: Sequence[Any]) -> list[tuple[str, str, int]]:
-        """Return (node, peer, provisional number) for the ends whose node has yet to learn."""
+        """Return (node, peer, provisional number) for each connection not yet known to its node."""
         return [
             (v, u, payload(opening).number)
             for slot, (u, v) in self.openings.items()
@@ -126,10 +133,10 @@ class LinkSlots:
         }
 
     def queues(self, state: Sequence[Any]) -> dict[QueueKey, list[Any]]:
-        """Return the messages in flight, without their counters. Empty queues are omitted.
+        """Return the messages of each nonempty queue, without the countdowns of timed mode.
 
         The key is (sender, receiver, connection number), with None for the number without tcp.
-        Ended connections keep their unread messages. The counters are those of timed mode.
+        Ended connections keep their unread messages.
         """
         numbers = self.live_numbers(state)
         queues: dict[QueueKey, Any] = {
@@ -150,7 +157,7 @@ class LinkSlots:
         match dict(step.arguments):
             case {"from": u, "to": v, "connection": number}:
                 return u, v, int(number)
-            # Any other step uses a live connection. Without tcp, that is None.
+            # Any other step uses a live connection, whose number is None without tcp.
             case {"from": u, "to": v, **rest}:
                 return u, v, self.live_numbers(before).get((u, v, int(rest.get("lane", 0))))
         return None

@@ -1,4 +1,8 @@
-"""What points a reader to the cause of a violation: the critical step, and the user's lines."""
+"""Point the reader of a trace to the cause of a violation, in its steps and in the user's code.
+
+The *critical step* is the step after which the violation is unavoidable. A *clue* is a sentence on
+how the violation came about.
+"""
 
 from __future__ import annotations
 
@@ -14,12 +18,15 @@ from roamcheck.nodes.analysis.origins import library_root, location, origin_of, 
 CRITICAL = "◆"
 # The search for the critical step must not slow a small check. Counts keep the text the same on
 # every machine, and the CPU time only guards against slow handlers.
-LOOKAHEAD_STEPS = 5_000  # that it tries, enabled or not
+LOOKAHEAD_STEPS = 5_000  # steps that the search tries, enabled or not
 LOOKAHEAD_SECONDS = 0.5
 
 
 def marked_lines(number: int, lines: Sequence[str], clues: Sequence[Clue]) -> list[str]:
-    """Mark the step of the first clue, or else the critical step. A fold may have replaced it."""
+    """Return the lines of step `number`, marked with the first clue or else as the critical step.
+
+    If `lines` only summarize hidden steps, the mark gets its own line below them.
+    """
     unavoidable = "the violation is unavoidable"
     if not lines or not lines[0].startswith(f"{number:>4}  "):
         meaning = (
@@ -46,7 +53,7 @@ def property_places(
 
 
 def raising_place(error: BaseException) -> str | None:
-    """Return the innermost line of the user's in a traceback, or else that of a library."""
+    """Return the innermost line of the user's code in a traceback, or else of a library."""
     frames = tested_frames(error)
     if not frames:
         return None

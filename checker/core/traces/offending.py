@@ -1,4 +1,7 @@
-"""Show the part of a state that offends, so that a large node does not bury its trace."""
+"""Print the state that violates a property, cut down to the relevant parts if it is large.
+
+Otherwise one large node would take more room than the trace above it.
+"""
 
 from __future__ import annotations
 
@@ -21,21 +24,27 @@ if TYPE_CHECKING:
 
 Values = tuple[tuple[str, str], ...]
 
-MAX_STATE_ROWS = 12  # of the values below a trace that are shown whole
-MAX_VALUES = 3  # that are shown of a larger state
-STATE_WIDTH = 330  # characters, which those values share
+MAX_STATE_ROWS = 12  # values that fit in this many rows are shown whole
+MAX_VALUES = 3  # how many values are shown of a larger state
+STATE_WIDTH = 330  # the characters that the shortened values share
 MAX_MESSAGE = 400  # characters of one line that a property returns
 SHORTENED = "shortened; -v or roamcheck replay shows the whole state"
 
 
 def earlier_texts(versions: Sequence[Any]) -> list[str]:
-    """Return a node's text at the start and before its last change, given it in every state."""
+    """Return a node's text at the start and before its last change.
+
+    `versions` has the node as it is in each state of the trace.
+    """
     previous = next((node for node in reversed(versions) if node != versions[-1]), versions[0])
     return [readable(node) for node in (versions[0], previous) if node is not None]
 
 
 def item_rank(earlier: Sequence[str], reasons: Sequence[Because]) -> Rank:
-    """Rank the items of a node: first what the reasons name, then what `earlier` texts lack."""
+    """Return a function that scores how worth showing an item of a node's text is.
+
+    Items that `reasons` mention score highest, then items that the node's `earlier` texts lack.
+    """
     values = {text for each in reasons for _, text in each.subjects}
     # A short operand, such as a length, would match items by chance.
     values |= {text for each in reasons for _, text in each.operands if len(text) > 3}
@@ -74,7 +83,7 @@ def offending_lines(
 
 
 def readable_values(violation: Violation, states: Sequence[Mapping[str, Any]]) -> Values:
-    """Return the violation's values, with the readable text of each that is a node in `states`."""
+    """Return the violation's values, with each node of `states` rewritten in readable form."""
     values = []
     for name, text in violation.values:
         nodes = [

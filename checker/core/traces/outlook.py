@@ -1,7 +1,8 @@
-"""Find the critical step of a counterexample: the one after which the violation is unavoidable.
+"""Find the critical step of a counterexample, after which the violation is unavoidable.
 
-A bounded search tells whether an execution from a state can still succeed. Where it cannot know,
-it assumes so, and a violation is therefore never called unavoidable by mistake.
+A bounded search tells whether some execution from a state can still *succeed*, that is, satisfy the
+property. In doubt, it assumes that success is possible, so a violation is never called unavoidable
+by mistake.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ class Outlook(NamedTuple):
 
 
 class OutlookSearch(Generic[S]):
-    """Computes the outlook of one property. An answer expands at most `max_states` states."""
+    """Computes a property's `Outlook` from any state, expanding at most `max_states` states."""
 
     def __init__(self, graph: StateGraph[S], prop: Property, max_states: int) -> None:
         self.graph = graph
@@ -56,10 +57,10 @@ class OutlookSearch(Generic[S]):
     def explore(
         self, state: State, doomed: set[S], deadline: float = inf, seeks_success: bool = False
     ) -> Outlook | None:
-        """Search from `state`. Return None beyond `max_states`, or `deadline` in `process_time`.
+        """Return the outlook from `state`; None beyond `max_states` or the CPU-time `deadline`.
 
-        The search skips `doomed`, the states from which no execution succeeds, and extends that
-        set. With `seeks_success` it goes depth first, and determines only `can_succeed`.
+        `doomed` holds the states from which no execution succeeds. The search skips them, and adds
+        to the set. With `seeks_success` it goes depth first, and determines only `can_succeed`.
         """
         if self.property.kind not in SUPPORTED_KINDS:
             return None
@@ -70,7 +71,7 @@ class OutlookSearch(Generic[S]):
         can_succeed = is_bounded = False
         successors: dict[S, list[S]] = {}
         while queue:
-            # A search that must finish knows that it will have to expand its whole queue.
+            # A full search will expand its whole queue, so count the queued states too.
             expanded = successors if seeks_success else distance
             if len(doomed) + len(expanded) > self.max_states or process_time() > deadline:
                 return None
@@ -86,7 +87,7 @@ class OutlookSearch(Generic[S]):
                 can_succeed = True
             if can_succeed and seeks_success:
                 return Outlook(None, can_succeed=True)
-            # `enabled` omits the steps that count only if they change the state, and do not.
+            # `enabled` omits a step with `needs_effect` if it leaves the state unchanged.
             targets = dict(graph.successors(node))
             successors[node] = [targets[step] for step in graph.enabled(node)]
             if graph.pruned(node):
@@ -109,7 +110,7 @@ class OutlookSearch(Generic[S]):
         graph = self.graph
 
         def may_loop(node: S) -> bool:
-            """Whether staying starves nobody: one outcome of a choice serves for the others."""
+            """Return whether staying in this state is fair: each fairness class has a self-loop."""
             targets = dict(graph.successors(node))
             fair = [step for step in graph.enabled(node) if graph.model.steps[step].kind.is_fair]
             served = {graph.fairness_class(node, step) for step in fair if targets[step] == node}
@@ -130,9 +131,9 @@ class OutlookSearch(Generic[S]):
         Return None if a later move can still repair the last state, if the violation is unavoidable
         from the start, or if the search exceeds its limits.
         """
-        doomed: set[S] = set()  # going backwards lets each search skip them
+        doomed: set[S] = set()  # going backwards, each search skips the states already doomed
         deadline = process_time() + seconds
-        # No check may have been in these states. What handlers do there is no part of the trace.
+        # These states lie outside the trace, so silence the handlers' output and breakpoints.
         debugger = sys.breakpointhook
         sys.breakpointhook = lambda *_, **__: None
         try:

@@ -1,4 +1,7 @@
-"""How much of a trace is printed whole, and `Fold`, which stands for the other steps."""
+"""Size limits and helpers for printing a trace.
+
+A trace that exceeds the limits has runs of steps replaced by a summary, called a `Fold`.
+"""
 
 from __future__ import annotations
 
@@ -10,9 +13,10 @@ from roamcheck.checker.support.text import wrap_words
 from roamcheck.checker.verdicts.failures import INDENT
 from roamcheck.nodes.support.quoting import printable
 
-# In rows of 80 columns, whatever the terminal, so that everybody sees the same steps.
-MAX_ROWS = 100  # of a trace that is shown whole
-VERY_LONG = 1_000  # steps, above which a trace may have `routine_middles`
+# A trace is shown whole if it fits in this many rows. A row is 80 columns on any terminal, so that
+# everybody sees the same steps.
+MAX_ROWS = 100
+VERY_LONG = 1_000  # above this many steps, repetitive steps may get only a headline
 UNFOLDING = "roamcheck replay --to steps shows each step in full"
 
 
@@ -45,7 +49,7 @@ class Fold(NamedTuple):
 
     steps: range  # their numbers
     text: str
-    changes: tuple[str, ...] = ()  # what they do in all
+    changes: tuple[str, ...] = ()  # the steps' net changes
 
     def lines(self) -> list[str]:
         return [f"   …  {self.text}", *(INDENT + change for change in self.changes)]

@@ -1,4 +1,7 @@
-"""A state does not say what a step has sent or removed, so compare the queues around it."""
+"""Find which messages a step of a trace has sent or removed.
+
+States do not record that, so the queues before and after the step are compared.
+"""
 
 from __future__ import annotations
 
@@ -20,10 +23,10 @@ from .links import LinkSlots, QueueKey
 def queue_changes(
     slots: LinkSlots, executed: ExecutedStep
 ) -> Iterator[tuple[QueueKey, list[Any], list[Any]]]:
-    """Yield each queue with the messages that a step removes, other than its input, and adds.
+    """Yield (queue, removed, added) for each queue: the messages that a step removes and adds.
 
-    The items are (queue, removed, added). A queue is (sender, receiver, tcp connection number or
-    None). The input is the message that the step delivers or loses.
+    A queue is (sender, receiver, tcp connection number or None). `removed` omits the step's input,
+    the message that it delivers or loses.
     """
     before, after = slots.queues(executed.before), slots.queues(executed.after)
     renumbered = renumbered_queues(executed)
@@ -32,10 +35,10 @@ def queue_changes(
     for key in after | before:
         old, new = before.get(key, []), after.get(key, [])
         if key == source and executed.step.action == DELIVER_TOGETHER:
-            old = new  # all that is gone was its input
+            old = new  # every removed message was an input of the step
         elif key == source and identity(executed.consumed) in map(identity, old):
             del old[index_of(old, executed.consumed)]
-        # Skip the common prefix. In a long queue it mostly has the very same objects.
+        # Skip the common prefix. Try `is` first, which is faster and mostly suffices.
         for test in is_, is_same:
             common = sum(takewhile(bool, map(test, old, new)))
             old, new = old[common:], new[common:]
@@ -43,7 +46,7 @@ def queue_changes(
 
 
 def renumbered_queues(executed: ExecutedStep) -> dict[QueueKey, QueueKey]:
-    """Return the new key of the queue whose receiver learns of its connection in this step."""
+    """Map a queue's old key to its new one, if the step gives its connection a final number."""
     if executed.step.action != "learn":
         return {}
     from .connection_events import learned_end

@@ -1,4 +1,4 @@
-"""The nodes of one state of a trace, as a dict that prints their attributes."""
+"""A dict of the nodes in one state of a trace, which prints each node's attributes."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -7,7 +7,7 @@ from roamcheck.checker.core.wording.readable import readable_repr
 
 
 class ShownNodes(dict[str, Any]):
-    """Live nodes by name. One without a `__repr__` prints as its frozen form does in a trace."""
+    """Node objects by name. A node without its own `__repr__` prints as its snapshot does."""
 
     def __init__(self, live: Any = (), frozen: Mapping[str, Any] | None = None) -> None:
         super().__init__(live)
@@ -23,4 +23,4 @@ class ShownNodes(dict[str, Any]):
         return f"{{{', '.join(items)}}}"
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return dict, (dict(self),)  # a frozen node would drag its whole model along
+        return dict, (dict(self),)  # pickling `_frozen` would pickle the whole model

@@ -1,4 +1,9 @@
-"""What confirming a violation needs to know of a state space, whoever stores its states."""
+"""An interface to a model's states and steps, used to confirm that a trace violates a property.
+
+Searches store states in different forms, so `node` here is a state in any such form (not a network
+node). The interface defines which steps are enabled and fair, and which states are *quiescent*: the
+protocol has nothing left to do.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +47,7 @@ class StateSpace(ABC, Generic[S]):
         """Return the state vector."""
 
     def plain_state(self, node: S) -> State:
-        """Return the state vector without the marks of step properties, which affect no step."""
+        """Return the state without the marks of `every_step` properties, which affect no step."""
         return ExactTuple(map(unmarked, self.state(node)))
 
     @abstractmethod
@@ -78,7 +83,7 @@ class StateSpace(ABC, Generic[S]):
         return [violation for violation in results if violation is not None]
 
     def is_idle(self, node: S) -> bool:
-        """Return whether all slots are idle, in a model that has `idle`."""
+        """Return whether the state is quiescent by the definition that the model declares."""
         return self.model.quiescent(self.state(node))
 
     def is_budget_spent(self, node: S) -> bool:
@@ -174,7 +179,7 @@ class ReferenceSpace(StateSpace[State]):
                     yield index
 
     def may_omit(self, node: State, step: int) -> bool:
-        """Accept traces of release 0.1, which lack self-loops. Inserting those changes no state."""
+        """Return whether the step is a self-loop that a fair trace may omit, as in release 0.1."""
         return not self.has_move_budget and self.is_self_loop(node, step)
 
     def evaluate(self, predicate: Predicate, node: State) -> Violation | None:
@@ -182,7 +187,7 @@ class ReferenceSpace(StateSpace[State]):
 
 
 class ReferenceGraph(ReferenceSpace, StateGraph[State]):
-    """For a search of so few states that an engine's tables would not pay for themselves."""
+    """A state graph computed directly with `fire`, for searches too small to need an engine."""
 
     def __init__(self, model: Model) -> None:
         super().__init__(model)

@@ -1,4 +1,7 @@
-"""Recover the handler calls that a class node makes in a step, so that they can run again."""
+"""Recover which handlers of a node ran in a step of a trace, and with which arguments.
+
+A trace's explanations need these calls to run the handlers again.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,10 @@ from .trace import TraceStep
 
 
 def derivations(step: TraceStep, start: MergedSnapshot, end: MergedSnapshot) -> list[Derivation]:
-    """Return a class node's calls in a step, with the choices that the trace has made."""
+    """Return the node's handler calls in a step, each with its prior state and its choices.
+
+    `start` and `end` are the node before and after the step.
+    """
     state = start.variants[0]
     if isinstance(step.error, NodeFailure):
         call = step.error.source
@@ -61,7 +67,7 @@ def sent_by(step: TraceStep, name: str) -> list[tuple[str, Any]]:
     sent = [(v, message) for (u, v, _), _, added in changes if u == name for message in added]
     unsent = unsent_messages(step.model, step.events)
     sent += ((each.receiver, each.message) for each in unsent if each.sender == name)
-    # A note or a synchronous message arrives within the step, after the step's own input.
+    # A note to a monitor or a synchronous message is never queued. It shows as a later event.
     for to, event, arguments in step.events[1:]:
         if event == "noted" or (event == "receive" and arguments[0] == name):
             sent.append((to, arguments[-1]))

@@ -1,4 +1,7 @@
-"""Join the sentences on a counterexample's moves into a short paragraph."""
+"""Summarize a counterexample in a short paragraph, given a sentence for each of its moves.
+
+A *move* is an action of the environment, such as a client migrating.
+"""
 
 from __future__ import annotations
 
@@ -36,9 +39,9 @@ def paragraph(moves: Iterable[MoveSentence]) -> str:
 
 
 def with_counted_bursts(sentences: Iterable[MoveSentence]) -> Iterator[MoveSentence]:
-    """Keep the first and the last move of a burst, and count those between them.
+    """Yield the sentences, with the middle of each run of one kind of move replaced by a count.
 
-    Otherwise the burst would crowd out the one move that has made it harmful.
+    Otherwise a long run would crowd out the one different move that has made it harmful.
     """
     for action, group in groupby(sentences, lambda each: each.action):
         burst = [*group]

@@ -1,16 +1,17 @@
-"""Find real times for the steps of a timed execution, or the durations that rule it out.
+"""Find real times for the steps of a timed execution, or the durations that make it impossible.
 
-The search may run on a coarse tick with widened intervals, so its ticks prove nothing. They are
-dropped, and each remaining step, an *event*, gets a time that satisfies the exact durations:
+A search may round durations to a coarse clock tick, so its ticks prove nothing. They are dropped,
+and each remaining step, an *event*, gets a time that satisfies the exact durations of all *items*
+(timers and messages, each identified by a *tag*):
 
 * Events keep their order.
-* A timer fires, and a message is delivered or lost, only after its minimum.
-* While an item can be served, time does not pass beyond its maximum. An item that was held back,
-  as by a partition, may be overdue when it is released. It is then served in that same instant.
+* A timer fires, and a message is delivered or lost, only after its minimum delay.
+* Time does not pass an item's maximum delay while the item can be served. An item that was held
+  back, as by a partition, may be overdue on release. It is then served at once.
 
-These are difference constraints, except that the last one is a choice between two of them. The
-ticks suggest which to take; a choice is revised only if it takes part in a conflict. On exact
-ticks the suggestion is always right. The times of a lasso's cycle repeat with a positive period.
+Each rule bounds the difference of two times. The last needs a *choice*: was the item overdue or
+not? The ticks suggest an answer, which is revised only if it takes part in a conflict. On exact
+ticks it is always right. If the execution ends in a cycle, its times repeat with a positive period.
 """
 
 from __future__ import annotations
@@ -32,7 +33,9 @@ from .differences import Constraint, Solution, solve_differences
 from .elapsed import is_tick
 from .trace import Trace, TraceStep
 
-MAX_REVISIONS = 200  # of choices; giving up reports a conflict, which only makes the search refine
+# How many sets of choices to try. Giving up reports a conflict, which only makes the search use
+# finer ticks.
+MAX_REVISIONS = 200
 
 
 @dataclass(frozen=True)
@@ -40,13 +43,13 @@ class Timing:
     """Times in microseconds that satisfy every bound."""
 
     times: tuple[int, ...]  # after each step; a tick leads to the time of the next event
-    period: int | None  # of a lasso's cycle
-    # Maps a number of events and a time to the state then, whose counters are `Microseconds`.
+    period: int | None  # the duration of the cycle, if the execution has one
+    # `state_at(n, time)` is the state after n events, with its countdowns in `Microseconds`.
     state_at: Callable[[int, int], State] = field(compare=False, repr=False)
 
 
 class Deadline(NamedTuple):
-    """An item that stops time, once it is overdue, between the events `first` and `last`."""
+    """A span of events, `first` to `last`, in which time may not pass an item's maximum delay."""
 
     tag: int
     first: int
@@ -61,8 +64,9 @@ def solve(
 ) -> Timing | Conflict:
     """Return the earliest times for `steps`, such as `Trace.steps`, or why there are none.
 
-    With `loop_start`, `steps[loop_start:]` must be able to repeat forever while time diverges.
-    With `outlasts`, the steps must end more than so many microseconds after their last disturbance.
+    With `loop_start`, `steps[loop_start:]` must be able to repeat forever while time grows without
+    bound. With `outlasts`, the steps must end more than that many microseconds after their last
+    move or fault.
     """
     if not steps:
         return Timing((), None, lambda *_: ())
@@ -87,7 +91,7 @@ class Problem:
         ticks = [*accumulate(tick * is_tick(each.step) for each in steps)]
         positions = [k for k, each in enumerate(steps) if not is_tick(each.step)]
         events: list[ExecutedStep | None] = [steps[k] for k in positions]
-        self.suggested = [0, *(ticks[k] for k in positions)]  # by event, the time on ticks
+        self.suggested = [0, *(ticks[k] for k in positions)]  # each event's time by the ticks
         self.suggested_period = 0
         self.total_ticks = ticks[-1]
         self.prefix = len(events)  # the number of events before the cycle
@@ -103,11 +107,12 @@ class Problem:
         self.count = len(events)
         for event in events:
             self.countdowns.follow(event)
-        self.lasting: set[int] = set()  # the tags that the cycle never ends
+        # The tags of the items that outlive every round of the cycle.
+        self.lasting: set[int] = set()
         self.last_round = self.count  # the event after which the last unrolled round begins
         if loop_start is not None:
             self.unroll(events[self.prefix :])
-        self.spans: dict[int, list[tuple[int, int]]] = {}  # by tag, see `deadlines`
+        self.spans: dict[int, list[tuple[int, int]]] = {}  # by tag, the spans of `deadlines`
 
     def unroll(self, cycle: Sequence[ExecutedStep | None]) -> None:
         """Repeat the cycle until a round ends with items of the same ages as it began."""
@@ -124,8 +129,8 @@ class Problem:
                 t for t in countdowns.places[event] if countdowns.by_tag[t].start <= self.prefix
             }
 
-        # Items of one kind end in the order of their starts, so each round ends an old one, or
-        # none ever will.
+        # Items of one kind end in the order in which they start. So each round ends an item from
+        # before the cycle, or no later round will.
         for _ in range(len(countdowns.places[-1]) + 2):
             self.last_round = len(countdowns.states) - 1
             for event in cycle:
@@ -155,9 +160,10 @@ class Problem:
         self.spans[tag] = [*self.countdowns.urgent_spans(tag)]
 
     def deadlines(self) -> Iterator[Deadline]:
-        """Yield the deadlines. An item that was not examined counts as urgent all its life.
+        """Yield each item's deadlines.
 
-        That is the strictest case and the usual one, and it takes no calls of handlers.
+        An item that `examine` has not seen gets one deadline for its whole life. That is the
+        strictest and the usual case, and assuming it needs no calls of handlers.
         """
         for tag, countdown in self.countdowns.by_tag.items():
             for first, last in self.spans.get(tag, [(countdown.start, countdown.end)]):
@@ -187,7 +193,10 @@ class Problem:
                 yield self.at_least(last, max(first, self.last_round), 0, tag)
 
     def lateness(self, unit: int) -> Iterator[Constraint]:
-        """Yield the constraint of `outlasts`. The longest gap is a multiple of `unit`."""
+        """Yield the constraint that the run lasts over `outlasts` after its last move or fault.
+
+        All durations are multiples of `unit`, so the required gap is the next such multiple.
+        """
         if self.outlasts is not None:
             events = enumerate((each.step for each in self.steps if not is_tick(each.step)), 1)
             disturbed = max((event for event, step in events if is_disturbance(step)), default=0)
@@ -244,7 +253,11 @@ class Problem:
         return Timing(tuple(times), None if self.loop_start is None else period, state_at)
 
     def final_time(self, events: Sequence[int]) -> int:
-        """Return how long a trace that ends in ticks waits: as they suggest, while it matters."""
+        """Return the end time of a trace whose last steps are ticks.
+
+        It is the time that the ticks suggest, but no later than the last item or any urgent one is
+        due.
+        """
         countdowns = self.countdowns
         due = {
             tag: events[countdowns.by_tag[tag].start] + countdowns.by_tag[tag].high
@@ -256,7 +269,7 @@ class Problem:
 
 
 def with_times(trace: Trace, timing: Timing) -> Trace:
-    """Return an unfolded trace with the times of a solution, and without its inner ticks."""
+    """Return the trace with the times of `timing`, and with ticks merged into the next step."""
     steps: list[TraceStep] = []
     ticks: list[TraceStep] = []
     loop_start = trace.loop_start

@@ -1,6 +1,7 @@
-"""Follow each message of a trace from its send to its fate, for pages, diagrams and `--json`.
+"""Follow each message of a trace from its send to its *fate*, such as delivered or lost.
 
-States do not identify individual messages, so the channels are compared before and after each step.
+Pages, diagrams and `--json` show the result. States do not identify individual messages, so the
+channels are compared before and after each step.
 """
 
 from __future__ import annotations
@@ -142,7 +143,7 @@ def track_messages(
                 message.ended_at = now
             for payload in added:
                 sent.append(sent_message(key, payload, now, executed.names_after))
-                # An equal message is a duplicate, unless `returned` has sent it again.
+                # A copy of the consumed message is a duplicate, unless the sender resent it.
                 may_repeat = u != v and not is_reported(executed)
                 if consumed and may_repeat and consumed.matches(key, payload):
                     sent[-1].sent_at = consumed.sent_at
@@ -170,7 +171,7 @@ def track_returns(slots: LinkSlots, executed: ExecutedStep, messages: list[Track
     for slot, channel in slots.returns.items():
         for payload in multiset_difference(after[slot], before[slot]):
             for message in copies_of(payload, channel, messages):
-                # `unsent_message` has assumed that `returned` runs at once.
+                # `unsent_message` set `returned_at` as if the sender got it back at once.
                 if message.ended_at == now and (message.fate == DROPPED or message.returned_at):
                     message.fate = RETURNED
                     message.returned_at = None
@@ -230,11 +231,11 @@ def sender_handles_returns(nodes: dict[str, Any]) -> Callable[[TrackedMessage], 
 
 
 class Decoded(NamedTuple):
-    """A message as it reads in its place in a trace, such as a write that is part of a request."""
+    """A message decoded with the help of its context, such as a write that is part of a request."""
 
     text: str
-    label: str  # for an arrow; what matters most comes first
-    details: Sequence[tuple[str, str]]  # all of it, as names and values
+    label: str  # for the arrow in a chart; what matters most comes first
+    details: Sequence[tuple[str, str]]  # the whole message, as names and values
 
 
 @record(slots=True)
@@ -249,7 +250,7 @@ class TrackedMessage:
     fate: str = IN_FLIGHT
     returned_at: int | None = None  # the step in which the sender got it back
     description: str | None = None  # from `Network(describe=...)`
-    connection: int | None = None  # the receiver's number for it, over tcp
+    connection: int | None = None  # the receiver's number for the tcp connection
     connection_name: int | None = None  # the trace's name for that connection
     unsent: Unsent | None = None  # why it never entered its channel
 

@@ -1,4 +1,8 @@
-"""Say in a closing block why a trace violates its property, and what its author may have meant."""
+"""Write the short reason for a violation that a check prints under its final FAILED line.
+
+That last part of the output is the *closing block*. It may also hint that the user meant another
+kind of property.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,7 @@ from .offending import MAX_VALUES, item_rank
 from .trace import Trace
 
 CAUSE_WIDTH = 78
-VALUE_LIMITS = (MAX_VALUE, 80, 50, 30)  # tried in turn, until a cause fits
+VALUE_LIMITS = (MAX_VALUE, 80, 50, 30)  # characters per value, tried until the cause fits
 
 
 def fits(cause: str) -> bool:
@@ -61,7 +65,7 @@ def start_hints(trace: Trace) -> list[str]:
     """Return the advice for a user's `always` property that is false in the initial state."""
     if trace.steps or trace.prop is None or trace.prop.kind is not PropertyKind.EVERY_STATE:
         return []
-    # Nobody means a loop in the routes, or a library's property, as a goal.
+    # Skip built-in properties and those about routing loops, which are surely meant as invariants.
     is_built_in = trace.model.is_scenario or trace.has_hidden_property
     if is_built_in or any(predicate.record_hops for predicate in trace.prop.predicates):
         return []

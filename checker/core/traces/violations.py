@@ -1,7 +1,7 @@
-"""Decide whether one execution, finite or a lasso, violates a property.
+"""Decide whether one execution violates a property.
 
-Every counterexample passes this check before it is reported, and again when it is replayed. The
-sampler uses the same rules on its memoized graph.
+The execution is finite, or ends in a cycle that repeats forever. Every counterexample passes this
+check before it is reported, and again when it is replayed. Random searches use the same rules.
 """
 
 from __future__ import annotations
@@ -75,8 +75,8 @@ def finite_violations(
         unmet = has_unmet_premise(space, prop, states, len(states) - 1)
         return [Violation("the run ends here", describes_failure=True)] if unmet else []
     violations = space.failing(prop, last)
-    # Here a "violation" reports an observed value that must stop changing, so the last step must
-    # change it.
+    # A STABILIZATION "violation" only reports a value that must stop changing. It counts only if
+    # the last step changes that value.
     if kind is PropertyKind.STABILIZATION and (
         len(states) < 2 or space.failing(prop, states[-2]) == violations
     ):
@@ -87,9 +87,10 @@ def finite_violations(
 
 
 def is_same_violation(first: Violation | None, second: Violation | None) -> bool:
-    """Compare two violations regardless of the order of their values, which JSON does not keep.
+    """Return whether two violations are equal, ignoring the order of their values.
 
-    How late they are is no part of what the property has returned, and is ignored.
+    JSON does not keep that order. The time by which a deadline was missed is ignored too, since the
+    property itself does not return it.
     """
     if first is None or second is None:
         return first is second

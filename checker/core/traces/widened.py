@@ -1,7 +1,8 @@
-"""Turn a path through a widened model into a trace in real time.
+"""Give real times to a trace that a search found with rounded durations.
 
-The ticks of such a model say little about when a step happens, and their number is an accident of
-the search. So they are folded into the step that follows them, and the times come from `solve`.
+A *widened* model rounds its durations to a coarse clock tick, so its ticks say little about when a
+step happens. They are merged into the step that follows them, and `timing.solve` computes the times
+from the exact durations.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class ImpossibleTiming(ReplayMismatch):
-    """A path exists only because durations were widened."""
+    """The error for a path that is possible only with rounded durations."""
 
     def __init__(self, conflict: Conflict, executed: int = 0) -> None:
         super().__init__(f"the steps are not possible in real time: {conflict}", executed)
@@ -27,10 +28,11 @@ class ImpossibleTiming(ReplayMismatch):
 
 
 def in_real_time(trace: Trace, outlasts: int | None = None) -> Trace:
-    """Return the trace of a widened model with real times, and any other trace as it is.
+    """Return the trace with real times if its model is widened, and otherwise unchanged.
 
-    Raises ImpossibleTiming. A run of ticks remains a step only where no other step follows it: at
-    the end of the trace, and before its cycle. For `outlasts`, see `solve`.
+    Ticks remain steps only at the end of the trace and just before its cycle. With `outlasts`, the
+    trace must end more than that many microseconds after its last move or fault. Raises
+    ImpossibleTiming.
     """
     if not trace.is_widened:
         return trace
@@ -44,7 +46,7 @@ def in_real_time(trace: Trace, outlasts: int | None = None) -> Trace:
 
 
 def extended(trace: Trace, *steps: TraceStep) -> Trace:
-    """Return a plain execution with further steps. Raises ImpossibleTiming."""
+    """Return the trace with `steps` appended, and no violation. Raises ImpossibleTiming."""
     path = enumerate((*trace.unfolded.steps, *steps), 1)
     numbered = tuple(replace(step, number=number) for number, step in path)
     return in_real_time(Trace(trace.system, trace.model, trace.initial_index, numbered))

@@ -1,1 +1,1 @@
-"""Traces as files: their formats, their names, and the corrections since earlier releases."""
+"""Write and read trace files, including files that earlier releases wrote."""

@@ -45,7 +45,7 @@ class TraceFolder:
     def save(self, trace: Trace, stem: str, is_final: bool = True) -> Path:
         """Write the trace and return its path. Raises FileError.
 
-        Unless it `is_final`, the next trace of the same model and property replaces it.
+        If `is_final` is false, the next trace of the same model and property replaces this file.
         """
         path = self.write(trace.dumps(), stem)
         if is_final:

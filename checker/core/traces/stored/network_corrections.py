@@ -1,4 +1,9 @@
-"""Recognize steps of stored network traces whose label or effect a later release has corrected."""
+"""Let old trace files replay although later bug fixes have changed some of their steps.
+
+A trace file stores each step's label and a hash of the state after it. These functions rebuild the
+label or state that an earlier release would have stored. A *lane* is the room in a state for one
+live tcp connection between two nodes.
+"""
 
 from __future__ import annotations
 
@@ -24,16 +29,17 @@ MAX_ORDERS = 1_000
 
 
 def slots_beyond(model: Model, lanes: int) -> frozenset[int]:
-    """Return the slots that a build of the model with fewer `lanes` does not have."""
+    """Return the state positions that a build of the model with only `lanes` lanes lacks."""
     slots = LinkSlots.of(model)
     bookkeeping = [slots.ends, slots.openings] if lanes == 1 else []
     return frozenset().union(*slots.lanes[lanes:], *bookkeeping)
 
 
 def single_lane_states(model: Model, state: State) -> Iterator[State]:
-    """Yield what `state` may have been when two nodes had at most one live connection.
+    """Yield the forms that `state` may have had in releases with only one lane.
 
-    Requests did not name connections, and ended connections were listed by age.
+    There, requests to open or close a link named no connection, and ended connections were listed
+    by age.
     """
 
     def plain(dial: Dial) -> Dial:
@@ -51,7 +57,7 @@ def single_lane_states(model: Model, state: State) -> Iterator[State]:
 
 
 def with_timeouts(model: Model, state: State) -> State:
-    """Return `state` as it was when a partition timed out both ends of a program's connection."""
+    """Return `state` as older releases had it, where a partition timed out both connection ends."""
 
     def former(ended: Any) -> Any:
         return (
@@ -113,7 +119,7 @@ def former_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
         tuple(state),
         "a redial reopens the link; repeated requests and a crashed node's are dropped",
     )
-    # Function moves used to leave the budget unchanged.
+    # A move that is given as a function used to leave the budget of moves unchanged.
     if step.cost is not None:
         # A cost is (the budget's slot, the function that charges it).
         budget, _ = step.cost

@@ -1,13 +1,16 @@
-"""The file format `roamcheck-network-trace`: a header line, then one line per step.
+"""Write a trace of a user's network as a file: a JSON header line, then one line per step.
 
-The file names its network but holds no code, so replaying it needs the model. Version 2 adds what
-an earlier release would misread: the `lanes` of parallel connections, the `clocks` of programs, and
-for a widened model its horizon and the ticks that precede each step. Version 3 is for states that
-hold a runtime's private names: it has no exact digests, and hashes a summary of each such node. The
-oldest version that suffices is written.
+The file holds no code, so replaying it needs the model. It stores *digests* (hashes) of each state,
+which a replay compares. *Exact* digests depend on the Python version. Other versions compare the
+coarser *portable* digests instead.
 
-The exact digests of a state hold details of the interpreter. So a file also names the version of
-Python that wrote it, and has *portable* digests, which any other version compares instead.
+The oldest version of the format `roamcheck-network-trace` that suffices is written:
+
+* Version 2 adds parallel tcp connections (`lanes`), the `clocks` of asyncio programs, and the clock
+  ticks of models with rounded durations.
+* Version 3 is for states that hold private names of a runtime, such as asyncio's. It has no exact
+  digests, and hashes a summary of each such node.
+* `exact_format` says what needs a later version.
 """
 
 from __future__ import annotations
@@ -53,15 +56,15 @@ VERSION_2_KEYS = frozenset({"lanes", "clocks", "horizon_ticks"})
 
 
 class KnownTexts:
-    """Computes the text of each object once, as the states of a trace share most of their parts.
+    """Caches the text of each object, since the states of a trace share most of their parts.
 
-    Objects are known by address, since 1 equals True.
+    The key is the object's address, since equal values such as 1 and True have different texts.
     """
 
     def __init__(self, compute: SlotText) -> None:
         self.compute = compute
         self.texts: dict[int, str] = {}
-        self.objects: list[Any] = []  # their addresses must stay taken
+        self.objects: list[Any] = []  # keeps them alive, so that no address is reused
 
     def __call__(self, value: Any) -> str:
         if id(value) not in self.texts:
@@ -89,7 +92,7 @@ def stored_text(value: Any) -> str:
 
 
 def cached_stored_text() -> SlotText:
-    """Return a `stored_text` for the slots of one trace, which words each message only once."""
+    """Return a function like `stored_text` for one trace, which formats each message only once."""
     known = KnownTexts(stored_text)
 
     def slot_text(value: Any) -> str:
@@ -136,7 +139,7 @@ def portable_text(value: Any, sorts_classes: bool) -> str:
 
 
 def exact_format(trace: Trace, inputs: Mapping[str, Any]) -> str:
-    """Return the oldest version that can express a trace of plain nodes."""
+    """Return the oldest format version that can express a trace with exact digests."""
     if trace.system.learned.clock_readers:
         return NETWORK_TRACE if trace.system.learned.clock_seed > CLOCK_SEEDS else NETWORK_TRACE_5
     has_fine_waits = trace.system.learned.runtime_settings.get(SHORT_WAITS, 0) > 1

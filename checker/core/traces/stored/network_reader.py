@@ -1,4 +1,8 @@
-"""Read a file in the format of `network_format.py`, as this or an earlier release wrote it."""
+"""Parse a network's trace file, as this or an earlier release wrote it, for replay.
+
+`network_format.py` describes the format. The file has *digests* (hashes) of each state, and the
+replay must compute them as the release that wrote the file did.
+"""
 
 from __future__ import annotations
 
@@ -47,8 +51,10 @@ from .network_format import (
 )
 from .recording import RecordedHeader, RecordedStep, Recording
 
-MAX_LANES = 1_024  # each is a slot per channel, so a damaged file could exhaust the memory
-MAX_TICKS = 1_000_000  # before one step; more than any search takes
+# Limits the connections between two nodes. Each enlarges every state, so a damaged file could
+# exhaust the memory.
+MAX_LANES = 1_024
+MAX_TICKS = 1_000_000  # clock ticks before one step; more than any search takes
 MAX_DELAY = 1e18  # seconds; it only keeps out what cannot be printed
 MOVING_CLOCKS = (
     "the trace predates a correction that changes clock readings (they now differ, as real ones"
@@ -90,11 +96,11 @@ POSTPONED_TYPES: dict[str, tuple[type, ...]] = {
 @dataclass(frozen=True)
 class NetworkRecording(Recording):
     inputs: Mapping[str, Any]  # the whole header, which says how to load the network
-    omitted: frozenset[int] = frozenset()  # the model's slots that the recorded states lack
+    omitted: frozenset[int] = frozenset()  # the positions in a state that the recorded states lack
     is_edited: bool = False  # whether the model has changed since
-    is_summarized: bool = False  # whether its states have private names, which files cannot rely on
-    is_lenient: bool = False  # whether to accept the states that `general_correction` is about
-    # The states that earlier releases may have reached by a step, each with its correction.
+    is_summarized: bool = False  # whether nodes hold runtime internals, and are hashed by summary
+    is_lenient: bool = False  # whether to accept states whose old digests cannot be reproduced
+    # Yields the states that earlier releases may have reached by a step, each with the bug fix.
     released_states: Callable[[TraceStep], Iterable[tuple[State, str]]] = former_states
     text_cache: dict[Any, str] = field(default_factory=dict, compare=False, repr=False)
 
@@ -105,7 +111,7 @@ class NetworkRecording(Recording):
 
     @property
     def is_unconfirmed(self) -> bool:
-        """Whether this is a run on live objects, with its choices in place of digests."""
+        """Whether the file holds an unconfirmed run, which stores choices in place of digests."""
         return self.inputs.get("unconfirmed") is not None
 
     def for_model(self, model: Model) -> NetworkRecording:
@@ -148,7 +154,10 @@ class NetworkRecording(Recording):
         return as_stored == self.stored_digest(number) or super().has_state(number, state)
 
     def has_violation(self, violation: Violation | None) -> bool:
-        """Where an edited model's states were not compared, the values at the end must agree."""
+        """Return whether `violation` is acceptable in place of the recorded one.
+
+        If the model was edited and some states went uncompared, the violation's values must match.
+        """
         if not (self.is_lenient and self.is_edited) or self.predates_moving_clocks():
             return True
         both = violation, self.header.violation
@@ -159,7 +168,10 @@ class NetworkRecording(Recording):
         return bool(self.inputs.get("clocks")) and version.startswith("0.3.")
 
     def hash_seed_caveat(self) -> str | None:
-        """Only a runtime's nodes iterate over a set in Python's own order."""
+        """Return a warning if the file may have been written under another hash seed.
+
+        That matters only for asyncio programs, which iterate over sets in Python's own order.
+        """
         if not self.is_summarized or self.inputs.get("sample_hash") == sample_hash():
             return None
         seed = self.inputs.get("hash_seed")
@@ -289,7 +301,7 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
         require(key, data.get(key) is None or data[key] > 0)
     if data.get("horizon_ticks") is not None:
         require("tick_microseconds", data.get("tick_microseconds") is not None)
-    elif marker == NETWORK_TRACE_2:  # a widened trace that has lost its horizon
+    elif marker == NETWORK_TRACE_2:  # without any key of version 2, the horizon was lost
         require("horizon_ticks", any(data.get(key) is not None for key in VERSION_2_KEYS))
     require("initial", data["initial"] >= 0)
     require("loop", data.get("loop") is None or 0 <= data["loop"] < data["length"])

@@ -1,4 +1,7 @@
-"""What the replayer needs from a parsed trace file, whatever its format."""
+"""The interface to a parsed trace file, whatever its format, through which it is replayed.
+
+A file has a label for each step, and a *digest* (hash) of each state to compare in the replay.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ class RecordedStep:
     arguments: tuple[tuple[str, str], ...]
     message: Any  # None if the step consumes none, or the format does not store it
     digest: str  # of the state after the step
-    ticks: int = 0  # those of a widened model that precede the step
+    ticks: int = 0  # the clock ticks before the step, if the model rounds its durations
 
     def __str__(self) -> str:
         return f"{self.kind}({', '.join(value for _, value in self.arguments)})"
@@ -51,7 +54,7 @@ class Recording(ABC):
 
     @property
     def is_followed_portably(self) -> bool:
-        """Whether the writer's exact digests and labels may differ, as on another Python."""
+        """Whether the replay must use the coarse digests that all Python versions share."""
         return False
 
     @abstractmethod
@@ -82,11 +85,11 @@ class Recording(ABC):
         return []
 
     def hash_seed_caveat(self) -> str | None:
-        """Say so if sets may have had another order for the writer, and the steps can tell."""
+        """Return a warning if the recorded run's hash seed may have ordered sets differently."""
         return None
 
     def general_correction(self) -> tuple[Recording, str] | None:
-        """Return a copy that accepts the states whose old digests cannot be reproduced, and why."""
+        """Return a copy that skips irreproducible old digests, with a warning; or None."""
         return None
 
     def correction(self, step: TraceStep) -> str | None:

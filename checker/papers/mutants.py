@@ -1,4 +1,4 @@
-"""Mutation testing: one-line faults in the algorithms show that the properties are not vacuous.
+"""Plant one-line bugs (mutants) in the papers' algorithms, to show that the properties catch bugs.
 
 A mutant is *killed* on a bundled scenario if it violates a property that otherwise holds, or makes
 a step raise ("step-failed"). It is *equivalent* if it leaves every scenario's state graph
@@ -43,7 +43,7 @@ class Kill:
 
     scenario: str
     protocol: str
-    readings: str  # a named set with optional overrides: "printed matching=first-broker"
+    readings: str  # how ambiguous passages are read, e.g. "printed matching=first-broker"
     property: str  # or "step-failed"
     world: str = "ideal"
 
@@ -52,7 +52,7 @@ class Kill:
 class Mutant:
     """A textual substitution in an algorithm module.
 
-    `line` is a line number in the paper or, for untagged code, a function name.
+    `line` is the number of a line in the paper's pseudocode, or else the name of a function.
     """
 
     name: str
@@ -133,7 +133,7 @@ def apply(
 ) -> Mapping[str, ModuleType]:
     """Return the mutated algorithm modules, for `ScenarioConfig.model`. Raises MutantError.
 
-    They get the instrumentation of `algorithms`, if it has any.
+    If the modules in `algorithms` are instrumented, as for coverage, so are the returned ones.
     """
     mutant = mutant_named(name)
 

@@ -1,16 +1,17 @@
-"""The normal form of the papers' states, and the tests that a protocol allows it.
+"""Make the search of the papers' protocols finite, by merging states that behave alike.
 
-Under any number of moves, sequence numbers and the lists of past events grow for ever. But the
-protocols only compare their numbers, and are done with an event once it has arrived. So finitely
-many states stand for all. Each `Reduction` is one such identification.
+If nodes may move any number of times, sequence numbers and the lists of past events grow for ever.
+But the protocols only compare their numbers, and are done with an event once it has arrived. So the
+search rewrites each state to a *normal form*: the numbers 7 and 9 become 2 and 3, for example. Each
+such way to merge states is a `Reduction`.
 
-A reduction rests on a *premise* about the handlers, which a variant may break. It is tested on each
-distinct handler call of the search, and that is enough by induction: a real run starts in a state
-that the search has seen; each of its calls differs from a tested one only in what the test has
-shown not to matter; so its next state has been seen too.
+A reduction is sound only under an assumption about the handlers, its *premise*. A user's variant of
+a protocol may break a premise, so each is tested on every distinct handler call of the search. By
+induction, that suffices. If the search has seen a real run's state, the run's next call differs
+from a tested call only in details shown not to matter. So the next state has been seen too.
 
-A variant's counters need no such test, since the search itself runs on Numbers (`counters.py`).
+A variant's own counters need no test, since the search runs on symbolic values (`counters.py`).
 
-Read `numbers.py` and `names.py`, which rewrite values by the types of `spec/declared.py`; then
-`form.py`, which has the rules; then `premises.py`, and `observers.py` for a variant's properties.
+Read `numbers.py` and `names.py` first, which rewrite values by the types of `spec/declared.py`.
+Then read `form.py` for the rules, and `premises.py` and `observers.py` for the tests.
 """

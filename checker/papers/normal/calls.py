@@ -1,4 +1,8 @@
-"""`RecordingLayout`: runs each distinct handler call once, and keeps it for the premises' tests."""
+"""Run each distinct handler call of a search once, and record its input and result.
+
+The search merges similar states, which is sound only under assumptions (*premises*) about the
+handlers. `premises.py` tests those assumptions on the recorded calls.
+"""
 
 from __future__ import annotations
 
@@ -15,13 +19,13 @@ from roamcheck.nodes.values.identity import identity
 from roamcheck.spec.own import OwnProperty
 from roamcheck.spec.pubsub import Party, party
 
-Reactions = tuple[tuple[Any, Sequence[Any]], ...]  # the node and its sends; none if it defers
+Reactions = tuple[tuple[Any, Sequence[Any]], ...]  # (node, sends); empty if deferred
 CallKey = tuple[int, str, int]  # a `LocalCall`, with the addresses of its shared values
 
 
 class LocalCall(NamedTuple):
     own: Any  # the node's local state
-    event: str  # the name of its handler
+    event: str  # the name of the handler
     arguments: Inputs
 
 
@@ -33,9 +37,9 @@ class Reaction(NamedTuple):
 
 
 class PremiseWarning(str):
-    """A problem with a premise that leaves a pass standing, with a warning.
+    """The text of a suspected violation of a premise. The check may still pass, with a warning.
 
-    Release 0.6.0 passed such handlers, and may have been right.
+    This is no failure because release 0.6.0 passed such handlers, and may have been right.
     """
 
     __slots__ = ()
@@ -53,7 +57,7 @@ def plain(reactions: Reactions) -> Reaction:
 
 
 class Observation(NamedTuple):
-    """A call of a variant's own property."""
+    """One evaluation of a property that the user's variant of the protocol defines."""
 
     own: OwnProperty
     arguments: tuple[Any, ...]
@@ -61,9 +65,10 @@ class Observation(NamedTuple):
 
 
 class SharedValues:
-    """Keeps one object for each distinct value, so that its address can stand for it.
+    """Interns values: keeps one object for each distinct value, so `id` can serve as its key.
 
-    A few thousand states recur in all calls, and to encode one takes about as long as its handler.
+    The same few thousand states recur in all calls, and encoding a state takes about as long as
+    running a handler.
     """
 
     def __init__(self) -> None:
@@ -83,8 +88,8 @@ class SharedValues:
 
 
 class RecordingLayout(ScenarioLayout):
-    lines: Recorder | None = None  # of a variant
-    ledger: Ledger | None = None  # if its counters are Numbers
+    lines: Recorder | None = None  # records which lines of a user's variant have run
+    ledger: Ledger | None = None  # set if the variant's counters are symbolic Numbers
 
     def __init__(self, plain: ScenarioLayout) -> None:
         super().__init__(
@@ -95,10 +100,10 @@ class RecordingLayout(ScenarioLayout):
             algorithms=plain.algorithms,
             is_variant=plain.is_variant,
         )
-        self.shared = SharedValues()  # of the states, arguments and sends in `calls`
+        self.shared = SharedValues()  # interns the states, arguments and sends in `calls`
         self.calls: list[tuple[LocalCall, Reaction]] = []
         self.reactions: dict[CallKey, tuple[Reactions, Reaction]] = {}
-        self.parties: dict[int, Party[Any]] = {}  # by the address of their shared state
+        self.parties: dict[int, Party[Any]] = {}  # keyed by the `id` of the interned node state
         self.markings: dict[str, Any] = {}  # by identity
         self.raising_calls: list[LocalCall] = []
         self.observations: list[Observation] = []
@@ -111,7 +116,7 @@ class RecordingLayout(ScenarioLayout):
     def restarted_state(self, name: str, state: Any, origin: object = None) -> Any:
         if not self.protocol.has_own_broker:
             return super().restarted_state(name, state, origin)
-        ((restarted, _),) = self.react(name, state, "restart", ())  # it runs the user's `fresh`
+        ((restarted, _),) = self.react(name, state, "restart", ())  # runs the user's `fresh`
         return restarted
 
     def react(
@@ -131,7 +136,7 @@ class RecordingLayout(ScenarioLayout):
         return self.parties[id(own)]
 
     def marked(self, value: Any) -> Any:
-        """Turn the ints in the fields whose default is a `counter` into Numbers."""
+        """Return `value` with Numbers for the ints in fields that default to `counter()`."""
         if self.ledger is None:
             return value
         if (text := identity(value)) not in self.markings:
@@ -145,7 +150,10 @@ class RecordingLayout(ScenarioLayout):
         return recorded(self.lines, traced, super().react, node.own.me, node, event, arguments)
 
     def record(self, own: Any, event: str, arguments: Inputs) -> tuple[Reactions, Reaction]:
-        """Return the result of a call, as a step needs it and as a test does."""
+        """Run and record a handler call, unless its result is already known.
+
+        Return the result as `Reactions`, for the model's step, and as a `Reaction`, for the tests.
+        """
         share = self.shared.share
         node = self.parties.get(id(own)) or self.party_of(own)
         arguments = share(arguments)

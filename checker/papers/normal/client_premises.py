@@ -1,4 +1,8 @@
-"""The premises about where clients are: a subscriber's former broker, and the publisher's visit."""
+"""Test that handlers ignore two facts about clients that the search drops to save states.
+
+First, the search forgets which broker a subscriber has left, and stores SOME_BROKER instead.
+Second, the publisher only *visits*: it attaches to a broker, publishes and leaves in one step.
+"""
 
 from __future__ import annotations
 
@@ -15,21 +19,21 @@ READS_FORMER = "depends on a subscriber's former broker"
 
 
 def reacts_so(layout: RecordingLayout, call: LocalCall, expected: Reaction) -> bool:
-    """Make a call that a real run could make in place of one of the search.
+    """Return whether `call`, a variation of a call from the search, gives the reaction `expected`.
 
-    It is recorded, so the other premises are tested on it too. They would otherwise miss the second
-    half of `m.previous == i.me and m.t == 1000`.
+    The call is recorded, so that the tests of the other reductions run on it too. They would
+    otherwise miss the second half of `m.previous == i.me and m.t == 1000`.
     """
     try:
         return layout.record(*call)[1] == expected
     except MemoryError:
         raise
-    except Exception:  # the search without the reduction shows whether a real run raises it
+    except Exception:  # a search with the dropped fact shows whether a real run raises too
         return False
 
 
 class FormerBrokerTest:
-    """Repeats a call with each broker in place of the forgotten one."""
+    """Repeats a handler call with each real broker for SOME_BROKER, and expects the same result."""
 
     def __init__(self, layout: RecordingLayout) -> None:
         self.layout = layout
@@ -39,7 +43,8 @@ class FormerBrokerTest:
         count = self.layout.shared.text_of(call).count(SOME_BROKER)
         if count == 0:
             return None
-        # Two may stand for different brokers, and the properties read a broker's tables.
+        # Two SOME_BROKERs may stand for different brokers. And a broker must not store or send
+        # SOME_BROKER, since the properties read its tables.
         if count > 1 or (isinstance(call.own, Broker) and SOME_BROKER in identity((*expected,))):
             return "keeps or passes on a subscriber's former broker"
         for chosen in self.choices:
@@ -50,11 +55,11 @@ class FormerBrokerTest:
 
 
 class VisitTest:
-    """Expects that the publisher's coming, presence and going change only a broker's links."""
+    """Tests that the publisher's arrival, presence and departure change only a broker's links."""
 
     def __init__(self, layout: RecordingLayout) -> None:
         self.layout = layout
-        self.visited: set[int] = set()  # the brokers' states, by address
+        self.visited: set[int] = set()  # the `id` of each broker state that has passed
 
     def __call__(self, call: LocalCall, expected: Reaction) -> str | None:
         own = call.own

@@ -1,8 +1,10 @@
-"""A variant's counters, which a scope renumbers as it does those of a user's network.
+"""Keep the search finite when a user's variant of a protocol has ever-growing counters.
 
-`epoch: int = counter(0)` runs when the variant is imported, so that default is a plain int. Its
-class remembers the field, and each int that a handler leaves there becomes an exact Number. Until
-then it is a constant, which is as exact. Constants can be told from counters only above a floor.
+A field declared as `epoch: int = counter(0)` is renumbered after each step, as in any Python model.
+The default itself is a plain int, since `counter` runs at import. But the class remembers the
+field, and each int that a handler stores there becomes a symbolic `Number` of the same value. Until
+then the int acts as a constant. So the resolution needs a *floor*, up to which counters keep their
+real values and can be compared with constants.
 """
 
 from __future__ import annotations
@@ -19,7 +21,10 @@ COARSEST = Resolution(floor=0)
 
 
 def may_count(layout: ScenarioLayout) -> bool:
-    """Return whether a variant reaches `counter`. A missed one stays an int, which is safe."""
+    """Return whether the variant's code may use `counter`.
+
+    A wrong False is safe: the counter then stays a plain int.
+    """
     if (guards := getattr(layout.algorithms, "guards", None)) is None:
         return False
     scan = guards.shared.scan

@@ -1,9 +1,11 @@
-"""Recognize a cycle that returns to its first state only up to the size of its numbers.
+"""Recognize an endless loop of a protocol whose states repeat except for growing numbers.
 
 Two nodes may answer each other for ever, each time with the next sequence number. No state repeats,
-so this is no lasso in the usual sense. But if the normal form repeats, and the cycle's own handler
-calls meet its premise, then the same steps can be taken again and again. If a variant's
-counters grow too, the proof is the one for a user's network.
+so an ordinary search for cycles finds nothing. But the steps can be repeated for ever if two things
+hold. The first and last state are equal once their numbers are made as small as their order allows.
+And the handlers on the way do not depend on the size of the numbers.
+
+If counters that a user has added grow too, `can_grow` makes the proof.
 """
 
 from __future__ import annotations
@@ -32,7 +34,10 @@ def with_least_numbers(layout: ScenarioLayout, state: State) -> State:
 
 
 def cycle_keys(layout: ScenarioLayout) -> Iterator[Callable[[State], State]]:
-    """Yield the functions that may give the two ends of such a cycle the same value."""
+    """Yield functions that map a state to a key which ignores the size of its numbers.
+
+    Two states with equal keys are candidates for the start and end of a loop.
+    """
     yield partial(with_least_numbers, layout)
     if may_count(layout):
         yield lambda state: Rewriter(lambda n: 0, leaf=int).rewrite(tuple(state))
@@ -48,7 +53,7 @@ def can_repeat(
 ) -> bool:
     """Return whether `steps`, which lead from `first` to `last`, can be taken for ever."""
     layout = RecordingLayout(new_layout())
-    # What holds for the least gaps holds for all, but not the reverse.
+    # Test the smallest gaps between numbers: that covers larger gaps, but not the reverse.
     least = with_least_numbers(layout, first)
     if least != with_least_numbers(layout, last):
         if not may_count(layout):
@@ -56,7 +61,7 @@ def can_repeat(
         model = build(new_layout(), properties=())
         return can_grow(model, same_steps(model, steps), first, last)
     model = build(layout, properties=())
-    layout.calls.clear()  # those of the initial state
+    layout.calls.clear()  # drop the calls that built the initial state
     layout.reactions.clear()
     state = least
     for step in same_steps(model, steps):

@@ -1,4 +1,9 @@
-"""Test that a handler depends neither on finished events nor on the name of an event."""
+"""Test that a handler depends neither on finished events nor on the name of an event.
+
+An event is *finished* once it remains only in nodes' records, such as `received`. The search then
+erases it and reuses its name, so that the states stay finite. The test gives the handler *opaque*
+events: stand-ins that refuse any use which could tell two names apart.
+"""
 
 from __future__ import annotations
 
@@ -22,14 +27,16 @@ from .numbers import declarations
 from .opaque import Misuse, Usage
 from .opaque_events import EVENT_NAME, EventName, recast, watching_class
 
-WITNESS_COUNTS = (1, 2, 3, 4, 8, 64)  # of finished events, which may turn a doubt into a certainty
+# How many finished events `has_witness` adds to the records in each of its attempts.
+WITNESS_COUNTS = (1, 2, 3, 4, 8, 64)
 
 
 class EventTest:
-    """Repeats a call with opaque events, and expects the recorded reaction with opaque events.
+    """Repeats a handler call with opaque events, and expects the same reaction as before.
 
-    Each record of a node gets one `finished` event, which stands for all that it has forgotten.
-    An opaque event has the hash of its alias, so it meets no real one in a variant's cache.
+    Each record of the node gets one extra event, `finished`, which stands for all erased events. An
+    opaque event hashes like its alias, a fresh name, so it never hits a real event's entry in a
+    cache that the user's code keeps.
     """
 
     def __init__(
@@ -71,7 +78,7 @@ class EventTest:
         return None
 
     def has_witness(self, call: LocalCall, expected: Reaction) -> bool:
-        """Return whether other real names, or real finished events, change the reaction."""
+        """Return whether other plain names, or added finished events, change the reaction."""
         own, event, arguments = call
         alias = self.alias
         if self.react(LocalCall(alias(own), event, alias(arguments))) != (*map(alias, expected),):
@@ -90,7 +97,10 @@ class EventTest:
     def problem(
         self, run: Callable[[], object], expected: Callable[[], object], inputs: object
     ) -> str | None:
-        """Say how a handler or a property breaks the premise. `run` calls it with opaque events."""
+        """Return how a handler or property depends on names or finished events, or None.
+
+        `run` calls that handler or property with opaque events.
+        """
         usage = self.usage
         usage.reset()
         try:
@@ -98,17 +108,20 @@ class EventTest:
             if result == expected() and usage.misuse is None:
                 if not self.layout.is_variant:
                     return None
-                # A set that the call was given has hashed its events before.
+                # A set among the inputs allows lookups too: its events were hashed earlier.
                 may_look_up = usage.has_hashed or SET in identity(inputs)
                 return self.order_problem(run, result) or (
                     self.made_up_name(run) if may_look_up else None
                 )
-        except (Misuse, ModelError):  # the real call has raised neither
+        except (Misuse, ModelError):  # the call with plain events raised neither
             pass
         return usage.misuse or "depends on the name of an event, or on finished events"
 
     def order_problem(self, run: Callable[[], object], result: object) -> str | None:
-        """Sorting is how a state holds a set. But the order of names may not select an event."""
+        """Return a problem if `run` gives another result when the events' names sort differently.
+
+        The order within tuples is ignored, since states store sets as sorted tuples.
+        """
         usage = self.usage
         _, *other_orders = permutations(sorted(usage.ordered))
         try:

@@ -1,4 +1,9 @@
-"""The rules of the normal form: close the gaps between numbers, and forget finished events."""
+"""The rules that rewrite a state to its normal form, so that states which behave alike are equal.
+
+They close the gaps between numbers, and forget finished events and a subscriber's former broker.
+Each class's `marks` returns facts about one node or channel as bits. Its `rules` fire depending on
+which of those *marks* a state has.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +28,8 @@ from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 from .numbers import NOWHERE, Change, Owner, declarations, renumbered, use_of
 
-# Higher numbers share its mark, so the gaps between them stay. A state has about six numbers.
+# Sequence numbers from this value up share one mark, so the gaps between them are not closed. That
+# is enough, since a state has about six numbers.
 HIGHEST_MARKED = 16
 READS_RECORDS = frozenset(
     ("delivered", "eventual-delivery", "no-duplicate", "no-replay", "no-phantom", "publisher-order")
@@ -45,16 +51,17 @@ class Reduction(Enum):
 
 
 class Marks(dict[Hashable, int]):
-    """Gives each fact about a value a bit of its own."""
+    """Maps each fact, such as (event, "recorded"), to a bit that is allocated on first use."""
 
     def __missing__(self, fact: Hashable) -> int:
         return self.setdefault(fact, NOT_LOADED << 1 + len(self))
 
 
 class NumberRules:
-    """Replaces sequence numbers by their ranks, and lowers frame numbers until the least is 1.
+    """Closes the gaps between sequence numbers, and lowers a link's frame numbers to start at 1.
 
-    0 and 1 stay, because they are also constants: "unknown", and the number of a first message.
+    The sequence numbers 0 and 1 never change, because handlers use them as constants: 0 means
+    "unknown", and 1 is the number of a first message.
     """
 
     def __init__(
@@ -106,12 +113,18 @@ class NumberRules:
 
 
 def subscriber_at(layout: ScenarioLayout, end: Sequence[str]) -> str:
-    """Return the subscriber whose numbers a message on this link has, unless it names another."""
+    """Return the subscriber at either end of a link, or "" if there is none.
+
+    It owns the sequence numbers in the link's messages, unless a message names another subscriber.
+    """
     return next((node for node in end if node in layout.subscriber), "")
 
 
 def with_all_lines(i: ArrowBroker) -> ArrowBroker:
-    """Store the lines that are fresh by default, so that their numbers can be seen."""
+    """Return the broker with an entry in `lines`, the frame numbers of a link, for every peer.
+
+    A link in its initial state (FRESH) normally has no entry, which hides its numbers.
+    """
     peers: tuple[Interface, ...] = (*i.neighbours, *i.subscribers, *i.publishers)
     lines = dict.fromkeys(peers, FRESH) | dict(i.lines)
     return i if len(lines) == len(i.lines) else replace(i, lines=tuple(sorted(lines.items())))
@@ -122,7 +135,10 @@ def without_fresh_lines(slot: Slot, i: ArrowBroker) -> ArrowBroker:
 
 
 class FormerBrokerRules:
-    """Replaces the broker that a subscriber has left by SOME_BROKER, which its MIG then names."""
+    """Replaces a detached subscriber's former broker by the placeholder SOME_BROKER.
+
+    The subscriber's next migration message (MIG) then carries the placeholder too.
+    """
 
     def __init__(self, reductions: Collection[Reduction], mark: Marks) -> None:
         self.remembers = mark["remembers its broker"] if Reduction.FORMER in reductions else 0
@@ -138,10 +154,12 @@ class FormerBrokerRules:
 class EventRules:
     """Erases a finished event from the nodes' records, so that it can be published again.
 
-    An event is finished once nothing but such a record has it. But a state whose normal form is
-    known is not checked again, so erasing must not remove a violation, as it would when the last
-    copy of an event arrives for the second time. So an event stays in play for as long as one of
-    the `properties` objects to its record, or still might.
+    An event is finished once it occurs only in records such as `received`. Until then it is *in
+    play*.
+
+    Erasing must not hide a violation, such as a second receipt of the event, because a state with a
+    known normal form is not checked again. So an event also stays in play while its record violates
+    one of `properties`, or still might.
     """
 
     def __init__(
@@ -182,7 +200,7 @@ class EventRules:
         return found
 
     def needed_events(self, client: Subscriber | Publisher) -> dict[str, Sequence[str]]:
-        """Return, for each of READS_RECORDS, the events that must stay for the sake of a client."""
+        """Map each property in READS_RECORDS to the events that it still needs for this client."""
         if isinstance(client, Publisher):
             return {
                 "no-phantom": [e for e in self.events if e not in client.published],
@@ -197,7 +215,8 @@ class EventRules:
             "no-duplicate": received if no_duplicate(client) else (),
             "no-replay": received if no_replay(client) else (),
             "no-phantom": received if no_phantom(client, (source,), self.layout.rules) else (),
-            "publisher-order": received[1:],  # so an event goes only if it is first in both lists
+            # An event is erased only if it is first in both `published` and `received`.
+            "publisher-order": received[1:],
         }
 
 
@@ -208,7 +227,7 @@ def events_in(value: object, events: Sequence[str]) -> list[str]:
 
 
 def has_name(text: str, name: str) -> bool:
-    # "e1" is not in "e15", nor in a hexadecimal number or a class name.
+    # The name "e1" must not match within "e15", a hexadecimal number or a class name.
     return re.search(rf"(?<![0-9A-Za-z]){name}(?![0-9])", text) is not None
 
 
@@ -226,7 +245,7 @@ def event_records(node: Any) -> dict[str, Any]:
 
 
 def without_events(node: Any, events: Collection[str]) -> Any:
-    """Erase events from a node's records. One within a row, such as (event, sender), stays."""
+    """Return the node without `events` in its records. Nested ones, as in (event, sender), stay."""
     records = event_records(node).items()
     kept = {name: type(old)(e for e in old if e not in events) for name, old in records if old}
     return replace(node, **kept) if kept else node

@@ -1,9 +1,10 @@
-"""Find the constants that a call could have looked an opaque value up among.
+"""Collect the plain values that a handler call uses, to detect lookups such as `e in {"e8"}`.
 
-`e in {"e8"}` never compares e with "e8": the hashes differ, so the set answers by itself. All that
-e notices is that it is hashed, as it also is in the harmless `sorted({*events, e})`. So a call that
-has hashed an opaque value is run again under a trace function, to collect the plain values that it
-has at hand. Collecting too many is safe.
+To test that a handler ignores the names of events, it is given *opaque* stand-ins, which notice
+each comparison. But `e in {"e8"}` never compares e with "e8", since the hashes differ. The stand-in
+notices only that it is hashed, which also happens in the harmless `sorted({*events, e})`. So a call
+that has hashed a stand-in is run again under a trace function, which collects the values that the
+code can reach. Collecting too many is safe.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ def values_at_hand(run: Callable[[], object]) -> list[Any]:
     sys._getframe().f_trace_opcodes = True  # or else Python 3.12 reports no instructions
     sys.settrace(trace)
     try:
-        with counting(None):  # a ledger may have a trace function of its own
+        with counting(None):  # an active counter ledger could replace our trace function
             run()
     finally:
         sys.settrace(previous)
@@ -53,13 +54,16 @@ def values_at_hand(run: Callable[[], object]) -> list[Any]:
 
 
 def is_of_variant(frame: FrameType) -> bool:
-    # The constructor of a named tuple has no file either, and the checker calls many.
+    # A named tuple's generated constructor has no source file, so it looks like user code.
     is_generated = "_tuple_new" in frame.f_globals
     return not is_generated and origin_of(frame.f_globals).is_checked
 
 
 def with_parts(values: list[Any], names: list[str]) -> Iterator[Any]:
-    """Yield each value once. Of a class or a module, only the attributes `names` are parts."""
+    """Yield `values` and all that they contain, each once.
+
+    From a class or module, only the attributes in `names` are followed.
+    """
     seen = set()
     for value in values:  # the list grows
         kind = type(value)
@@ -71,7 +75,7 @@ def with_parts(values: list[Any], names: list[str]) -> Iterator[Any]:
             owners = value.__mro__ if issubclass(kind, type) else [value]
             for owner in filter(is_user_code, owners):
                 values += map(vars(owner).get, names)
-        elif kind is CachedFunction:  # it has answered from its cache, unseen by the trace
+        elif kind is CachedFunction:  # a cache hit runs no code that the trace could see
             if type(function := value.__wrapped__) is FunctionType:
                 values += [code.co_consts for code in nested_code(function.__code__)]
                 values += mentioned_globals(function).values()
@@ -82,6 +86,9 @@ def with_parts(values: list[Any], names: list[str]) -> Iterator[Any]:
 
 
 def listed(pattern: re.Pattern[str], text: str) -> list[str]:
-    """Return the words of a text such as "e8, e16", which a call may split, if they all match."""
+    """Return the words of `text` if all of them match `pattern`, else [].
+
+    A handler may split a constant such as "e8, e16" into names.
+    """
     words = re.findall(r"\w+", text)
     return words if all(map(pattern.fullmatch, words)) else []

@@ -1,4 +1,7 @@
-"""Rename the brokers or the events in a value, and give equal keys to renamed states."""
+"""Rename the brokers or events in a state or message, for the search's symmetry reduction.
+
+`BrokerSymmetry` computes hash keys by which states that differ only in brokers' names count as one.
+"""
 
 from __future__ import annotations
 
@@ -17,14 +20,17 @@ from .numbers import SCALARS, declarations, plain_type, use_of, with_fields
 
 
 class Renaming:
-    """Replaces names wherever they occur, and sorts the declared sets again."""
+    """Replaces names wherever they occur in a value, and re-sorts each `SortedSet` field."""
 
     def __init__(self, names: Mapping[str, str]) -> None:
         self.names = names
         self.known: dict[tuple[str, int], Any] = {}
 
     def __call__(self, value: Any, set_levels: int = 0) -> Any:
-        """`set_levels` is 1 for a sorted set, 2 for a sorted set of sorted sets, and so on."""
+        """Return the value with its names replaced.
+
+        `set_levels` is 1 for a sorted set, 2 for a sorted set of sorted sets, and so on.
+        """
         kind: Any = type(value)
         if kind is str:
             return self.names.get(value, value)
@@ -60,18 +66,19 @@ def set_levels_of(hint: Any) -> int:
 
 
 class Orbits:
-    """The images of shared values under all renamings of the brokers.
+    """A cache of each interned value's *orbit*: its images under all renamings of the brokers.
 
-    The images of an image are the same objects in another order, so only one value of each orbit
-    is renamed.
+    All members of an orbit have the same images, in another order. So only one member is actually
+    renamed.
     """
 
     def __init__(self, renamings: Sequence[Renaming], share: Callable[[Any], Any]) -> None:
         self.renamings = renamings
         self.share = share
         self.positions = {(*each.names.values(),): k for k, each in enumerate(renamings)}
-        self.products: dict[int, list[int]] = {}  # by k: the k-th renaming, followed by each
-        self.known: dict[int, tuple[list[Any], int]] = {}  # by address: an orbit, and its position
+        # `products[k][j]` is the index of the renaming that equals renaming k followed by j.
+        self.products: dict[int, list[int]] = {}
+        self.known: dict[int, tuple[list[Any], int]] = {}  # id(value): (its orbit, its index)
 
     def images(self, value: Any) -> list[Any]:
         if id(value) not in self.known:
@@ -95,9 +102,10 @@ class BrokerSymmetry:
         self.part_keys: dict[tuple[Slot, object, str], int] = {}
 
     def keys(self, slot: Slot, value: Any) -> bytes:
-        """Return, for each renaming, the key of the renamed value in the renamed slot.
+        """Return an 8-byte hash of the renamed slot and value for each renaming, concatenated.
 
-        It is the XOR of the keys of its fields or messages, which recur in many values.
+        A value's hash is the XOR of the hashes of its fields or messages. Those are cached, since
+        they recur in many values.
         """
         kind: Any = type(value)
         parts: list[tuple[object, Any, int]]

@@ -1,9 +1,14 @@
-"""Test that a handler uses only the order of sequence numbers, and the distances of frames.
+"""Test that handlers do not depend on the actual values of sequence numbers and frame numbers.
 
-Both are counters at a fixed resolution. Ranks have the gap 1 and the floor 1, so each one above 1
-is on a level of its own. The frames of a link share one level, and have no floor. No step moves
-either into an open gap, so each state has one normal form, and the search can run on plain ints.
-Each of its calls is then repeated with Numbers, which must not ask for a finer resolution.
+To stay finite, the search closes the gaps between sequence numbers, and shifts the frame numbers of
+each link down together. So only the order of the former may matter, and only the differences of the
+latter. No step puts a number into a closed gap, so each state has one normal form, and the search
+can run on plain ints.
+
+Each handler call is then repeated with symbolic `Number`s. A Number is an int plus an unknown
+offset, which all Numbers on one *level* share. Each sequence number above 1 has its own level, and
+the frames of a link share one. The test fails if a handler asks something that depends on an
+offset.
 """
 
 from __future__ import annotations
@@ -33,17 +38,17 @@ LINK_OPENS = ("opened", "link_up")
 
 
 class FixedLedger(Ledger):
-    """Refuses whatever needs a finer resolution."""
+    """Records as refused each operation on a Number that needs more precision than `has` gives."""
 
     def __init__(self, has: Resolution) -> None:
         super().__init__(has)
-        self.families.add("")  # or else no code is inspected
+        self.families.add("")
         self.wanted: set[Watched] = set()
-        self.is_in_hash = False  # whether a function that names `hash` was refused
+        self.is_in_hash = False  # whether a refusal arose in a function that mentions `hash`
 
     def attempt(self, run: Callable[[], Any]) -> Any:
         self.refused.clear()
-        self.wanted.discard(Watched.TABLES)  # types are asked for only once, for all the code
+        self.wanted.discard(Watched.TABLES)  # keep TYPES, which is requested only once
         outer = COUNTING.set(self)
         try:
             return self.run(run)
@@ -54,7 +59,7 @@ class FixedLedger(Ledger):
         return start
 
     def place(self) -> str:
-        return ""  # the problem names the call
+        return ""  # no source line is needed, since the report names the handler call
 
     def refuse(self, what: str, place: str = "") -> None:
         super().refuse(what)
@@ -74,10 +79,10 @@ class FixedLedger(Ledger):
 
 
 class NumberTest:
-    """Repeats a call with Numbers, and expects the recorded reaction with Numbers.
+    """Repeats a handler call with Numbers in place of ints, and expects the same reaction.
 
-    That comparison also catches a number that has been copied to an undeclared field, or made up:
-    there, a Number meets an int.
+    The expected reaction has Numbers exactly in the fields that are declared to hold such numbers.
+    So the comparison also fails if the handler makes up a number, or copies one to another field.
     """
 
     noun: str
@@ -89,9 +94,11 @@ class NumberTest:
         self.ledger = FixedLedger(Resolution(floor=self.floor))
         self.watching = FixedLedger(Resolution(floor=self.floor, watched=Watched.TABLES))
         self.context: tuple[Any, ...] = ()  # what `hide` must know of the current call
-        self.known: dict[object, Any] = {}  # by the address of a value in `kept`
+        self.known: dict[object, Any] = {}  # the results of `hidden`; `kept` keeps the ids valid
         self.kept: list[Any] = []
-        self.has_sets = False  # of Numbers, which answer `in` without hashing them again
+        # Whether an input has held a set of Numbers. A lookup in such a set does not hash its
+        # members again, so they cannot notice it.
+        self.has_sets = False
 
     def hide(self, owner: Owner, n: int) -> Any:
         raise NotImplementedError
@@ -107,7 +114,8 @@ class NumberTest:
         if key not in self.known:
             self.kept.append(value)
             if COUNTING.value is not None:
-                # A variant's counters have taken one path for all their values, so the least do.
+                # Replace the user's own symbolic counters by their least values. The search has
+                # shown that all their values take the same path.
                 value = Rewriter(int).rewrite(value)
             hidden = self.known[key] = self.changed(self.hide, self.completed(value), end)
             if self.layout.is_variant and SET in identity(value) and not self.has_sets:
@@ -121,12 +129,17 @@ class NumberTest:
         return None
 
     def unasked_use(self, run: Callable[[], object]) -> str | None:
-        """Repeat the latest call under a watch, if it may have used a table or `type`."""
+        """Return a problem if `run` uses a Number in a way that the Number cannot notice.
+
+        Examples are `type(n)` and a lookup in a dict. Finding them needs slow tracing, so `run` is
+        repeated only if its last run gave a hint of such a use.
+        """
         if not (self.ledger.wanted or self.has_sets) or not self.layout.is_variant:
             return None
         self.watching.attempt(run)
         problem = self.refusal(self.watching)
-        if problem is None or self.has_sets or self.watching.is_in_hash:  # no release passed those
+        # Misuse of a set or of `hash` is a failure, not a warning: no release has accepted it.
+        if problem is None or self.has_sets or self.watching.is_in_hash:
             return problem
         return PremiseWarning(problem)
 
@@ -152,7 +165,7 @@ class NumberTest:
 
 
 def undeclared_places(value: Any, place: str | None = None) -> Iterator[str]:
-    """Yield the user's fields that hold a sequence number under test, but declare none."""
+    """Yield each "Class.field" of the user's that holds a Number, but is no `SequenceNumber`."""
     kind: Any = type(value)
     if kind is Number and place is not None:
         yield place
@@ -171,13 +184,16 @@ def has_sequence_number(hint: Any) -> bool:
 
 
 class RankTest(NumberTest):
-    """In a subscriber's call, `context` has its name and its latest number."""
+    """Tests that only the order of sequence numbers matters to a handler.
+
+    If the node is a subscriber, `context` is (its name, its latest sequence number).
+    """
 
     noun = "sequence number"
     floor = 1
 
     def hide(self, owner: Owner, n: int) -> Any:
-        # What a subscriber adds to its latest number stays on that level.
+        # A new number that the subscriber makes shares the level of its latest number.
         base = min(n, self.context[1]) if owner in self.context[:1] else n
         if base <= 1 or owner not in self.layout.subscriber:
             return n
@@ -189,7 +205,7 @@ class RankTest(NumberTest):
         problem = super().__call__(call, expected)
         if type(problem) is str or not self.context or expected.own is None:
             return problem
-        # The number after the latest must be higher than all others, whatever their gaps.
+        # `sent` must be the subscriber's highest number, so that `sent + 1` is above all others.
         made = [n for s, n in declared_numbers((*expected,), own.me) if s == own.me and n > 1]
         if expected.own.sent < max([own.sent, *made]):
             return "leaves its counter below its highest sequence number"
@@ -208,7 +224,7 @@ def declared_numbers(value: Any, subscriber: str = "") -> list[tuple[Owner, int]
 
 
 def early_number(layout: ScenarioLayout, starts: Iterable[State]) -> str | None:
-    """Say if a first state has a sequence number that its subscriber has yet to reach.
+    """Return a problem if an initial state has a sequence number above its subscriber's `sent`.
 
     The gap below that number would be closed, and the subscriber would reach it too soon.
     """
@@ -222,7 +238,11 @@ def early_number(layout: ScenarioLayout, starts: Iterable[State]) -> str | None:
 
 
 class FrameTest(NumberTest):
-    """`context` has the links that a call opens, whose numbers start from the constant 1."""
+    """Tests that only the differences between a link's frame numbers matter to a handler.
+
+    If the call opens a link, `context` has both its directions. Their numbers stay plain ints,
+    since they start from the constant 1.
+    """
 
     noun = "frame number"
     floor = None
@@ -244,7 +264,8 @@ class FrameTest(NumberTest):
             links -= {arguments[0]}
         elif event == "restart":
             links = frozenset()
-        # The model lets a link come up only after both ends have dropped its old numbers.
+        # A handler must not add or drop links by itself: the model relies on both ends dropping a
+        # link's old frame numbers before the link comes up again.
         if expected.own is not None and party(expected.own, self.layout.family).links != links:
             return "changes its own links"
         return super().__call__(call, expected)

@@ -1,8 +1,10 @@
-"""Find and change the declared numbers in a state or message.
+"""Find and replace the sequence numbers and frame numbers in a state or message.
 
-A sequence number belongs to a subscriber, and a frame number to one direction of a link. The value
-around a number says which: the subscriber that a record names, the key of a table's row, or else
-the node or channel that holds it. A number whose owner cannot be told is left alone.
+Type annotations, such as `SequenceNumber`, declare which fields hold them. Each number has an
+*owner*: a subscriber for a sequence number, and one direction of a link for a frame number. The
+owner is the subscriber that the enclosing record names, or the key of the enclosing table row.
+Otherwise it follows from the node or channel that holds the number. A number with no known owner is
+left alone.
 """
 
 from __future__ import annotations
@@ -51,7 +53,7 @@ def renumbered(value: Any, change: Change, subscriber: str = "", end: End = NOWH
 
 @class_cache
 def owner_field(kind: type) -> str | None:
-    """Return the field that says whose numbers a record has."""
+    """Return the field of a record class that names the subscriber who owns its numbers, if any."""
     hints = declarations(kind)
     if "subscriber" in hints:
         return "subscriber"
@@ -75,7 +77,7 @@ def rebuilt(old: Any, items: list[Any]) -> Any:
 
 @class_cache
 def declarations(kind: type) -> dict[str, Any]:
-    """Return the annotation of each field of a dataclass or named tuple; of other classes, none."""
+    """Map the fields of a dataclass or named tuple to their annotations. Other classes give {}."""
     names = [f.name for f in fields(kind)] if is_dataclass(kind) else getattr(kind, "_fields", ())
     try:
         hints = get_type_hints(kind, include_extras=True) if names else {}
@@ -116,7 +118,7 @@ def walk_of(hint: Any) -> Walk | None:
         if len(walks) <= 1:
             return next(iter(walks), None)
     if isinstance(hint, type) and issubclass(hint, tuple) and is_flat(hint):
-        return None  # such as a routing entry, of which a broker has many
+        return None  # skip tuples without numbers, such as a broker's many routing entries
     return renumbered
 
 

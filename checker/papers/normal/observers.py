@@ -1,8 +1,8 @@
-"""Test the premise of each reduction on every call of a variant's own properties.
+"""Test that a user's own properties give the same answer for all states that the search merges.
 
-A state whose normal form is known is not checked again. So a property must give one answer for all
-the states of a normal form, and not only for the one that the search has kept. As for a handler,
-each test repeats a call with arguments that the reduction treats as the same.
+A `Reduction` merges states that differ only in a detail, such as the names of brokers. Only one of
+the merged states is checked, so a property must not depend on that detail. This is the reduction's
+*premise*. Each test repeats a recorded call of the property with the detail changed.
 """
 
 from __future__ import annotations
@@ -29,13 +29,13 @@ from .number_premise import NumberTest, RankTest
 from .numbers import NOWHERE, End, Owner, with_fields
 from .opaque import Misuse
 
-Change = Callable[[Any, End], Any]  # of a node, or of a message on that link
+Change = Callable[[Any, End], Any]  # rewrites a node, or a message on the link `End`
 USES = ("iter", "len", "bool", "contains", "getitem", "reversed", "hash", "repr", "format", "add")
 COMPARISONS = ("eq", "ne", "lt", "le", "gt", "ge", "radd")
 
 
 class Erased:
-    """Stands for a field that the normal form rewrites, and notes any use of it in `reads`."""
+    """A placeholder for a field that properties must not read. Any use is noted in `reads`."""
 
     def __init__(self, name: str, reads: list[str]) -> None:
         self.name = name
@@ -54,7 +54,7 @@ for _name in (*USES, *COMPARISONS):
 
 
 class ObserverTests:
-    """The tests of the properties' calls. Each says how a call breaks the premise, if it does."""
+    """Tests each reduction's premise on the recorded calls of the user's properties."""
 
     def __init__(
         self,
@@ -74,12 +74,15 @@ class ObserverTests:
             Reduction.FRAMES: lambda call: self.test_numbers(frames, call),
             Reduction.EVENTS: self.test_events,
             Reduction.NAMES: self.test_names,
-        }  # no property sees the leaders
-        self.passed = dict.fromkeys(self.tests, 0)  # how many of the calls
+        }  # LEADERS needs no test, since no property can see which broker leads a tree
+        self.passed = dict.fromkeys(self.tests, 0)  # how many calls have passed each test
         self.warnings: dict[Reduction, PremiseWarning] = {}
 
     def failure(self, reduction: Reduction, properties: Collection[str]) -> str | None:
-        """Return why one of these properties does not allow the reduction. They may only shrink."""
+        """Return why one of `properties` does not allow the reduction, or None.
+
+        Calls are tested only once, so a later `properties` must be a subset of this one.
+        """
         if reduction not in self.tests:
             return None
         for call in self.recorded.observations[self.passed[reduction] :]:
@@ -139,7 +142,10 @@ class ObserverTests:
         return None if problem is None else PremiseWarning(problem)
 
     def while_publishing(self, call: Observation) -> Iterator[list[Any]]:
-        """Yield the arguments as they are within a publication, which a scope takes at once."""
+        """Yield the property's arguments as they would be while the publisher is at a broker.
+
+        The search skips those states: its publisher attaches, publishes and leaves in one step.
+        """
         events = self.events.events
         for p in self.layout.publisher:
             for b in self.layout.broker:
@@ -151,10 +157,10 @@ class ObserverTests:
 
 
 def with_closed_gaps(test: NumberTest, arguments: Sequence[Any]) -> list[Any]:
-    """Replace sequence numbers by their ranks.
+    """Return the arguments with each subscriber's sequence numbers above 1 renumbered 2, 3, ...
 
-    A state is checked before it is normalised. `sent >= 3` holds for "3 or more", but that state
-    also stands for one with a 2.
+    The search checks a state before renumbering it. A state with `sent == 3` satisfies `sent >= 3`,
+    but may be merged with a state that has a 2 there.
     """
     numbers: set[tuple[Owner, int]] = set()
 
@@ -164,7 +170,7 @@ def with_closed_gaps(test: NumberTest, arguments: Sequence[Any]) -> list[Any]:
         numbers.add((owner, n))
         return 1 + sum(whose == owner and other <= n for whose, other in numbers)
 
-    for value in arguments:  # only to collect them
+    for value in arguments:  # this first pass only fills `numbers`
         changed(value, partial(test.changed, rank))
     return [changed(value, partial(test.changed, rank)) for value in arguments]
 
@@ -189,7 +195,7 @@ def renamed(value: Any, rename: Callable[[Any], Any]) -> Any:
 
 
 def visited(value: Any, p: Any, b: Any, waiting: tuple[Any, ...]) -> Any:
-    """Return an argument after publisher p has come to broker b, and sent what is `waiting`."""
+    """Return a property's argument with publisher p at broker b, and `waiting` in flight."""
 
     def visit(node: Any, end: End) -> Any:
         if isinstance(node, Broker):
@@ -203,5 +209,5 @@ def visited(value: Any, p: Any, b: Any, waiting: tuple[Any, ...]) -> Any:
 
 
 def network(nodes: Any, in_flight: Sequence[Any]) -> Net:
-    channels = [((u, v), (m,)) for u, v, m in in_flight]  # which are sorted stably
+    channels = [((u, v), (m,)) for u, v, m in in_flight]  # `make_net` sorts these stably
     return make_net({node.me: node for node in nodes}, channels)

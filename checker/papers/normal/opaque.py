@@ -1,7 +1,8 @@
-"""Values that allow only what the normal form preserves.
+"""The base of *opaque* values: stand-ins that test whether a handler depends on events' names.
 
-A handler that gets these in place of events, and returns what it did before, would take the same
-path for any others. Trying other names could not show that: it would miss `e == "e1000"`.
+The search reuses the names of old events, which is sound only if no handler inspects a name. An
+opaque value refuses such inspection. If a handler returns the same result with opaque events, it
+would take the same path for any names. Trying a few other names would miss `e == "e1000"`.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from roamcheck.nodes.analysis.origins import Origin, origin_of
 
 
 class Misuse(Exception):
-    """A handler has used a value in a way that the normal form does not preserve."""
+    """A handler has inspected an opaque value in a forbidden way."""
 
 
 class Usage:
@@ -24,9 +25,10 @@ class Usage:
 
     def reset(self) -> None:
         self.misuse: str | None = None  # kept here, since the handler may catch the exception
-        self.has_hashed = False  # outside the bundled code; see `lookups.py`
-        self.ordered: set[str] = set()  # the events whose names a variant has put in order
-        self.order: tuple[str, ...] = ()  # the one that it is told, if not the real one
+        self.has_hashed = False  # whether code other than roamcheck's has hashed an opaque value
+        # The events that the user's code has compared with `<` or `>`.
+        self.ordered: set[str] = set()
+        self.order: tuple[str, ...] = ()  # if set, such comparisons follow this order of names
 
     def refuse(self, misuse: str) -> NoReturn:
         self.misuse = self.misuse or misuse
@@ -34,7 +36,7 @@ class Usage:
 
 
 class Opaque:
-    """Passes for a value of a built-in type, but refuses the methods of that type."""
+    """A stand-in that `isinstance` accepts as a built-in type, but that refuses its methods."""
 
     __slots__ = ("usage",)
     usage: Usage
@@ -52,7 +54,7 @@ class Opaque:
         if origin is Origin.CHECKER:
             return
         if origin is Origin.USER and not {"hash", "__hash__"}.isdisjoint(caller.f_code.co_names):
-            self.refuse(how="hashes")  # as opposed to putting it into a set or a dict
+            self.refuse(how="hashes")  # an explicit `hash(e)`; use in a set or dict is allowed
         self.usage.has_hashed = True
 
     def __deepcopy__(self, memo: object) -> Opaque:

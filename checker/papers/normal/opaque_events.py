@@ -1,10 +1,11 @@
-"""Names and records of events that allow only what the reuse of finished events preserves.
+"""Stand-ins for an event's name and for a node's record of events, which detect forbidden uses.
 
-A name may be copied, matched against filters, and compared with other events. A record such as
-`received` may be extended, and asked for an event. A handler can only ask for an event that is in
-play, so the answer is the same however many finished events the record has, and wherever they are.
+The search erases finished events from records such as `received`, and reuses their names. That is
+sound if handlers keep to two rules. A name may only be copied, matched against filters, and
+compared with other events. A record may only be extended, and tested with `in`. A handler has no
+finished event to test for, so erasing those changes no answer.
 
-Neither class inherits from the type that it stands for, or C code could read it unseen.
+The stand-ins do not inherit from `str` or `tuple`, since C code could then read them unnoticed.
 """
 
 from __future__ import annotations
@@ -22,12 +23,19 @@ EVENT_NAME = re.compile(r"e\d+")
 
 
 def is_plain_name(value: Any) -> bool:
-    """Return whether a value names an event. If a call under test has one, it has made it up."""
+    """Return whether a value is a real string such as "e1".
+
+    A handler under test gets only stand-ins, so it must have made up such a string.
+    """
     return issubclass(type(value), str) and EVENT_NAME.fullmatch(value) is not None
 
 
 class EventName(Opaque):
-    """`name` is the very object that is the event's key in `Rules.matching`."""
+    """A stand-in for an event's name.
+
+    `name` is the same object as the event's key in `Rules.matching`, so `__eq__` can tell that key
+    from a constant in the user's code.
+    """
 
     __slots__ = ("name",)
     stands_for = str
@@ -55,7 +63,7 @@ class EventName(Opaque):
 
     def precedes(self, other: Any, caller: FrameType) -> bool:
         if type(other) is not EventName:
-            if other != "":  # which precedes every name
+            if other != "":  # comparing with "" is harmless, since it precedes every name
                 self.refuse(how="compares a constant with")
             return False
         if other is not self and not is_bundled(caller):
@@ -86,7 +94,10 @@ class EventName(Opaque):
 
 
 class WatchedRecord(Opaque):
-    """The field `name` of a node, as a variant sees it. `records` are all such fields."""
+    """A stand-in for the record of events in a node's field `name`.
+
+    `records` has the names of all the node's fields that are such records.
+    """
 
     __slots__ = ("events", "name", "records")
     stands_for: type = tuple
@@ -104,7 +115,7 @@ class WatchedRecord(Opaque):
         return [*self.events].count(e)
 
     def __contains__(self, e: object) -> bool:
-        return self.count(e) > 0  # a set would not compare a made-up name with its members
+        return self.count(e) > 0  # `count` uses `==`, which detects a made-up name; a set may not
 
     def __add__(self, other: tuple[Any, ...]) -> WatchedRecord:
         return WatchedRecord(self.usage, self.name, (*self.events, *other), self.records)
@@ -129,7 +140,7 @@ class WatchedRecord(Opaque):
         return iter(self.revealed(calling_frame())[::-1])
 
     def __len__(self) -> int:
-        return len(self.revealed(calling_frame()))  # a copy asks for it too
+        return len(self.revealed(calling_frame()))  # `tuple(record)` calls `len` too
 
     def __repr__(self) -> str:
         if not is_logging(calling_frame()):
@@ -138,7 +149,10 @@ class WatchedRecord(Opaque):
 
 
 class WatchedSet(WatchedRecord):
-    """A record that is a frozenset. Its operands are plain, so they have only events in play."""
+    """A stand-in for a record that is a frozenset.
+
+    The other operand of a set operation must be a plain collection, so it has no finished events.
+    """
 
     __slots__ = ()
     stands_for = frozenset
@@ -175,10 +189,11 @@ for _name in ("getitem", "mul", "rmul", "len", "iter", "contains", "add", "radd"
 
 
 def watching_class(kind: type, records: Collection[str], finished: EventName) -> type:
-    """Return a subclass of a node that shows a variant its `records` only as watched ones.
+    """Return a subclass of `kind` whose fields `records` give the user's code a `WatchedRecord`.
 
-    Watching the first value of a field would not do: `s.accepted(e).received` is a new tuple.
-    A record without the event `finished` has no past, like the `owed` that a variant gets.
+    Wrapping a field's value once is not enough: `s.accepted(e).received` is a new tuple. A record
+    is wrapped only if it contains `finished`, the stand-in for all erased events. Other records,
+    like the `owed` that the user's code gets, have had nothing erased.
     """
 
     def read(node: object, name: str) -> Any:

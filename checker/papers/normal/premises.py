@@ -1,7 +1,8 @@
-"""Test the premise of each reduction on every handler call that a search has made.
+"""Test that the handlers behave alike in all the states that a search has merged.
 
-Each test repeats a call with an input that the reduction treats as the same, and expects the same
-reaction.
+A `Reduction` merges states that differ only in a detail, such as the names of brokers. Its
+*premise* is that no handler depends on that detail. Each test repeats a handler call of the search
+with the detail changed, and expects the same reaction.
 """
 
 from __future__ import annotations
@@ -30,18 +31,22 @@ from .observers import ObserverTests
 
 Test = Callable[
     [LocalCall, Reaction], str | None
-]  # says how the call breaks the premise, if it does
-CALLS_BETWEEN_CHECKS = 32  # for Ctrl-C; most tests take less time than that check
-RECORDING = (Reduction.FORMER, Reduction.VISITS)  # their tests record calls, so they come first
-COSTLY = (Reduction.NAMES, Reduction.RANKS, Reduction.FRAMES, Reduction.EVENTS)  # the most first
+]  # returns how the call breaks the premise, or None
+# Handler calls tested between two polls for Ctrl-C. A poll takes longer than most tests.
+CALLS_BETWEEN_CHECKS = 32
+RECORDING = (Reduction.FORMER, Reduction.VISITS)  # these tests add calls, so they run first
+COSTLY = (Reduction.NAMES, Reduction.RANKS, Reduction.FRAMES, Reduction.EVENTS)  # slowest first
 
 
 class Premises:
-    """The tests of the calls of `recorded`. They run in `layout`, a second copy of the protocol,
-    so that a variant's own caches never hold the tests' values.
+    """Tests the premises on the handler calls that `recorded` has collected.
 
-    `renamings` are those of the brokers. `aliases` gives each event another name with the same
-    attributes, in the same order, and `finished` lists further events of `layout`.
+    The tests run in `layout`, a second copy of the protocol, so that their values never enter the
+    caches of the user's code in the search.
+
+    `renamings` are the permutations of the brokers' names. `aliases` gives each event a second
+    name, which matches the same filters and sorts in the same order. `finished` lists spare events
+    of `layout`, which the tests use as past events.
     """
 
     def __init__(
@@ -68,9 +73,9 @@ class Premises:
             Reduction.NAMES: self.test_names,
             Reduction.LEADERS: self.test_leaders,
         }
-        self.passed = dict.fromkeys(Reduction, 0)  # how many of the calls
-        self.warnings: dict[Reduction, PremiseWarning] = {}  # their calls count as passed
-        self.renamed_calls: set[CallKey] = set()  # those whose orbit has passed
+        self.passed = dict.fromkeys(Reduction, 0)  # how many calls have passed each test
+        self.warnings: dict[Reduction, PremiseWarning] = {}  # a call that warns still passes
+        self.renamed_calls: set[CallKey] = set()  # calls that passed under every renaming
 
     def failures(
         self, reductions: Collection[Reduction], properties: Collection[str] = ()
@@ -85,9 +90,10 @@ class Premises:
                 yield reduction, problem
 
     def failure(self, reduction: Reduction) -> str | None:
-        """Test the new calls. Those of one handler go together, which keeps its code in the cache.
+        """Test one premise on the calls that have not passed yet. Return the failure, if any.
 
-        The earliest failure counts, since the search has reached it in the fewest steps.
+        Calls are grouped by handler, which keeps its code in the CPU's cache. If several fail, the
+        one recorded first is reported, since the search reached it in the fewest steps.
         """
         test = self.tests[reduction]
         calls = self.recorded.calls
@@ -117,10 +123,10 @@ class Premises:
         workers: int,
         guarded: Callable[[], AbstractContextManager[None]],
     ) -> None:
-        """Let each of some forked processes test one premise, so that `failures` has less to do.
+        """Test the premises in forked processes, one each, so that `failures` has less to do.
 
-        A process only reports how many calls have passed. The others are tested here again, so
-        whatever goes wrong is reported as it is with one worker.
+        A process reports only how many calls have passed. `failures` tests the remaining calls
+        again, so any problem is reported exactly as with one worker.
         """
 
         def count_passed(reduction: Reduction) -> int:
@@ -143,7 +149,10 @@ class Premises:
                     self.passed[reduction] = process.receive()
 
     def former_broker_failure(self) -> str | None:
-        """Test that premise alone. A handler that breaks it may also raise, given no real name."""
+        """Return how a handler depends on a subscriber's former broker, or None.
+
+        A call that raised on the placeholder SOME_BROKER counts too: it may need a real name.
+        """
         for call in self.recorded.raising_calls:
             if SOME_BROKER in self.recorded.shared.text_of(call):
                 return f"{describe(call)}, it {READS_FORMER}, or raises"
@@ -190,7 +199,10 @@ class Premises:
 
 
 def by_neighbour(reaction: Reaction) -> Reaction:
-    """Sort the sends by channel. The others keep their order, since they may run handlers."""
+    """Return the reaction with its sends to neighbouring brokers sorted by receiver.
+
+    Other sends keep their order, since they may run the receiver's handler at once.
+    """
     neighbours = getattr(reaction.own, "neighbours", ())
     sends = sorted(reaction.sends, key=lambda send: send[0] if send[0] in neighbours else "")
     return Reaction(reaction.own, tuple(sends))

@@ -1,8 +1,10 @@
-"""Find the expression of a variant that is using a watched value, and see where its result goes.
+"""Decide from a user's source code whether a handler's use of an event is harmless.
 
-`set(s.received)` and `f"{e}"` give built-in values, which cannot be watched any further. That is
-harmless if the set is only searched, or the text only logged. This module recognizes such places in
-the source. Whatever it does not recognize, or has no source for, breaks the premise.
+To test that handlers ignore the names of events and the list of past events, both are replaced by
+stand-ins that watch each use. But `set(s.received)` and `f"{e}"` give built-in values, which cannot
+be watched. That is harmless if the set is only searched, or the text only logged. This module finds
+the running expression in the syntax tree, and follows its result. Any use that it does not
+recognize, or has no source for, fails the test.
 """
 
 from __future__ import annotations
@@ -36,7 +38,7 @@ def calling_frame() -> FrameType:
 
 
 def acts_for_caller(frame: FrameType) -> bool:
-    """Return whether a frame is a generated method of a dataclass, or one of a variant's sets."""
+    """Return whether a frame runs a generated dataclass method, or code of SORTED_SETS."""
     code = frame.f_code
     if code.co_filename == "<string>" and code.co_name.startswith("__"):
         return True
@@ -48,7 +50,7 @@ def is_bundled(frame: FrameType) -> bool:
 
 
 class SourceIndex:
-    """The syntax tree of a file, with a way in from an instruction, and a way up."""
+    """A file's syntax tree, with each node's parent, and the expressions by source position."""
 
     def __init__(self, text: str) -> None:
         try:
@@ -89,7 +91,9 @@ def passes_text_on(frame: FrameType) -> bool:
 
 
 def is_searching(frame: FrameType, records: Collection[str]) -> bool:
-    """Return whether a frame iterates only to search, or to refill one of the fields `records`."""
+    """Return whether a frame iterates over a record of events only to search it, or to copy it into
+    one of the fields named in `records`.
+    """
     return untraced(lambda: UseSite(frame, records).is_search())
 
 
@@ -103,7 +107,7 @@ class UseSite:
         self.parents = source.parents
         position = next(islice(frame.f_code.co_positions(), frame.f_lasti // 2, None))
         self.node: ast.AST | None = source.expressions.get(position)
-        self.followed: set[str] = set()  # the variables, since `a = a + b` is a cycle
+        self.followed: set[str] = set()  # variables already visited; `a = a + b` would loop
 
     def resolved(self, node: ast.expr) -> object:
         """Return what a dotted name stands for, or None."""
@@ -153,7 +157,7 @@ class UseSite:
         return self.is_copy(node) and self.is_only_searched(node)
 
     def is_copy(self, node: ast.AST) -> bool:
-        """Return whether an expression collects items, and treats each by itself."""
+        """Return whether an expression only copies or filters items, as `set(x)` or `[*x]` does."""
         match node:
             case ast.Tuple() | ast.List() | ast.Set():
                 return True

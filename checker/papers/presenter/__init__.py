@@ -1,1 +1,1 @@
-"""Describe results in the papers' notation."""
+"""Present the traces and violations of the papers' protocols, in the notation of those papers."""

@@ -1,7 +1,9 @@
-"""The parts of a scenario's short trace: a line for each step, and the changes that matter.
+"""Select and word what the short form of a counterexample shows, for the papers' protocols.
 
-Most changes repeat a headline: a message that is sent is received a few lines later. What remains
-is chosen by the property. A lost event needs the routes and queues, but no timestamp.
+Each step gets a one-line *headline*, followed by only some of its changes to the state. Most
+changes are redundant: a sent message appears in a headline when it is received. The other changes
+are selected by the violated property. A lost event, for example, needs routes and queues but no
+timestamps.
 """
 
 from __future__ import annotations
@@ -19,20 +21,23 @@ from roamcheck.spec.messages import Bmig, Bquery, Bsub, Mig, unwrapped
 from .changes import DrawnChange, NodeChange, QueueChange, RouteChange, Topic
 from .explanations import EXPLAINERS, explain_violation, is_loop
 
-CITATION_END = 80  # further right, the eye would lose its row
+# The column at which a step's citation of the paper ends. Further right, it is hard to match with
+# its row.
+CITATION_END = 80
 ROUTE_PROPERTIES = ("one-next-hop", "routing-converged", "no-routing-loop", "same-matching")
 EVENT_PROPERTIES = (
     *("delivered", "eventual-delivery", "eventual-quiescence", "no-duplicate", "no-phantom"),
     *("no-replay", "no-stranded-event", "publisher-order"),
 )
 TREE_PROPERTIES = ("no-hop-cycle", "settles", "one-leader", "spanning-tree")
-TOPICS: dict[str | None, set[Topic]] = {  # by property; any other may depend on every field
+# The changes to show for each property. A property that is not listed shows all changes.
+TOPICS: dict[str | None, set[Topic]] = {
     **{name: {Topic.ROUTES} for name in ROUTE_PROPERTIES},
     **{name: {Topic.ROUTES, Topic.EVENTS} for name in EVENT_PROPERTIES},
     **{name: {Topic.TIMESTAMPS} for name in ("hop-count-exact", "timestamp-bound")},
     **{name: set() for name in TREE_PROPERTIES},
 }
-MESSAGE_NOTATION = {  # of those whose numbers nobody could guess
+MESSAGE_NOTATION = {  # a legend for the messages whose fields are not self-explanatory
     Mig: "MIG(subscriber, its last broker, timestamp, hops)",
     Bmig: "BMIG(C=moved along, O=others, h=hops), as (subscriber, timestamp, hops)",
     Bquery: "BQUERY(subscriber, timestamp, hops)",
@@ -46,14 +51,14 @@ class Relevance:
     def __init__(self, trace: Trace, config: ScenarioConfig) -> None:
         self.topics = TOPICS.get(trace.property)
         self.nodes = trace.system.presenter.nodes(trace.model, trace.vectors[0]).keys()
-        # Without heartbeats, the tree changes only as the headlines say.
+        # Without heartbeats, the headlines already show every change of the broker tree.
         self.shows_tree = config.scenario.overlay is not None
         self.tree_slot = trace.model.layout.slots[0].name
         self.subscriber = dict(trace.violation.values if trace.violation else ()).get("subscriber")
 
     def includes(self, step: TraceStep, change: SlotChange, shows_sends: bool) -> bool:
         if isinstance(change, QueueChange):
-            return shows_sends or not change.is_added  # the latter is dropped with its link
+            return shows_sends or not change.is_added  # a removal here is a lost message
         if change.slot not in self.nodes:
             return self.shows_tree and change.slot == self.tree_slot
         if self.topics is None:
@@ -64,14 +69,14 @@ class Relevance:
             if change.slot == change.subscriber == step.arguments.get("to"):
                 return False  # the headline has this receipt, unless client links are instant
             return change.topic in {*self.topics, Topic.LOSSES} and self.concerns(change.subscriber)
-        return not isinstance(change, DrawnChange)  # what is left are a variant's own fields
+        return not isinstance(change, DrawnChange)  # keep the fields that a user has added
 
     def concerns(self, subscriber: str) -> bool:
         return not subscriber or self.subscriber in (None, subscriber)
 
 
 def in_words(change: SlotChange) -> str | None:
-    """Word a change without the papers' symbols, if it has such a wording."""
+    """Return a change in plain words, or None if only the papers' symbols can express it."""
     if isinstance(change, RouteChange) and not change.is_split:
         return f"{change.slot}'s route to {change.subscriber}: {change.old_hop} → {change.new_hop}"
     if isinstance(change, NodeChange) and change.phrase and not change.shown:
@@ -91,7 +96,7 @@ def cited(headline: str, citation: str) -> list[str]:
 
 
 def message_notation(steps: Iterable[TraceStep]) -> Iterator[str]:
-    """Explain the messages of these steps."""
+    """Yield a line of legend for each kind of message in these steps that needs one."""
     messages = (unwrapped(step.message) for step in steps if step.message is not None)
     # The older protocols' MIG has no numbers.
     kinds = {type(each) for each in messages if not isinstance(each, Mig) or each.t}
@@ -101,7 +106,10 @@ def message_notation(steps: Iterable[TraceStep]) -> Iterator[str]:
 def brief_conclusion(
     trace: Trace, config: ScenarioConfig, clip: Callable[[str], str] | None
 ) -> list[str]:
-    """Return the violation in words, or with its values if its meaning is not known."""
+    """Return the last lines of a short trace, which explain the violation.
+
+    For a property without an entry in EXPLAINERS, they show the violation's raw values.
+    """
     if trace.violation is None or trace.property not in EXPLAINERS:
         return conclusion(trace, clip)
     presenter = trace.system.presenter

@@ -1,4 +1,7 @@
-"""Describe the differences between two states in the papers' notation."""
+"""Describe what a step of a trace changes, in the notation of the publish/subscribe papers.
+
+A state is a tuple of *slots*, such as one for each node and each channel.
+"""
 
 from __future__ import annotations
 
@@ -20,11 +23,13 @@ from roamcheck.spec.state import Broker, History, Publisher, Subscriber
 
 from .own_fields import own_changes, own_lines
 
-MAX_REPEATED_EVENTS = 6  # between longer queues, a reader would not spot the difference
+# A changed queue of up to this many events is shown whole, before and after. For longer queues only
+# the difference is shown, since a reader would not spot it.
+MAX_REPEATED_EVENTS = 6
 
 
 class Topic(Enum):
-    """What a change is about, which tells whether it bears on a property."""
+    """The subject of a change. A short trace shows only the topics that its property depends on."""
 
     ROUTES = auto()
     TIMESTAMPS = auto()
@@ -36,9 +41,9 @@ class Topic(Enum):
 class NodeChange(SlotChange):
     """A change to a field that the papers give a broker or a client."""
 
-    phrase: str = ""  # in words that follow the node's name; "" if the description will do
+    phrase: str = ""  # such as "receives e1", after the node's name; "" to use the description
     topic: Topic | None = None
-    subscriber: str = ""  # whom it concerns, if only one
+    subscriber: str = ""  # the subscriber that the change concerns, if there is just one
 
 
 class DrawnChange(SlotChange):
@@ -175,7 +180,7 @@ def _diff_routes(slot: str, old: Broker, new: Broker) -> Iterator[SlotChange]:
 
 
 def _route_name(filter_name: str, subscriber: str) -> str:
-    """The routes of some protocols name no subscriber."""
+    """Return "f1 of s1", or only the filter if the protocol's routes name no subscriber."""
     return f"{filter_name} of {subscriber}" if subscriber else filter_name
 
 
@@ -221,7 +226,8 @@ def _diff_subscriber(slot: str, old: Subscriber, new: Subscriber) -> Iterator[No
         yield NodeChange(slot, f"{verb} {new.broker}")
     # `wants` holds the subscriber's filters, and `sent` its send counter (the papers' t).
     yield from (NodeChange(slot, text) for text in _diff_members("wants", old.wants, new.wants))
-    # A variant's functions see what they have written, while the properties see the truth.
+    # `overwritten` holds the values that a user's handlers have assigned to fields that the checker
+    # maintains. Those handlers see these values, while properties see the real ones.
     for name, value in sorted(dict(new.overwritten).items()):
         if (name, value) not in old.overwritten:
             yield NodeChange(slot, f"its own `{name}` is now {show(value)}")
@@ -233,7 +239,7 @@ def _diff_subscriber(slot: str, old: Subscriber, new: Subscriber) -> Iterator[No
         yield NodeChange(slot, f"owed + {e}", phrase=f"now expects {e}")
     for e in sorted({*old.owed}.difference(new.owed)):
         yield NodeChange(slot, f"owed − {e}", phrase=f"no longer expects {e}")
-    # `unwanted` holds the missed events whose replay it declined.
+    # `unwanted` holds the missed events whose replay the subscriber declined.
     for text in _diff_members("unwanted", old.unwanted, new.unwanted):
         yield NodeChange(slot, text)
     # `received` and `published` only grow, so their tails are the new events.
@@ -288,7 +294,7 @@ def _diff_overlay(slot: str, old: Overlay, new: Overlay) -> Iterator[SlotChange]
 
 
 def _diff_budget(old: ScenarioBudget, new: ScenarioBudget) -> Iterator[str]:
-    """Yield the new count of each kind of unscripted (free) step whose allowance changed."""
+    """Yield how many steps remain, for each kind of unscripted (free) step whose count changed."""
     for name, remaining in new.left:
         if old.remaining(name) != remaining and not name.startswith(JOIN_OF):
             yield f"free {name} left: {remaining}"
@@ -346,7 +352,8 @@ def _format_overlay(overlay: Overlay) -> Iterator[str]:
     yield "next hops " + ", ".join(
         f"{b} → {overlay.follows(b) or 'leads'}" for b, _ in overlay.parents
     )
-    # Each is a path of brokers whose next hops are being reversed; its first broker is done.
+    # `turning` holds paths of brokers whose next hops are being reversed. The first broker of each
+    # path is already done.
     if overlay.turning:
         paths = "; ".join(", ".join(path[1:]) for path in overlay.turning)
         yield f"next hops still to reverse: {paths}"
@@ -355,7 +362,7 @@ def _format_overlay(overlay: Overlay) -> Iterator[str]:
         for i in overlay.members:
             # A broker without a next hop is a leader, and follows nobody.
             if i.hop is not None:
-                # Rounds are stored relative to the current one, so `newest` is at most 0.
+                # Heartbeat rounds are stored relative to the current round, so `newest` <= 0.
                 yield f"{i.me} follows {i.leader}; periods since its newest round: {-i.newest}"
         for (u, v), beats in overlay.air:
             yield f"in flight from {u} to {v}: {', '.join(map(str, beats))}"

@@ -1,4 +1,9 @@
-"""What clues know of the papers' protocols: the event at fault, the right routes and line tags."""
+"""Help to explain how a counterexample of the papers' protocols came about.
+
+The checker prints *clues*, short statements of a violation's cause. This module gives its general
+clue finder three facts: which event is at fault, what the correct routes are, and which line of
+pseudocode a statement implements.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +33,7 @@ from roamcheck.spec.state import Broker, Subscriber
 
 LOSS_PROPERTIES = ("delivered", "eventual-delivery")
 ROUTE_PROPERTIES = ("routing-converged", "no-routing-loop", "no-stranded-event", *LOSS_PROPERTIES)
-# The field of the broker that a violation names.
+# For each property, the field that it checks in the broker that a violation names.
 FIELDS = {
     **dict.fromkeys(("routing-converged", "one-next-hop", "same-matching"), ".routing"),
     **dict.fromkeys(("hop-count-exact", "timestamp-bound"), ".timestamps"),
@@ -70,17 +75,20 @@ class ScenarioInvestigation(Investigation):
 
     @property
     def can_rerun(self) -> bool:
-        """A mutant runs other statements than its source has."""
+        """False for a mutant (a planted bug), whose running code differs from its source file."""
         return getattr(self.trace.system, "mutant", None) is None
 
     def record_step(self, number: int, node: str) -> StepRecord:
-        """Record the whole step, since nothing memoizes the handlers of a scenario."""
+        """Rerun step `number`, and return the statements that ran and the values for `node`.
+
+        The whole step can be rerun, since nothing memoizes the handlers of a scenario.
+        """
         record = StepRecord()
         if number and self.can_rerun:
             step = self.step(number)
             recorder = Recorder(record, None, None, self.source_of)
             recorder.run(lambda: step.step.act(step_input(step.step, step.before)))
-        # The states of the other nodes in this step are no writes to this one.
+        # Drop the states of other nodes, which would be mistaken for writes to `node`.
         record.values = [pair for pair in record.values if getattr(pair[0], "me", node) == node]
         return record.confirmed()
 
@@ -102,7 +110,7 @@ class ScenarioInvestigation(Investigation):
         return printed or f"{PurePath(statement.file.path).name}:{tree.lineno}"
 
     def inaction(self, number: int, node: str) -> list[Statement]:
-        """A variant's own statements say more than those of the algorithms."""
+        """Return the statements that show why `node` did not act, preferring the user's code."""
         own = [s for s in self.record(number, node).statements if s.file.path not in self.modules]
         return [self.last_test(own) or own[-1]] if own else super().inaction(number, node)
 
@@ -116,7 +124,10 @@ class ScenarioInvestigation(Investigation):
         return [*self.brokers, self.values["subscriber"]]
 
     def is_ghost(self, node: str, path: Path) -> bool:
-        """A subscriber's bundled fields list the events that it is owed."""
+        """Return whether `path` is a subscriber's built-in field, which holds no copy of an event.
+
+        Such fields only list events, such as those that the subscriber is owed.
+        """
         return node not in self.brokers and path[0][1:] in Subscriber.__dataclass_fields__
 
     def carries(self, message: Any) -> bool:
@@ -128,18 +139,28 @@ class ScenarioInvestigation(Investigation):
         return not is_receipt and super().carries(content)
 
     def fates(self) -> list[Fate]:
-        """Return the `event_fates`, which both the clues and the explanation ask for."""
+        """Return what became of each copy of the event, the most telling fate of each kind.
+
+        The result is cached, since both the clues and the explanation need it.
+        """
         assert self.subject is not None
         key = "fates", self.subject.subscriber, self.subject.event
         return self.trace.remembered(key, lambda: event_fates(self))
 
     def instant_messages(self, step: TraceStep) -> Iterator[tuple[str | None, str, Any]]:
-        """Each step runs again only once, although the fates in each node ask for it."""
+        """Return the (sender, receiver, message) triples of a step that bypass the channels.
+
+        They are cached, since finding them reruns the step and they are needed for each node.
+        """
         key = "instant messages", step.number
         return iter(self.trace.remembered(key, lambda: [*self.rerun_for_messages(step)]))
 
     def rerun_for_messages(self, step: TraceStep) -> Iterator[tuple[str | None, str, Any]]:
-        """A client that never replies gets its message as an item that is appended to its slot."""
+        """Rerun a step, and yield the messages that bypass the channels.
+
+        They include messages to a client that never replies, which are appended to the client's
+        slot.
+        """
         yield from super().instant_messages(step)
         if step.error is None:
             context = step_input(step.step, step.before)
@@ -179,7 +200,7 @@ class ScenarioInvestigation(Investigation):
         return Broker.next_hops(node, SubscriberId(self.values["subscriber"]))
 
     def right_hop(self, broker: str, position: int) -> str | None:
-        """Return a broker's next hop to the subscriber by the tree; None if there is no way."""
+        """Return the broker's correct next hop to the subscriber, or None if it needs no route."""
         subscriber = self.frozen_nodes(position)[self.values["subscriber"]]
         overlay = self.overlay(position)
         if not subscriber.attached or broker not in overlay.component(subscriber.broker):
@@ -196,19 +217,19 @@ class ScenarioInvestigation(Investigation):
 
     @cached_property
     def wrong_route(self) -> tuple[str, int, int] | None:
-        """The broker whose route is to blame, with the first and last state in which it is wrong.
+        """The broker whose route is to blame, and the first and last state with that wrong route.
 
-        For a lost event, it is the last broker with a wrong route that the event has come to.
+        For a lost event, this is the last broker that the event reached while its route was wrong.
         """
         end = self.trace.length
         if self.trace.property not in ROUTE_PROPERTIES or "subscriber" not in self.values:
             return None
         brokers = self.brokers
-        # Simple routing's entries name no subscriber.
+        # Give up if no route names the subscriber, as in the protocol with simple routing.
         if not any(self.hops(broker, k) for broker in brokers for k in (0, end)):
             return None
         if self.subject is not None:
-            # After a move, routes are wrong for a while. No route makes a broker drop its queue.
+            # Routes are briefly wrong after any move. Do not blame them if a queue lost the event.
             if any(fate.end in (End.EVICTED, End.REFUSED) for fate in self.fates()):
                 return None
             suspects = [*self.arrivals()][::-1]
@@ -225,7 +246,7 @@ class ScenarioInvestigation(Investigation):
         return None
 
     def arrivals(self) -> Iterator[tuple[str, int]]:
-        """Yield each broker that the event comes to, with the number of steps before that."""
+        """Yield each broker that the event reaches, with the number of steps before its arrival."""
         arrivals = [
             (m.ended_at or 0, m.receiver)
             for m in self.messages
@@ -238,7 +259,7 @@ class ScenarioInvestigation(Investigation):
         yield from ((name, number - 1) for number, name in sorted(arrivals) if name in brokers)
 
     def leading_clues(self) -> Iterator[Clue]:
-        """Yield since which step a route has been wrong, and the news that has not corrected it."""
+        """Yield the step at which a route became wrong, and any message that failed to fix it."""
         if self.wrong_route is None:
             return
         broker, first, last = self.wrong_route

@@ -1,4 +1,8 @@
-"""Short descriptions of a scenario's readings and assumptions."""
+"""Describe a scenario's settings in short phrases, for reports.
+
+These are its assumptions about the network, and its *readings*: how it interprets ambiguous
+pseudocode in the papers.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +58,7 @@ def assumed(config: ScenarioConfig, unlimited_losses: str | None = None) -> Iter
     """Yield a phrase for each assumption about the network, starting with their preset."""
     assume = config.assume.with_world_defaults()
     yield f"world {assume.world_text()} ({NOTICES[assume.notice]})"
-    # This protocol has only heartbeats.
+    # The protocol OVERLAY sends no messages other than heartbeats.
     if config.protocol != OVERLAY:
         yield from message_assumptions(config, unlimited_losses)
     if (overlay := config.scenario.overlay) is not None:

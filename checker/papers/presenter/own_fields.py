@@ -1,7 +1,8 @@
-"""Show the fields that a variant adds to a broker or a subscriber.
+"""Show, in a trace, the fields that a user's variant of a protocol adds to brokers or subscribers.
 
-Nothing is known of them but their annotations. A tuple of pairs is a table, as `with_row` keeps it,
-and changes by row. A `frozenset` or `SortedSet` changes by member. Anything else shows whole.
+The type of a field decides how its changes are shown. A tuple of (key, value) pairs is a table, and
+is shown row by row. A `frozenset` or `SortedSet` is shown member by member. Any other value is
+shown whole.
 """
 
 from __future__ import annotations
@@ -59,7 +60,7 @@ def own_changes(slot: str, old: object, new: object) -> Iterator[SlotChange]:
     for name in own_names(new):
         before, after = getattr(old, name), getattr(new, name)
         if before != after:
-            # If only the order has changed, no part has.
+            # Show the whole value if no row or member differs, as after a reordering.
             parts = [*changed_parts(old, new, name)] or [f"{name} {show(before)} → {show(after)}"]
             yield from (SlotChange(slot, part) for part in parts)
     if isinstance(old, Subscriber) and isinstance(new, Subscriber):
@@ -67,7 +68,11 @@ def own_changes(slot: str, old: object, new: object) -> Iterator[SlotChange]:
 
 
 def changed_beliefs(old: Subscriber, new: Subscriber) -> Iterator[str]:
-    """Say when a variant's client departs from the record that the properties read."""
+    """Yield a line for each field in which the user's view of a subscriber has changed.
+
+    If the user's handlers assign to a field that the checker maintains, the value goes to
+    `overwritten`. Properties still read the checker's value, "the record".
+    """
     before, after = dict(old.overwritten), dict(new.overwritten)
     for name in sorted(before | after):
         if name not in after:

@@ -1,4 +1,7 @@
-"""What a scenario does, in words. An enumerated or generated one has no author to say so."""
+"""Describe a scenario's moves and initial network in words.
+
+Generated scenarios need this, since no author has written a description for them.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,8 @@ from roamcheck.checker.support.text import plural
 from roamcheck.model.papers.scenario import Scenario, ScenarioMove
 
 MAX_LISTED = 12
-# By field of `Free`. The losses are left out: they are a setting of the radio.
+# The noun for each kind of unscripted move, by its field in `Free`. Losses are left out, since they
+# are described with the radio.
 FREE_MOVES = {
     "publish": "publication",
     "client_moves": "client move",
@@ -22,7 +26,7 @@ FREE_MOVES = {
     "unsubscribe": "unsubscription",
     "join": "late join",
 }
-# By action. A trace words its steps with these too.
+# A template for each kind of move. The steps of a trace use these templates too.
 MOVES = {
     "publish": "{actor} publishes {event}",
     "subscribe": "{actor} subscribes to {filter}",
@@ -52,11 +56,14 @@ def describe_scenario(scenario: Scenario) -> str:
 
 
 def move_sequences(scenario: Scenario) -> Iterator[str]:
-    """Yield the scripted moves. One that waits only for the end of a sequence continues it."""
+    """Return one text, such as "A, then B", for each chain of scripted moves.
+
+    A move joins a chain if it waits only for that chain's last move.
+    """
     publishers = {event.name: event.publisher for event in scenario.events}
     texts = {move.id: describe_move(move, publishers) for move in scenario.moves}
     sequences: list[list[str]] = []
-    ends: dict[tuple[str, ...], list[str]] = {}  # by the `after` that would continue each
+    ends: dict[tuple[str, ...], list[str]] = {}  # each chain, keyed by (id of its last move,)
     for move in scenario.moves:
         text = texts[move.id] + " once the network is quiet" * (move.when == "quiescent")
         sequence = ends.pop(move.after, None)

@@ -1,7 +1,8 @@
-"""Tell a counterexample of a scenario in a few sentences, before its steps.
+"""Summarize a counterexample in a few sentences, which are printed before its steps.
 
-Most steps deliver a message, and they hide the few that matter to a first reading: the moves,
-publications and faults. The story has only those, in their order, and then the violation.
+Most steps only deliver a message, and they hide the few that a reader needs first: moves,
+publications and faults. The summary, or *story*, lists only those steps in order, and then the
+violation.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ def story(trace: Trace, config: ScenarioConfig) -> list[str]:
         return []
     moves = paragraph(move_sentences(trace))
     explanation = explain_violation(trace, trace.system.presenter.messages(trace), config)
-    # An exception's text may have many lines. They follow the steps.
+    # Keep only the first line of an exception's text. The rest is printed after the steps.
     detail, _, _ = explanation.detail.partition("\n")
     failure = f"{explanation.sentence} {detail}".rstrip()
     return [moves, failure] if moves else [failure]
@@ -37,7 +38,7 @@ def story(trace: Trace, config: ScenarioConfig) -> list[str]:
 def move_sentences(trace: Trace) -> Iterator[MoveSentence]:
     """Yield a sentence for each move, publication or fault.
 
-    A client's departure and arrival share one, unless something else happens while it is away.
+    A client's departure and arrival share a sentence, unless another such step lies between them.
     """
     steps = [step for step in trace.steps if step.action in (*MOVES, *FAULTS)]
     while steps:
@@ -52,7 +53,7 @@ def move_sentences(trace: Trace) -> Iterator[MoveSentence]:
 
 
 def client_move(departure: TraceStep, arrival: TraceStep) -> str | None:
-    """Word two steps as one move, or return None if they are not one."""
+    """Return one sentence for a client's detach and attach, or None for any other pair of steps."""
     client = acting_client(departure)
     if client is None or (departure.action, arrival.action) != ("detach", "attach"):
         return None
@@ -65,7 +66,7 @@ def client_move(departure: TraceStep, arrival: TraceStep) -> str | None:
 
 
 def with_place(step: TraceStep) -> str:
-    """Return a step's headline, with the place at which its node was."""
+    """Return a step's headline, extended by where the acting node was, such as "at b1"."""
     text = step.presenter.headline(step)
     if step.action == "migrate":
         overlay = step.before[0]
@@ -88,7 +89,7 @@ def role(step: TraceStep) -> str:
 
 
 def acting_client(step: TraceStep) -> Subscriber | Publisher | None:
-    """Return the client that makes a move, as it was before it."""
+    """Return the state, before the step, of the client that acts in it, or None."""
     name = step.arguments.get("subscriber") or step.arguments.get("publisher")
     clients = (value for value in step.before if isinstance(value, Subscriber | Publisher))
     return next((client for client in clients if client.me == name), None)

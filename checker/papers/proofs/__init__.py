@@ -1,8 +1,9 @@
-"""Inductive-invariant proofs by symbolic execution with Z3 (`roamcheck prove`).
+"""Prove invariants of the papers' protocols for executions of any length (`roamcheck prove`).
 
-`symbolic` runs the real handlers on symbolic integers, from every local state of a small
-`universe`. `induction`, `arrow_links` and `next_hops` check that each transition preserves a
-strengthened invariant, which covers executions of any length. After a counterexample to induction,
-`witness` searches for a reachable violation. `prover` coordinates these steps, and `filter_logic`
-decides relations between subscription filters.
+The proofs are by induction, with Z3. `symbolic.py` runs the real handlers on symbolic integers,
+from each state of a small network that `universe.py` defines. `induction.py`, `arrow_links.py` and
+`next_hops.py` check that each step preserves an invariant. If a step does not, `witness.py`
+searches for a real execution that violates the property. `prover.py` coordinates these parts.
+
+Separately, `filter_logic.py` compares subscription filters.
 """

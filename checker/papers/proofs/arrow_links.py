@@ -1,9 +1,12 @@
-"""Inductive proof of the `arrow` invariant, by case analysis on one link at a time.
+"""Prove by induction that the two ends of each link agree on the way to a subscriber s.
+
+This is the `arrow` invariant of the repaired protocol: one end routes to s over the link, or else
+one message that reverses the route is in flight. The *joiner* of a link is the end that opened it.
+It *greets* the other end, the *host*, with a BMIG message.
 
 The real handlers run symbolically on a broker with one to four neighbours, for every message about
-one subscriber s. A transition changes only that broker and the in-flight messages, so the far end
-of the link is abstracted to three Booleans and its role (`LinkEnd`). A channel is abstracted to a
-string with one letter per message (`message_letter`).
+s. A step changes only that broker and its channels. So the far end of a link is abstracted to a
+`LinkEnd`, and a channel to one letter per message (`message_letter`).
 """
 
 from __future__ import annotations
@@ -136,17 +139,16 @@ def message_letter(m: Message) -> str:
 
 @cache
 def violated_link_conjunct(i: LinkEnd, y: LinkEnd, outgoing: str, incoming: str) -> str | None:
-    """Return the first violated conjunct of the invariant that link ends `i` and `y` agree on the
-    direction of a subscriber, or None.
+    """Return the first violated conjunct of the link invariant for ends `i` and `y`, or None.
 
-    `outgoing` is in flight to `y` and `incoming` to `i`, one `message_letter` per message. The
-    joiner is the end that opened the link; it greets the host with a BMIG message.
+    `outgoing` is in flight to `y` and `incoming` to `i`, one letter per message:
 
-    The other end is the host; its role is None until the BMIG arrives. An end "points" if its next
-    hop for the subscriber s is this link, and "knows" s if it has a sequence number for s. The
-    letters are T for TURN (a route reversal), c for a claim (data on s that also reverses the
-    route) and d for other data on s. C, O and - are a BMIG that lists s among its children, among
-    the others or not at all.
+    * T: TURN, which reverses the route to subscriber s.
+    * c: a claim, which is data on s that also reverses the route. d: other data on s.
+    * C, O, -: a BMIG that lists s among its children, among the others, or not at all.
+
+    The host's role is None until the BMIG arrives. An end "points" if its next hop for s is this
+    link, and "knows" s if it has a sequence number for s.
     """
     if {i.role, y.role} not in ({JOINER, HOST}, {JOINER, None}):
         return "one end of a link is its joiner, the other its host or not yet greeted"
@@ -159,7 +161,8 @@ def violated_link_conjunct(i: LinkEnd, y: LinkEnd, outgoing: str, incoming: str)
         return "BMIG is the first message on a link, and the only one"
     if host.role is None and (to_joiner or host.points):
         return "until BMIG arrives the host sends nothing, and does not point over the link"
-    # The arrows over the link. A claim by the host is none, because the joiner may ignore it.
+    # Count the ends that route over the link, and the reversals in flight. A claim by the host does
+    # not count, because the joiner may ignore it.
     pointing = (
         joiner.points + host.points + sum(code in "TCc" for code in to_host) + to_joiner.count("T")
     )
@@ -408,7 +411,7 @@ def cases(layout: ScenarioLayout) -> Iterator[ProofCase]:
     """
     for n in range(len(NEIGHBOURS) + 1):
         neighbours = NEIGHBOURS[:n]
-        # Only the first two links take part in a case, so the order of the others is irrelevant.
+        # A case uses only the first two links, so the order of the remaining roles is irrelevant.
         for near in product((JOINER, HOST, None), repeat=min(n, 2)):
             for others in combinations_with_replacement((JOINER, HOST), max(0, n - 2)):
                 roles = dict(zip(neighbours, (*near, *others), strict=True))
@@ -461,13 +464,10 @@ def positive_symbol(name: str, oracle: Oracle) -> Any:
 
 
 def _cases_for(layout: ScenarioLayout, shape: BrokerShape) -> Iterator[ProofCase]:
-    """Yield a proof obligation for each transition of a broker in state `shape` and each link to
-    check.
+    """Yield a `ProofCase` for each transition of a broker in state `shape`, and each checked link.
 
-    By symmetry, a transition involves only the first link, and the second stands for all others.
-
-    `links` holds, for each neighbour, the states of the far end and the channels that the invariant
-    allows before the transition.
+    By symmetry, two links suffice: the first takes part in the transition, and the second stands
+    for all other links. `links` holds the states of each link that the invariant allows beforehand.
     """
     near = tuple(shape.roles)[:2]
     can_open_link = len(shape.roles) < len(NEIGHBOURS)

@@ -1,10 +1,12 @@
-"""An exact Z3 decision procedure for satisfiability, covering, overlap and equivalence of filters.
+"""Decide with Z3 whether subscription filters are satisfiable, overlap, or cover each other.
 
-Only the position of an attribute's value among the constants matters, so it is encoded as a rank:
-2k is the k-th constant, and 2k + 1 the gap after it. The order "values" excludes empty gaps, such
-as the one between 2^60 and 2^60 + 1, or between a string and the same string with NUL appended. The
-order "dense" treats every gap as non-empty, as `spec.filters.satisfiable` does. Under "values",
-each witness event is confirmed by evaluating the filters on it.
+A filter compares an event's attributes with constants, so only a value's position among those
+constants matters. That position is its *rank*: 2k is the k-th constant, and 2k + 1 the gap after
+it.
+
+With `order="values"`, gaps that hold no value are excluded, such as that between 2^60 and 2^60 + 1.
+Each event that Z3 finds is then confirmed by evaluating the filters. With `order="dense"`, every
+gap counts as non-empty, as in `spec.filters.satisfiable`.
 """
 
 from __future__ import annotations
@@ -114,9 +116,7 @@ class _Attribute:
             yield z3.Implies(self.kind == kind, z3.Or([self.rank == rank for rank in ranks]))
 
     def gap_value(self, kind: int, rank: int) -> Value | None:
-        """Return a NUMBER or STRING between two adjacent constants, or None if there is none.
-
-        Rank 2k + 1 is the gap after the k-th constant.
+        """Return a NUMBER or STRING in the gap that the odd `rank` stands for, or None if empty.
 
         Under the order "dense" the result is a placeholder, which says only that the gap exists.
         """

@@ -1,4 +1,4 @@
-"""Format proof results, their scope and counterexamples to induction as text and as JSON."""
+"""Format the results of `roamcheck prove` as text and JSON: verdicts, limits and failed steps."""
 
 from __future__ import annotations
 
@@ -44,11 +44,10 @@ LABELS = {
 
 
 def format_counterexample(example: StepCounterexample | LinkCounterexample) -> Iterator[str]:
-    """Yield the lines that describe a counterexample to induction.
+    """Yield the lines that describe a step which breaks the invariant of an inductive proof.
 
-    That is a step from a state that satisfies the invariant to one that does not. The state before
-    it omits the budget of moves ("(environment)"), empty channels, and the channel that holds only
-    the consumed message.
+    To stay short, the listing of the state before the step omits the budget of moves, empty
+    channels, and a channel that holds only the consumed message.
     """
     if isinstance(example, LinkCounterexample):
         yield example.reaction
@@ -75,7 +74,7 @@ def worst_first(proofs: Sequence[Proof]) -> list[Proof]:
 
 
 def ending_of(proofs: Sequence[Proof], code: ExitCode) -> Ending:
-    """Return the closing block of a command that has made these attempts and exits with `code`."""
+    """Return the summary that ends the output of `prove`, for these proofs and this exit code."""
     attempts = [p for p in worst_first(proofs) if p.verdict != NOT_APPLICABLE]
     facts = [*verdict_facts(proofs), *unbounded_facts(attempts), *scope_facts(attempts)]
     if code is ExitCode.INTERRUPTED:
@@ -104,7 +103,8 @@ def cause_of(proof: Proof) -> str:
     """Return why the attempt has not proved its property, or "" if it has."""
     if isinstance(proof.reached, Witness):
         where = f"{proof.protocol} violates {proof.property} in {proof.reached.scenario}"
-        # The comparison with the abstract protocol words a problem, and a property what it expects.
+        # A property's violation has values, and its text says what was expected. A mismatch with
+        # the abstract protocol has no values, and its text says what went wrong.
         violation = proof.reached.violation
         return f"{where}; expected: {violation}" if violation.values else f"{where}: {violation}"
     if proof.counterexamples:
@@ -132,7 +132,7 @@ def verdict_details(proof: Proof) -> str:
 
 
 def verdict_facts(proofs: Sequence[Proof]) -> Iterator[Fact]:
-    """Yield a row for the properties of a protocol that have the same outcome."""
+    """Yield one row of the summary for each group of properties with one protocol and outcome."""
     has_several = len({p.protocol for p in proofs}) > 1
     groups: dict[tuple[str, str, str], list[str]] = {}
     for p in worst_first(proofs):
@@ -144,10 +144,10 @@ def verdict_facts(proofs: Sequence[Proof]) -> Iterator[Fact]:
 
 
 def scope_facts(proofs: Sequence[Proof]) -> Iterator[Fact]:
-    """Yield the limits of the proofs that execute the handlers themselves.
+    """Yield rows that state the limits of the proofs which run the real handlers symbolically.
 
     A strengthening is an extra invariant that makes a property inductive. It is proved too, so it
-    is no limit.
+    is shown only as a detail.
     """
     executed = [p for p in proofs if p.paths]
     if any(p.is_changed for p in executed):
@@ -165,7 +165,7 @@ def scope_facts(proofs: Sequence[Proof]) -> Iterator[Fact]:
         if name in EXCLUSIONS:
             yield Fact("excludes", f"for {name}: {EXCLUSIONS[name]}")
     for scope, names in names_by_scope.items():
-        # A violation is a real run, whatever the scope of the induction was.
+        # The proof's limits do not matter if a real run violates the property.
         is_moot = all(p.verdict == VIOLATED for p in executed if p.property in names)
         text = titled(f"of {', '.join(names)}, for the handlers themselves", scope)
         yield Fact("scope", text, is_detail=is_moot)
@@ -188,7 +188,7 @@ def unbounded_facts(proofs: Sequence[Proof]) -> Iterator[Fact]:
             f"the theorems are about an abstract {REPAIRED} with one subscriber and one event, for"
             " any number of brokers, links, moves and messages in flight",
         )
-        # Several statements say what they leave out, so they are no details.
+        # Always show the statements of the theorems, since several name their exceptions.
         yield from (Fact("theorems", f"{n}: {each.statement}") for n, each in theorems.items())
         yield Fact("assumes", titled("for the theorems", ASSUMPTIONS))
         steps = plural(len(example_run()), "step")
@@ -211,7 +211,7 @@ def unbounded_facts(proofs: Sequence[Proof]) -> Iterator[Fact]:
 
 
 def format_departures(proofs: Sequence[Proof]) -> Iterator[str]:
-    """Yield the steps in which handlers leave the abstract protocol, or run forever."""
+    """Yield lines that show where the handlers differ from their abstract model, or never stop."""
     attempts = [(proof, proof.unbounded) for proof in proofs if proof.unbounded is not None]
     wrong = {p.protocol: a.single_steps.mismatch for p, a in attempts if a.single_steps.mismatch}
     for protocol, step in wrong.items():

@@ -1,9 +1,9 @@
-"""The inductive step: does every transition preserve a strengthened invariant?
+"""Check the inductive step of a proof: that every transition of a protocol preserves an invariant.
 
-The induction hypothesis is a property's own predicate plus auxiliary invariants (`STRENGTHENING`).
-Each transition is executed symbolically from every local state of a universe. A path that breaks
-the hypothesis is a counterexample to induction. Before it is reported, it is made concrete and
-confirmed with the reference semantics.
+The induction hypothesis is a property plus auxiliary invariants (`STRENGTHENING`). Each transition
+is executed symbolically from every state of a `Universe`, a small network with symbolic numbers. A
+path that breaks the hypothesis is a counterexample to induction. Before it is reported, it is
+replayed with concrete integers.
 """
 
 from __future__ import annotations
@@ -70,7 +70,8 @@ STRENGTHENING: Mapping[str, tuple[str, ...]] = {
 }
 LINK_ASSUMPTION = "messages arrive only over links that are up: a link that goes down is emptied"
 
-PropertyViolation = tuple[str, Violation]  # also for a violation of the property's strengthening
+# The name of a property, and a violation of it or of its auxiliary invariants.
+PropertyViolation = tuple[str, Violation]
 
 
 @dataclass(frozen=True)
@@ -94,7 +95,7 @@ class StepCounterexample:
     model: Model
     step: Step
     assumptions: Mapping[str, str]
-    slots: tuple[Slot, ...]  # those that the step touches
+    slots: tuple[Slot, ...]  # the slots that the step touches
     message: Message | None
     before: State
     after: State
@@ -116,7 +117,7 @@ class InductionResult:
     """The path counts and counterexamples of the inductive step over one universe."""
 
     paths: dict[str, int] = field(default_factory=dict)  # by reaction
-    # by property, reaction and conjunct
+    # The first counterexample for each (property, kind of transition, violated conjunct).
     counterexamples: dict[tuple[str, str, str], StepCounterexample | LinkCounterexample] = field(
         default_factory=dict
     )
@@ -193,7 +194,7 @@ def broker_violations(
     that the step is a crash that wipes this broker, so its timestamps may go back. T_i(s).t is the
     sequence number that broker i stores for subscriber s.
     """
-    # Reading an untouched table would force its lazy choice, and multiply the paths for nothing.
+    # Skip untouched tables. Their contents are chosen on first read, which multiplies the paths.
     unchanged = {
         name: ()
         for name in ("routing", "timestamps", "queues")
@@ -447,13 +448,11 @@ def confirm_counterexample(
     reaction: str,
     properties: Sequence[str],
 ) -> StepCounterexample:
-    """Replay the current symbolic path on concrete integers with the reference semantics.
+    """Replay the current symbolic path with concrete integers, and return the counterexample.
 
-    On that path, a transition of kind `reaction` broke property `failed`, one of `properties`.
-    Raises Undecided if the violation is not reproduced.
-
-    `frame` is the step's symbolic input: the slot values, and the message `head` that it dequeues
-    from the slot `takes`. `oracle` must still be on the path.
+    On that path, a transition of kind `reaction` broke the property `failed`, one of `properties`.
+    `frame` is the step's symbolic input, and `oracle` must still be on the path. Raises Undecided
+    if the violation is not reproduced.
     """
     solution = oracle.solution()
     values = {slot: concrete(value, solution) for slot, value in frame.values.items()}

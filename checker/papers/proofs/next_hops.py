@@ -1,9 +1,11 @@
-"""Inductive proof of `no-hop-cycle` for any number of brokers, topology changes and losses.
+"""Prove that brokers' next hops towards their leader never form a cycle (`no-hop-cycle`).
 
-The proof is a ranking argument: a strict order holds between each broker and its next hop, so next
-hops cannot form a cycle. The handlers of `spec/heartbeats.py` run symbolically on one broker
-together with its parent or a child. Rounds are symbolic integers, and only the relative priority of
-leaders matters.
+Brokers choose their next hops from the heartbeats that leaders send in numbered rounds. The proof
+shows by induction that each next hop ranks strictly above its follower, which rules out a cycle. It
+holds for any number of brokers, topology changes and losses.
+
+The handlers of `spec/heartbeats.py` run symbolically on one broker and its parent or a child.
+Rounds are symbolic integers, and only the relative priority of leaders matters.
 """
 
 from __future__ import annotations
@@ -71,12 +73,11 @@ def round_violation(timed: TimedMember, now: int) -> str | None:
 
 
 def rank_violation(follower: TimedMember, hop: TimedMember, now: int) -> str | None:
-    """Return the violated conjunct unless `hop`, the parent of `follower`, ranks above it: by newer
-    heartbeat round, then better leader, then earlier acceptance. This rules out cycles.
+    """Return None if `hop`, the parent of `follower`, ranks above it; else the violated conjunct.
 
-    `now` is the current round, and `newest` the latest round that a broker has heard of. A parent
-    without a next hop is a leader, which cannot be on a cycle. It need only be as up to date as a
-    follower that knows the current round.
+    Brokers rank by newer heartbeat round (`newest`), then better leader, then earlier acceptance. A
+    parent without a next hop is a leader, and cannot be on a cycle. A leader need only know the
+    current round, `now`, if its follower does.
     """
     child = follower.member
     parent = hop.member

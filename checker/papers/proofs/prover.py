@@ -1,17 +1,17 @@
 """Prove a protocol's invariants by induction; if that fails, search for a reachable violation.
 
-A counterexample to induction may start in a state that no execution reaches. So it gives the
-verdict `violated` only if `witness.py` also finds an execution, and otherwise `not-inductive`.
+A step that breaks the induction may start in an unreachable state. So the verdict is `violated`
+only if `witness.py` also finds a real execution, and otherwise `not-inductive`.
 
-For `mft-pubsub-r`, `unbounded/` adds proofs for any number of brokers. They are about an abstract
-protocol, and are reported only if the handlers follow it in the scenarios that are checked.
+For the repaired protocol, `mft-pubsub-r`, `unbounded/` adds proofs for any number of brokers. They
+are about a simplified model, and are reported only if the real handlers match it in test scenarios.
 
-Both kinds of proof run the handlers only on small inputs, which were chosen to reach every case
-that the bundled handlers tell apart. Changed handlers may have further cases, such as a full queue.
-They get the same checks, which may find a violation, but otherwise the verdict is `unknown`.
+The handlers run only on small inputs, chosen to reach every case of the bundled handlers. Handlers
+that a user has changed may have further cases, such as a full queue. So their verdict is at best
+`unknown`.
 
-An induction depends on a protocol's handlers and on the readings that they read, not on its name.
-The prover records which readings were read, and reuses the result wherever those agree.
+A result is reused for another protocol that has the same handlers, and agrees on the *readings*
+(interpretations of ambiguous pseudocode) that those handlers consulted.
 """
 
 from __future__ import annotations
@@ -69,7 +69,8 @@ EXCLUSIONS = {
     MONOTONE: "volatile crashes, which erase T_i by design",
     NO_HOP_CYCLE: next_hops.EXCLUSIONS,
 }
-# Proved in one pass, over unconstrained integers. timestamp-bound needs its own hypothesis.
+# These properties are proved together, over unconstrained integers. timestamp-bound is proved
+# separately, since it assumes bounds on them.
 STRUCTURAL_PROPERTIES = (WELL_FORMED, ONE_NEXT_HOP, MONOTONE)
 
 
@@ -79,7 +80,7 @@ class Proof:
 
     protocol: str
     readings: Mapping[str, str]
-    label: str  # of the readings
+    label: str  # the name shown for `readings`
     property: str
     verdict: str
     reason: str = ""  # why the property is not applicable, or what the proof leaves out
@@ -93,7 +94,7 @@ class Proof:
     seconds: float = 0.0
     mutant: str | None = None
     unbounded: UnboundedProof | None = None
-    is_changed: bool = False  # see `Prover.is_changed`; then the verdict is never PROVED
+    is_changed: bool = False  # whether the handlers were modified; if so, it is never PROVED
 
 
 @dataclass
@@ -109,10 +110,9 @@ class _CachedInduction:
 class Prover:
     """Proves properties, reusing results between protocols that share handlers and readings.
 
-    A reading is an interpretation of ambiguous pseudocode. `mutant` names a fault to inject into
-    the algorithms, and `observe` receives progress messages. With a `variant`, the prover is for
-    that alone, so that no result about another protocol is reused. `all_scenarios` widens the
-    comparison of the handlers with the abstract protocol.
+    `mutant` names a bug to inject into the algorithms, and `observe` receives progress messages.
+    `variant` is a user's modified protocol, which needs its own prover so that no other result is
+    reused. `all_scenarios` compares the handlers with their simplified model in more scenarios.
     """
 
     mutant: str | None = None
@@ -133,7 +133,8 @@ class Prover:
             return True
         if protocol == REPAIRED:  # its abstract protocol takes no readings
             return readings not in NAMED_SETS.values()
-        # The other proofs execute the readings, but their heartbeats carry no leader's age.
+        # The remaining proofs run the handlers with any readings. But the proof about heartbeats
+        # models only leaders that are ranked by name, not by age.
         return protocol == OVERLAY and readings.priority != "name"
 
     def prove(
@@ -319,7 +320,7 @@ class Prover:
 
 
 def scope_of(name: str) -> Sequence[str]:
-    """Return the states on which the induction for a property executes the handlers."""
+    """Return the lines of text that describe which states the proof of a property covers."""
     own_scopes = {ARROW: arrow_links.SCOPE, NO_HOP_CYCLE: next_hops.SCOPE}
     return own_scopes.get(name, (*SCOPE, LINK_ASSUMPTION))
 
@@ -362,10 +363,10 @@ def record_results(proof: Proof, results: Sequence[InductionResult]) -> None:
 
 
 def record_unbounded(proof: Proof, unbounded: UnboundedProof) -> None:
-    """Add the proof for any number of brokers, and settle the verdict.
+    """Add the proof for any number of brokers to `proof`, and set the final verdict.
 
-    `arrow` already has the verdict of a bounded proof about the handlers themselves. Either proof
-    is enough for PROVED, and the reason says if the other one is missing.
+    The property `arrow` also has a proof for up to five brokers. Either proof is enough for PROVED,
+    and `reason` says if one of the two is missing.
     """
     proof.unbounded = unbounded
     if isinstance(unbounded.reached, Witness):

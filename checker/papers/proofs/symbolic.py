@@ -1,9 +1,9 @@
-"""Symbolic execution of unmodified Python functions, by operator overloading and re-execution.
+"""Run unmodified Python functions on symbolic integers, along every feasible path.
 
-Comparing symbolic integers returns a plain bool and extends the path condition. Reading a `Lazy`
-sequence selects one of its options (lazy initialization). `paths` re-runs the function until every
-feasible path has been taken once. Z3 decides feasibility, and its results are cached per path
-condition.
+Comparing two `SymbolicInt`s returns a plain bool, which an `Oracle` chooses and adds to the path
+condition. Likewise, a `Lazy` sequence gets one of its possible values when it is first read.
+`paths` reruns the function until every feasible combination of choices has been taken. Z3 decides
+feasibility, and its answers are cached.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ class SymbolicInt:
 
     def _plus(self, other: object, sign: int) -> SymbolicInt | None:
         """Return `self + sign * other`, or None if `other` is not an integer."""
-        if not isinstance(other, SymbolicInt):  # first, since a subclass may pose as an int
+        if not isinstance(other, SymbolicInt):  # tested first: a subclass may pose as an int
             if isinstance(other, int):
                 return type(self)(self.oracle, self.terms, self.constant + sign * other)
             return None
@@ -175,11 +175,10 @@ class _PathCondition:
 
 
 class Oracle:
-    """Resolves the branches of a symbolic execution, enumerating paths depth-first.
+    """Chooses the branches of a symbolic execution, so as to enumerate its paths depth-first.
 
-    An atom is a comparison (relation, terms, constant), which means `terms + constant <= 0` or `=
-    0`. A literal is an atom with its truth value. The path condition is the conjunction of the
-    literals decided so far.
+    An atom is a linear comparison with 0, such as `x - y + 1 <= 0`. A literal is an atom with its
+    truth value. The path condition is the conjunction of the literals decided so far.
     """
 
     def __init__(self, deadline: float | None = None) -> None:

@@ -1,9 +1,9 @@
-"""Decide whether a theorem about the abstract protocol is reported for some real handlers.
+"""Decide whether a theorem about a simplified model of a protocol applies to its real handlers.
 
-The handlers are compared with the abstract protocol in small scenarios, and for all sequence
-numbers in single steps of a small broker. That links the theorem to the bundled handlers, from
-which the abstract protocol was derived. It cannot do so for changed ones: a queue that keeps five
-events behaves like the original in both comparisons.
+The theorems of `unbounded/` are about that model, the *abstract protocol*. The handlers are
+compared with it twice: in small scenarios, and in single steps for all sequence numbers. That is
+accepted for the bundled handlers, from which the model was derived. It is not enough for modified
+handlers: a queue that keeps only five events would pass both comparisons.
 """
 
 from __future__ import annotations
@@ -27,7 +27,8 @@ from .witness import NoWitness, Witness, find_witnesses
 ONLY_CHECKED = "no proof covers changed handlers; only checked"
 DEPARTS = "the handlers depart from the abstract protocol"
 
-# The number of obligations of each lemma that is proved. No lemma depends on the real handlers.
+# For each lemma proved so far, the number of its Z3 obligations. The cache is global, since no
+# lemma depends on the real handlers.
 _discharged: dict[Lemma, int] = {}
 
 
@@ -38,13 +39,13 @@ class UnboundedProof:
     theorem: Theorem
     refinement: Refinement = field(default_factory=Refinement)
     single_steps: StepCheck = field(default_factory=StepCheck)
-    obligations: int = 0  # those that Z3 discharged, including the shared induction
+    obligations: int = 0  # the claims that Z3 has proved, including those of the invariant
     obstacle: str | None = "not started"  # why the theorem may not be reported
     reached: Witness | NoWitness | None = None  # None if no violation was looked for
 
 
 def why_outside_assumptions(readings: Readings) -> str | None:
-    """Return why the readings let the network do what the abstract one cannot, or None."""
+    """Return why the chosen protocol options allow what the abstract protocol lacks, or None."""
     if readings.old_link != "falls":
         return "the proof needs the reading old-link=falls"
     return None
@@ -52,7 +53,7 @@ def why_outside_assumptions(readings: Readings) -> str | None:
 
 @dataclass
 class Transfer:
-    """Proves the properties `names` of one set of handlers, sharing the searches among them."""
+    """Proves the properties `names` for one set of handlers, running each comparison only once."""
 
     names: Sequence[str]
     readings: Readings
@@ -112,10 +113,11 @@ class Transfer:
         return self.refinement.unfinished
 
     def find_violation(self, name: str) -> Witness | NoWitness | None:
-        """Search for a violation, unless the handlers are the original ones and passed.
+        """Return a real execution that violates the property, or else the result of the search.
 
-        Changed handlers are searched even if they pass, because a property may fail only outside
-        the abstraction, such as for a new subscriber.
+        Return None without searching if the handlers are unmodified and match the abstract
+        protocol. Modified handlers are always searched: they may fail in a case that the
+        abstraction omits, such as a new subscriber.
         """
         mismatch = self.refinement.mismatch
         if THEOREMS[name].needs_termination and self.refinement.divergence is not None:
@@ -129,7 +131,8 @@ class Transfer:
 
     @cached_property
     def witnesses(self) -> Mapping[str, Witness | NoWitness]:
-        # A fault that first shows in the real world probably needs a late detection.
+        # In the world "real", the ends of a link detect its failure separately. If the mismatch
+        # showed only there, a violation probably needs that world too.
         mismatch = self.refinement.mismatch
         return find_witnesses(
             self.names,
@@ -138,7 +141,7 @@ class Transfer:
             mutant=self.mutant,
             deadline=self.deadline,
             observe=lambda text: self.observe(f"exploring {text}"),
-            why_skipped=why_too_faulty,  # with those faults, the original has violations too
+            why_skipped=why_too_faulty,  # skip faults that break the original protocol too
             world="real" if mismatch and mismatch.world != "ideal" else "ideal",
         )
 

@@ -1,8 +1,10 @@
-"""A proof of `mft-pubsub-r` for any number of brokers and unbounded channels.
+"""Prove the repaired protocol, `mft-pubsub-r`, for any number of brokers and unbounded channels.
 
-`protocol` is an abstract version of the protocol, about one subscriber and one event, and
-`invariant` says what holds of it. Both are plain Python over a `state.State`, and have two
-interpretations. On dictionaries they run as they are, which lets the real handlers be compared with
-them. On the tables of `terms` they yield formulas, from which `obligations` builds an induction for
-Z3. So what is compared with the handlers is the very code that is proved.
+The proof is about the *abstract protocol* (`protocol.py`), a simplified model with one subscriber
+and one event. `invariant.py` says what always holds in it.
+
+Both files are plain Python, and run in two ways. On ordinary dictionaries, they are compared with
+the real handlers. On the symbolic tables of `terms.py`, they yield formulas, from which
+`obligations.py` builds an induction for Z3. So the code that is compared is the code that is
+proved.
 """

@@ -1,11 +1,12 @@
-"""The map from the states and steps of `mft-pubsub-r` to those of the abstract protocol.
+"""Map the states and steps of `mft-pubsub-r` to the simplified model that the proof is about.
 
-The abstract protocol is about one subscriber and one event, so a scenario has one `View` for each
-such pair. Each slot of a real state contributes some *facts*, which add up to the abstract state.
+That model, the *abstract protocol*, has one subscriber and one event. So a real scenario has one
+`View` for each such pair. Each node and channel contributes some `Fact`s, which add up to the
+abstract state.
 
-The abstract steps that stand for a real step follow from its action, the message that it takes and
-the overlay. They never depend on what a handler did. Otherwise a dropped TURN could pass for a link
-that went down and came up again.
+A real step is mapped by its action, its message and its changes to the links, never by what the
+handler did. Otherwise a handler that drops a message could pass for a link that went down and came
+up again.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ from .state import LOST, SUBSCRIBER, VARIABLES, Node, State, Step, Table
 
 # The variables that count copies of the event.
 COPIES = frozenset({"pubs", "queued", "returned", "last_hop", "received"})
-# By variable, its meaning for users. The numbered fields are its brokers.
+# A description of each variable for users. {0} and {1} are the brokers that index it.
 MEANINGS = {
     "link": "{0} has a link to {1}",
     "half_open": "{0} has yet to notice that its link to {1} failed",
@@ -51,7 +52,7 @@ MEANINGS = {
 
 
 class Fact(NamedTuple):
-    """A slot's contribution to an abstract variable. Counts and truth values are added up."""
+    """What one node or channel adds to a variable of the abstract state."""
 
     variable: str
     key: Any  # a broker, a pair of brokers, or None if the variable is no table
@@ -83,15 +84,17 @@ def abstract_state(brokers: Sequence[Node], facts: Iterable[Fact]) -> State:
             getattr(state, variable)[key] = value
         else:
             getattr(state, variable)[key] += value
-        # An event that is not owed, such as the subscriber's own, must not be lost either.
+        # Any copy marks the event as published. Even an event that the subscriber need not get,
+        # such as its own, must then not be lost.
         if variable in COPIES:
             state.is_published = True
-    # A real channel keeps its messages until the sender notices a failure, but none can arrive.
+    # Drop the messages on failed links. A real channel keeps them until the sender notices the
+    # failure, but they cannot arrive.
     tables: list[dict[Any, Any]] = [state.turns, state.turn_number, state.bmig_c, state.bmig_o]
     for table in tables:
         for channel in [channel for channel in table if state.half_open[channel]]:
             del table[channel]
-    # Nor can a MIG to a broker that has crashed.
+    # Drop a MIG (the subscriber's announcement) to a crashed broker, since it cannot arrive.
     for i in [i for i in state.mig if not state.attached[i]]:
         del state.mig[i]
         state.arrival[i] = 1
@@ -100,7 +103,7 @@ def abstract_state(brokers: Sequence[Node], facts: Iterable[Fact]) -> State:
 
 @dataclass(frozen=True)
 class View:
-    """A scenario as far as it concerns one subscriber, and one event if it has any."""
+    """The projection of a scenario onto one subscriber and one event, if it has events."""
 
     layout: ScenarioLayout
     subscriber: SubscriberId
@@ -131,7 +134,8 @@ class View:
             case (self.subscriber, i):
                 numbers = [message.t for message in value if isinstance(message, Mig)]
                 found = [Fact("mig", i, len(numbers)), *(Fact("arrival", i, t) for t in numbers)]
-            # These flag a failure that i has not noticed. They cancel i's own fact about the link.
+            # These slots flag a failed link that broker i has not noticed. The -1 cancels the fact,
+            # from i's own state, that the link is up.
             case (tag, i, z) if tag == HALF_OPEN and value and i in brokers and z in brokers:
                 found = [Fact("half_open", (i, z)), Fact("link", (i, z), -1)]
             case (tag, i, self.subscriber) if tag == HALF_OPEN and value:
@@ -145,7 +149,8 @@ class View:
         yield from (Fact("link", (i, z)) for z in broker.neighbours)
         yield Fact("attached", i, s in broker.subscribers)
         yield Fact("queued", i, broker.queue(s).count(self.event))
-        yield Fact("last_hop", i, self.copies(s, broker.in_flight_to(s)))  # on an instant link
+        # On an instant link, the broker itself holds what it has sent since s left unnoticed.
+        yield Fact("last_hop", i, self.copies(s, broker.in_flight_to(s)))
         yield Fact("arrival", i, broker.arrival(s))
         hop = broker.direction(s)
         if hop not in (None, messages.LOST):
@@ -188,7 +193,8 @@ class View:
         arguments = dict(step.arguments)
         failed = [pair for pair in before.links if pair not in after.links]
         calls = [AbstractStep(protocol.fail_link, pair) for pair in failed]
-        # The world decides which ends notice a failure, and take events back, in the same step.
+        # Depending on the scenario's settings, either end may notice the failure and take back its
+        # events in this same step. So those abstract steps are optional.
         for u, v in failed:
             calls += [
                 AbstractStep(protocol.notice_failure, end, is_optional=True)
@@ -259,8 +265,8 @@ class View:
             case Mig() if z == self.subscriber:
                 return [AbstractStep(protocol.receive_mig, (i,))]
             case Pub(self.event) if not is_from_broker:
-                # No filter may match. If one does, the event becomes owed, and that sets
-                # `is_published`, which only this step can do.
+                # The step is optional, since the event may match no filter. If it does match,
+                # `is_published` becomes true, which only this abstract step can explain.
                 return [AbstractStep(protocol.publish, (i,), is_optional=True)]
         return []
 
@@ -270,7 +276,10 @@ class View:
     # ---- conclusions -----------------------------------------------------------------------------
 
     def why_not_at_rest(self, state: State, vector: real.State) -> str | None:
-        """Return why the conclusions about `state` do not apply to the quiescent real `vector`."""
+        """Return how `state`, the abstraction of the quiescent state `vector`, fails to match it.
+
+        Return None if `state` is quiescent too, and has the subscriber attached if `vector` does.
+        """
         for step, brokers in protocol.pending(state):
             call = AbstractStep(step, brokers)
             return f"nothing is in flight, but the abstract protocol still expects {call}"
@@ -280,7 +289,7 @@ class View:
         return None
 
     def differences(self, found: State, expected: State) -> list[str]:
-        """Describe each value in which the image of a real state is not as expected."""
+        """Return a line for each value that differs between two abstract states."""
         lines = []
         for variable, declared in VARIABLES.items():
             actual = entries(found, variable)

@@ -1,7 +1,8 @@
-"""A concrete run of the abstract protocol, which shows that nothing is proved vacuously.
+"""Run the proof's simplified protocol once, to show that the theorems are not vacuous.
 
-It starts in an initial state and takes every step, so the invariant and each guard have a model.
-It ends in a quiescent state with the subscriber attached, which is a model of the other premises.
+The run starts in an initial state and takes every kind of step, so the invariant and each guard can
+be satisfied. It ends in a quiescent state with the subscriber attached, so the theorems' other
+conditions can be satisfied too.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""The inductive invariant of the abstract protocol. Like the steps, it also runs symbolically."""
+"""The inductive invariant of the simplified protocol in `protocol.py`, one function per conjunct.
+
+The functions run on both concrete and symbolic states. A *home* broker is one whose next hop is the
+subscriber itself. A broker becomes the home when it receives the subscriber's MIG message.
+"""
 
 from __future__ import annotations
 
@@ -78,7 +82,8 @@ def home_believes_attached(state: State) -> bool:
 
 
 def attached_broker_is_home(state: State) -> bool:
-    # Or its MIG is on the way. If it ever yielded, no message would make it the home again.
+    # The attached broker is the home, or else its MIG is in flight. If that broker ever stopped
+    # being the home, no message would restore it.
     return state.every(
         lambda x: state.mig[x] == (state.attached[x] and state.next_hop[x] != SUBSCRIBER)
     )
@@ -94,7 +99,8 @@ def numbers_were_issued(state: State) -> bool:
 
 
 def attachment_has_newest_number(state: State) -> bool:
-    # So a home broker yields (line 3) only if s has left it.
+    # The current attachment has the highest number. So a home broker accepts a reversal of its
+    # route (line 3 of the algorithm) only if the subscriber has left it.
     number = state.arrival
     return (
         state.every(lambda u: not state.attached[u] or number[u] >= 1)
@@ -143,7 +149,7 @@ def queued_only_without_route(state: State) -> bool:
 
 
 def at_most_one_copy(state: State) -> bool:
-    # A sum over all brokers is not first-order, so this compares the places two by two.
+    # First-order logic cannot sum over all brokers, so compare the copies' locations in pairs.
     limit = 1 if state.is_published else 0
     return (
         state.every(lambda x, y, u: state.pubs[x, y] + held(state, u) + state.received <= limit)

@@ -1,4 +1,4 @@
-"""The obligations of the induction, and their decision by Z3."""
+"""Build the claims (obligations) that each step preserves the invariant, and prove them with Z3."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ from .protocol import STEPS
 from .state import State, Step
 from .terms import AXIOM, arbitrary_state, are_brokers, formula, nodes, paths, restater
 
-# In Z3's own units of work, so that no verdict depends on the machine's load.
-# An unlucky choice of quantifier instances can make an obligation take many times its usual work,
-# so Z3 starts again with another seed and a higher limit.
+# The limits of successive attempts at one obligation. They are in Z3's own units of work, so that
+# no verdict depends on the machine's load. An unlucky choice of quantifier instances can multiply
+# the work, so each attempt has a new seed.
 RESOURCE_LIMITS = (400_000, 400_000, 800_000, 1_600_000, 4_000_000, 16_000_000)
 
 
@@ -63,7 +63,7 @@ def transitions(step: Step) -> Iterator[tuple[z3.BoolRef, State]]:
 def preservation(
     steps: Sequence[Step] = STEPS, invariant: Sequence[Condition] = INVARIANT
 ) -> Iterator[Obligation]:
-    """Yield that each step preserves each conjunct of the invariant that it can affect."""
+    """Yield an obligation for each step and each conjunct of the invariant that it can affect."""
     conjuncts = [holds(conjunct) for conjunct in invariant]
     for step in steps:
         cases = [(path, restater(after)) for path, after in transitions(step)]
@@ -76,7 +76,7 @@ def preservation(
 
 
 def decide(obligation: Obligation, seconds: float | None = None) -> z3.CheckSatResult:
-    """Look for a counter-model. Only `unsat` proves the obligation."""
+    """Ask Z3 for a counterexample to the obligation. Only the answer `unsat` proves it."""
     deadline = time.monotonic() + (86_400 if seconds is None else min(seconds, 86_400))
     question = z3.And(AXIOM, *obligation.premises, z3.Not(obligation.goal))
     for seed, limit in enumerate(RESOURCE_LIMITS):
@@ -95,7 +95,7 @@ def discharge(
     deadline: float | None = None,
     observe: Callable[[str], None] = lambda text: None,
 ) -> int:
-    """Return the number of obligations. Raises Undecided unless Z3 confirms each of them.
+    """Prove all obligations with Z3, and return their number. Raises Undecided if one fails.
 
     `deadline` is a `time.monotonic()` value, and `observe` receives the name of each obligation.
     """

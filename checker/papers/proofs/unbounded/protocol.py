@@ -1,10 +1,11 @@
-"""The abstract protocol: MFTR for one subscriber s, whose filters all brokers have, and one event.
+"""A simplified model of the repaired protocol (MFTR), for the proof about any number of brokers.
 
-Line tags refer to the listing in `spec/repaired/`. Filters and their versions are left out. Links
-open between any two brokers, so the graph need not be a tree.
+It has one subscriber s and one event. All brokers already have the filters of s, so filters are
+left out. Links open between any two brokers, so the graph need not be a tree. Line tags refer to
+the listing in `spec/repaired/`.
 
-A failure, its detection by each end, and the return of each undelivered event are separate steps.
-Taking them in a row gives the world in which both ends detect a failure together.
+A link's failure, its detection by each end, and the return of each undelivered event are separate
+steps. Taking them in a row covers the case in which both ends detect the failure at once.
 
 This code also runs on symbolic values. It may branch, compare, add and subtract. It may not loop
 over brokers (use `every` and `some`), or apply `is`, `in` or a hash to a value of the state.
@@ -21,7 +22,11 @@ from .state import LOST, SUBSCRIBER, Node, State, Step, is_broker, when
 
 
 def turn(state: State, i: Node, z: Node, t: int) -> None:  # l.1
-    """Broker i learns that s, attached with number t, is reached through z or is z."""
+    """Point broker i's route to s at z, a neighbour or SUBSCRIBER, and tell the old next hop.
+
+    s has attached beyond z with sequence number t. If i is the broker of s with a number at least
+    as new, i keeps its route and sends the reversal (TURN) back to z.
+    """
     y = state.next_hop[i]
     if y == z:  # l.2
         flush(state, i)
@@ -139,7 +144,7 @@ def notice_departure(state: State, i: Node) -> None:  # l.18
 
 
 def may_open(state: State, i: Node, z: Node) -> bool:
-    """Two brokers reconnect only after both have noticed that their previous link failed."""
+    """Return whether i may link to z: both must have noticed any failure of their last link."""
     return i != z and not (state.link[i, z] or state.half_open[i, z] or state.half_open[z, i])
 
 
@@ -209,12 +214,13 @@ STEPS = (
     change_filters,
     detach,
 )
-# The other moves can also stand for a real step of the protocol, such as the receipt of FILTERS.
+# The moves that change the topology. `publish` and `change_filters` are left out, since they can
+# also stand for a real protocol step, such as the receipt of FILTERS.
 MOBILITY = (open_link, fail_link, attach, detach)
 
 
 def pending(state: State) -> Iterator[tuple[Step, tuple[Node, ...]]]:
-    """Yield the enabled steps of a concrete state, except the moves. A quiescent one has none."""
+    """Yield the enabled steps of a concrete state, except moves. A quiescent state has none."""
     for step in STEPS:
         for brokers in product(state.brokers, repeat=step.arity):
             if not step.is_move and step.guard(state, *brokers):

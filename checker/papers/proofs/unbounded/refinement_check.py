@@ -1,17 +1,18 @@
-"""Check that the real handlers refine the abstract protocol, on every transition of some scenarios.
+"""Check, in small scenarios, that the real handlers follow the simplified model that is proved.
 
-The proof is about the abstract protocol. It carries over to a real execution if
+The proof about that model, the *abstract protocol*, carries over to a real execution if:
 
-* the first state maps to an abstract initial state;
+* its first state maps to an abstract initial state;
 * each real step maps to the abstract steps that `abstraction.py` lists for it, possibly none;
-* a quiescent state maps to a quiescent one; and
-* the real properties follow from the abstract ones. The latter always hold, so the search simply
-  checks the former. That also covers what the map leaves out, such as routing entries.
+* each quiescent state maps to a quiescent abstract state; and
+* the real properties follow from the abstract ones. The search simply checks the real properties,
+  which also covers what the map leaves out, such as routing entries.
 
-Termination carries over if, in addition, the protocol's own steps stand for no step of `MOBILITY`,
-and those that the measure ignores, such as the exchange of filters, cannot repeat forever.
+Termination carries over under two more conditions. No protocol step maps to a change of topology
+(`MOBILITY`). And the steps that the termination proof ignores, such as the exchange of filters,
+cannot repeat forever.
 
-This is a search of small scenarios, not a proof.
+This is a search, not a proof.
 """
 
 from __future__ import annotations
@@ -54,7 +55,8 @@ from .scenarios import (
 from .state import Node, State
 from .theorems import is_initial
 
-# The real counterparts of what is proved. well-formed ties the routing entries to the next hops.
+# The real properties that correspond to the theorems. well-formed is added, since it checks that
+# the routing entries agree with the next hops.
 PROPERTIES = (
     "well-formed",
     "no-duplicate",
@@ -93,10 +95,10 @@ class Mismatch:
 
 @dataclass
 class Refinement:
-    """The result of the check. States and transitions are summed over the worlds."""
+    """The result of the comparison. States and transitions are summed over all searches."""
 
     scenarios: int = 0
-    # The most of each in any one scenario.
+    # The largest numbers of brokers, subscribers and events in any scenario.
     brokers: int = 0
     subscribers: int = 0
     events: int = 0
@@ -106,7 +108,7 @@ class Refinement:
     mismatch: Mismatch | None = None
     divergence: Mismatch | None = None  # an endless execution; it leaves the safety proofs valid
     unfinished: str | None = "not started"  # why the check decided nothing
-    # By abstract step, the distinct abstract transitions in which real steps took it.
+    # For each abstract step, how many distinct abstract transitions of real steps have used it.
     exercised: Counter[str] = field(default_factory=Counter)
 
     @property
@@ -135,7 +137,7 @@ class Refinement:
 
 
 class Numbering(dict[Any, int]):
-    """Numbers tuples on their first lookup, so that memo keys are cheap. The empty one is 0."""
+    """Assigns each tuple an int on first lookup, to make memo keys cheap. `()` gets 0."""
 
     def __init__(self) -> None:
         super().__init__({(): 0})
@@ -155,13 +157,13 @@ class AbstractGraph:
         self.exercised = exercised
         self.states: list[State] = []
         self.ids: dict[Hashable, int] = {}
-        self.facts = Numbering()  # the facts of one slot
-        self.sequences = Numbering()  # the calls of one real step
+        self.facts = Numbering()  # numbers the tuple of facts of one node or channel
+        self.sequences = Numbering()  # numbers the abstract steps of one real step
         self.images: dict[tuple[int, ...], int] = {}  # the facts of all slots -> their state
-        self.matched: set[tuple[int, int, int]] = set()  # state, sequence, successor
+        self.matched: set[tuple[int, int, int]] = set()  # transitions known to be valid
 
     def image(self, facts: tuple[int, ...]) -> int:
-        """Return the state to which the slots' numbered facts add up."""
+        """Return the index of the abstract state that these numbered tuples of facts add up to."""
         if facts not in self.images:
             listed = self.facts.items_by_number
             found: Iterable[Fact] = (fact for number in facts for fact in listed[number])
@@ -172,7 +174,7 @@ class AbstractGraph:
         return self.images[facts]
 
     def matches(self, transition: tuple[int, int, int]) -> bool:
-        """Return whether a numbered sequence of calls can lead from one state to the other."""
+        """Return whether the abstract steps of (source, steps, target) can lead to the target."""
         if transition in self.matched:
             return True
         source, sequence, target = transition
@@ -185,7 +187,10 @@ class AbstractGraph:
 
 
 def outcomes(state: State, calls: Calls, made: Calls = ()) -> Iterator[tuple[State, Calls]]:
-    """Yield each state to which `calls` can lead, with those that are made on the way."""
+    """Yield each state that the abstract steps `calls` can lead to, with the steps taken.
+
+    An optional step may be skipped.
+    """
     for position, call in enumerate(calls, 1):
         if call.step.guard(state, *call.brokers):
             successor = call.step.after(state, *call.brokers)
@@ -196,7 +201,7 @@ def outcomes(state: State, calls: Calls, made: Calls = ()) -> Iterator[tuple[Sta
 
 
 class RefinementSearch(MemoizedSearch):
-    """The usual search of a scenario, which also maps each state and transition."""
+    """A search of a scenario that also compares each transition with the abstract protocol."""
 
     def __init__(
         self, system: ScenarioSystem, model: Model, layout: ScenarioLayout, graph: AbstractGraph
@@ -209,13 +214,14 @@ class RefinementSearch(MemoizedSearch):
         self.views = [
             View(layout, s, e) for s in known_subscribers(layout.scenario) for e in events or [None]
         ]
-        # By view and slot: a value's id -> the number of its facts.
+        # `facts[view][slot]` maps the id of a slot's value to the number of its abstract facts.
         self.facts = [
             [ValueCache(partial(self.number_facts, view, slot)) for slot in layout.names]
             for view in self.views
         ]
-        self.images: list[tuple[int, ...]] = []  # by state and view
-        self.sequences: dict[Hashable, tuple[int, ...]] = {}  # by what they depend on, and view
+        # `images[state][view]` is an abstract state's index.
+        self.images: list[tuple[int, ...]] = []
+        self.sequences: dict[Hashable, tuple[int, ...]] = {}  # the cache of `map_step`
         self.mismatch: Mismatch | None = None
 
     def number_facts(self, view: View, slot: Any, value_id: int) -> int:
@@ -240,7 +246,7 @@ class RefinementSearch(MemoizedSearch):
                         self.fail(
                             (*self.path(i)[1], step), "step", *self.explain(view, *transition)
                         )
-        # These come last, because a wrong step says more than the violation that it causes.
+        # Report violated properties last, because a mismatched step explains more than its effect.
         for name, found in self.counterexamples.items():
             self.fail(found.steps, name, f"This violates {name}: {found.violation}")
 
@@ -249,7 +255,7 @@ class RefinementSearch(MemoizedSearch):
         return tuple([image(tuple(filter(None, map(getitem, facts, row)))) for facts in self.facts])
 
     def map_step(self, index: int, before: Row, after: Row) -> tuple[int, ...]:
-        """Return for each view the number of the calls that stand for a transition."""
+        """Return, for each view, the id of the sequence of abstract steps for a real transition."""
         step = self.model.steps[index]
         takes = step.footprint.takes
         channel = None if takes is None else before[takes]
@@ -259,7 +265,8 @@ class RefinementSearch(MemoizedSearch):
             message = None if channel is None else values[channel][0]
             overlays = values[before[self.overlay]], values[after[self.overlay]]
             calls = [view.calls(step, message, *overlays) for view in self.views]
-            # Termination needs this. Only a heartbeat changes the links in a node's step.
+            # Termination requires that no node's step maps to a change of topology. The exception
+            # is a heartbeat, which can really change the links.
             if step.kind.is_node_step and overlays[0].links == overlays[1].links:
                 assert not any(call.step in MOBILITY for sequence in calls for call in sequence)
             self.sequences[key] = tuple(self.abstract.sequences[sequence] for sequence in calls)
@@ -278,7 +285,7 @@ class RefinementSearch(MemoizedSearch):
                 self.fail(self.path(i)[1], "quiescence", f"For {view}, {problem}.")
 
     def explain(self, view: View, source: int, sequence: int, target: int) -> tuple[str, list[str]]:
-        """Describe an unmatched transition, by the nearest state that the calls can reach."""
+        """Describe how a real step's result differs from the closest abstract result."""
         states = self.abstract.states
         calls = self.abstract.sequences.items_by_number[sequence]
         candidates = [
@@ -323,7 +330,7 @@ class RefinementCheck:
     graphs: dict[Sequence[Node], AbstractGraph] = field(default_factory=dict)
 
     def run(self, scenarios: Iterable[Sequence[ScenarioConfig]]) -> None:
-        """Check each scenario in each of its worlds, up to the first mismatch. Raises Undecided."""
+        """Check each configuration of each scenario, up to the first mismatch. Raises Undecided."""
         result = self.result
         for configs in scenarios:
             if reason := why_skipped(configs[0]):
@@ -350,7 +357,8 @@ class RefinementCheck:
         try:
             exploration = search.explore(partial(self.report_progress, system.name))
         except (AttributeError, LookupError, TypeError, ValueError) as error:
-            # Not a handler's own exception, which the search returns: the map or a property failed.
+            # This error comes from the abstraction or a property. A handler's exception would have
+            # been returned by the search.
             if not layout.is_variant or isinstance(error, RoamcheckError):
                 raise
             problem = f"the variant makes a malformed message or state in {system.name}"

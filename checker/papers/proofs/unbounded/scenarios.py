@@ -1,7 +1,7 @@
-"""The scenarios on which the real handlers are compared with the abstract protocol.
+"""Choose the scenarios in which the real handlers are compared with the proof's simplified model.
 
-Whether a scenario is within the proof's assumptions depends on its description alone. So nothing
-that a variant does can take a state out of the comparison.
+Scenarios outside the proof's assumptions are skipped. That is decided from the scenario's
+description alone, so a user's modified handlers cannot cause any state to be skipped.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ QUICK = (
     "merge-brings-empty-filters",
     "subscriber-follows-moved-broker",
 )
-# Benchmarks for the compiled engine. They repeat the moves of peers-b with more clients.
+# These scenarios are benchmarks, and only repeat the moves of peers-b with more clients.
 TOO_LARGE = ("peers-c", "peers-d", "peers-e", "peers-f")
 ENUMERATED = space.EnumerationBounds(
     sizes=(
@@ -55,7 +55,7 @@ ENUMERATED = space.EnumerationBounds(
         space.ScenarioSize(brokers=4, moves=1),
     ),
     kinds=(space.CLIENT_MOVE, space.LINK_DOWN, space.MIGRATE, space.MERGE, space.DURABLE),
-    ordered=False,  # concurrent moves have the executions of every order
+    ordered=False,  # unordered moves already cover every order
 )
 
 
@@ -83,7 +83,10 @@ def all_scenarios() -> Iterator[Scenario]:
 def configurations(
     scenario: Scenario, readings: Readings, variant: Variant | None
 ) -> Iterator[ScenarioConfig]:
-    """Yield the scenario in each world. A reading that is not as printed overrides the file's."""
+    """Yield the scenario's configurations for the worlds "ideal" and "real" (see `--world`).
+
+    A protocol option in `readings` overrides the scenario's if it differs from the paper's.
+    """
     chosen = readings.as_dict(REPAIRED, by_messages=scenario.overlay is not None)
     changed = {name: value for name, value in chosen.items() if value != PRINTED.value(name)}
     for world in ("ideal", "real"):

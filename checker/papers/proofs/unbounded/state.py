@@ -1,4 +1,4 @@
-"""The state of the abstract protocol, and the form of its steps."""
+"""The `State` and `Step` types of the simplified protocol that is proved for any network size."""
 
 # ruff: noqa: RUF009 (`variable` returns a dataclass field)
 
@@ -58,16 +58,18 @@ class State:
     """
 
     brokers: Sequence[Node]
-    link: Table[Pair, bool] = variable(False, 2)  # it is up, whatever its ends believe
-    half_open: Table[Pair, bool] = variable(False, 2)  # it failed, and the sender has yet to notice
+    link: Table[Pair, bool] = variable(False, 2)  # the link is up, whatever its ends believe
+    half_open: Table[Pair, bool] = variable(False, 2)  # link failed; the sender is unaware
     attached: Table[Node, bool] = variable(False, 1)  # s has a link to this broker
     mig: Table[Node, bool] = variable(False, 1)  # a MIG from s is in flight to this broker
     deserted: Table[Node, bool] = variable(False, 1)  # s left, and the broker has yet to notice
-    sequence_number: int = variable(1)  # of the last message that s sent
+    sequence_number: int = variable(1)  # the number of the last message that s sent
     next_hop: Table[Node, Node] = variable(LOST, 1)  # P(s)
-    arrival: Table[Node, int] = variable(1, 1)  # A(s), or the t of a MIG in flight
+    # The sequence number with which s attached to this broker: A(s), or the t of a MIG in flight.
+    arrival: Table[Node, int] = variable(1, 1)
     turns: Table[Pair, int] = variable(0, 2)  # TURN messages that list s
-    turn_number: Table[Pair, int] = variable(1, 2)  # its t; the invariant allows only one TURN
+    # The sequence number in the channel's TURN. The invariant allows only one TURN per channel.
+    turn_number: Table[Pair, int] = variable(1, 2)
     bmig_c: Table[Pair, bool] = variable(False, 2)  # a BMIG that lists s in C
     bmig_o: Table[Pair, bool] = variable(False, 2)  # a BMIG that lists s in O
     # The copies of e that are addressed to s:
@@ -112,11 +114,14 @@ def is_broker(hop: Node) -> bool:
 
 @dataclass(frozen=True)
 class Step:
-    """A guard and an effect. Both take the state and `arity` brokers; the effect changes it."""
+    """A step of the protocol: `effect` changes the state in place, and may run if `guard` holds.
+
+    Both functions take the state and `arity` brokers.
+    """
 
     guard: Callable[..., object]
     effect: Callable[..., None]
-    is_move: bool  # the environment takes it, so it need never happen
+    is_move: bool  # whether this is an action of the environment, which need never happen
 
     @property
     def name(self) -> str:
@@ -136,5 +141,5 @@ class Step:
 def when(
     guard: Callable[..., object], is_move: bool = False
 ) -> Callable[[Callable[..., None]], Step]:
-    """Make a step of the decorated effect."""
+    """Return a decorator that turns a function into a `Step` with this guard."""
     return lambda effect: Step(guard, effect, is_move)

@@ -1,13 +1,14 @@
-"""Compare single steps of one real broker with the abstract steps, for all sequence numbers.
+"""Compare one real broker's steps with the proof's simplified model, for all sequence numbers.
 
-The scenarios of `refinement_check.py` count only to small numbers, so a broker that caps the number
-in a TURN at 255 passes them. Here a handler and its abstract step run on the same symbols, and must
-agree on every path. A step involves one broker, so the size of the network does not matter.
+The scenarios of `refinement_check.py` reach only small numbers, so they would miss a broker that
+caps a number at 255. Here a real handler and the model's (*abstract*) step run on the same symbolic
+numbers, and must agree on every path. A step involves one broker, so the network's size is
+irrelevant.
 
-Everything but the numbers is enumerated, by `broker_states` and `inputs`. A step can lead out of
-those states, so this is no induction: a queue that drops its sixth event passes. Nor does it cover
-clients, channels, `link_up`, crashes, or whether the abstract step is enabled. So it adds to the
-scenarios, and proves no variant.
+All else is enumerated, by `broker_states` and `inputs`. A step can lead out of those states, so
+this is no induction: a queue that drops its sixth event passes. Nor does the check cover clients,
+channels, `link_up`, crashes, or whether the abstract step is enabled. So it only adds to the
+scenarios, and cannot prove modified handlers correct.
 """
 
 from __future__ import annotations
@@ -48,7 +49,7 @@ SUBSCRIBERS = m.SubscriberId("s1"), m.SubscriberId("s2")
 PUBLISHER = m.PublisherId("p1")
 EVENT, OTHER_EVENT = m.EventId("e1"), m.EventId("e2")
 FILTER, OTHER_FILTER = m.FilterId("f1"), m.FilterId("f2")
-SCENARIO = {  # it only supplies the names, and which filters match
+SCENARIO = {  # never searched; it only supplies names, and which events match which filters
     "format": "roamcheck-scenario/1",
     "name": "single-steps",
     "network": {"brokers": [*BROKERS], "leaders": [ME], "links": [[ME, z] for z in BROKERS[1:]]},
@@ -58,13 +59,14 @@ SCENARIO = {  # it only supplies the names, and which filters match
     "events": {e: {"from": PUBLISHER, "attributes": {FILTER: 1}} for e in (EVENT, OTHER_EVENT)},
 }
 
-MAX_NEIGHBOURS = 3  # the sender, and a different next hop for each subscriber
-# The broker's possible roles on each link; None while it awaits the BMIG. The handlers tell a host
-# from a joiner only on the sender's link.
+MAX_NEIGHBOURS = 3  # SENDER, plus a different next hop for each of the two subscribers
+# The broker's possible roles on each of its three links: JOINER if it opened the link, else HOST,
+# or None until the joiner's BMIG arrives. Only on SENDER's link do handlers tell HOST from JOINER.
 ROLES = (HOST, JOINER, None), (HOST,), (HOST, None)
 QUEUES = (), (EVENT,), (OTHER_EVENT, EVENT), (EVENT, OTHER_EVENT)
-# The least value of each symbol. Messages carry t and u. A(s) = 1 is not stored, so it is a state
-# of its own.
+# The least value of each symbol. t and u occur in messages, T(s) is the broker's sequence number
+# for s, and A(s) the number with which s attached. A(s) = 1 is not stored, so it is a separate
+# state.
 MINIMUM = {"t": 1, "u": 1, "T(s1)": 1, "T(s2)": 1, "A(s1)": 2, "A(s2)": 2}
 
 
@@ -107,7 +109,7 @@ class StepCheck:
     """The result of the comparison."""
 
     paths: int = 0
-    neighbours: int = 0  # the most in any state
+    neighbours: int = 0  # the most neighbours in any checked state
     mismatch: StepMismatch | None = None
     unfinished: str | None = "not started"  # why the check decided nothing
 
@@ -147,7 +149,7 @@ def broker_states(
 def knowing(
     i: ArrowBroker, s: m.SubscriberId, queues: Sequence[Sequence[m.EventId]], oracle: StrictOracle
 ) -> Iterator[ArrowBroker]:
-    """Yield broker i with each next hop for s."""
+    """Yield copies of broker i that know subscriber s, one for each next hop and queue for s."""
     i = i.with_entry(FILTER, m.LOST, s).with_stamp(s, oracle.symbol(f"T({s})"))
     yield from (i.with_queue(s, queue) for queue in queues)
     yield from (i.with_direction(s, z) for z, _ in i.greeted)
@@ -159,7 +161,10 @@ def knowing(
 def inputs(
     i: ArrowBroker, s: m.SubscriberId, other: m.SubscriberId, t: int, u: int
 ) -> Iterator[Input]:
-    """Yield what may happen to broker i. All brokers know s, so no message claims it."""
+    """Yield the messages and link changes that broker i may get.
+
+    No message is a *claim* for s (data that also reverses its route), since all brokers know s.
+    """
     events = [
         m.PubFor(e, targets)
         for e, targets in product((EVENT, OTHER_EVENT), [(s,), (other,), SUBSCRIBERS])
@@ -219,8 +224,9 @@ def abstract_input(view: View, given: Input) -> tuple[Sequence[Fact], Sequence[A
 
 
 def differences(view: View, i: ArrowBroker, given: Input, *, explain: bool) -> list[str]:
-    """Take the real and the abstract step, and return what is wrong. Only a step on plain integers
-    can be explained, since a symbol refuses to be printed.
+    """Take the real and the abstract step, and return how their results differ.
+
+    Set `explain` only for plain integers, since a symbolic number refuses to be printed.
     """
     handler = getattr(BrokerNode(i, view.layout.family), given.method)
     arguments = () if given.method == "link_down" else (given.message,)
@@ -233,10 +239,10 @@ def differences(view: View, i: ArrowBroker, given: Input, *, explain: bool) -> l
         after += view.facts((ME, to), [message])
     if calls or before != after:  # most steps change no fact, and then no state need be built
         expected = abstract_state(BROKERS, before)
-        for call in calls:  # even `publish`, which is optional: the stored filter matches
+        for call in calls:  # the optional `publish` runs too, since the stored filter matches
             call.step.effect(expected, *call.brokers)
         found = abstract_state(BROKERS, after)
-        # These two belong to other nodes.
+        # Ignore these two values, which other nodes hold in the real protocol.
         found.is_published = expected.is_published
         found.link[STRANGER, ME] = expected.link[STRANGER, ME]
         if found != expected:
@@ -248,9 +254,10 @@ def differences(view: View, i: ArrowBroker, given: Input, *, explain: bool) -> l
 def broken_premises(
     i: ArrowBroker, sends: Sequence[Any], s: m.SubscriberId, awaited: set[m.BrokerId]
 ) -> Iterator[str]:
-    """Check what the enumeration takes for granted, and the abstract state does not show.
+    """Yield each assumption of `broker_states` and `inputs` that a step has broken.
 
-    `i` is the broker after a step, and `awaited` the neighbours whose BMIG has yet to arrive.
+    The abstract state does not show these. `i` is the broker after the step, and `awaited` the
+    neighbours whose BMIG, the first message on a link, has yet to arrive.
     """
     hop = i.direction(s)
     if hop is None or i.number(s) <= 0:
@@ -273,7 +280,7 @@ def compare(view: View, i: ArrowBroker, given: Input, oracle: Any) -> StepMismat
     """Follow one path of a step, and confirm a mismatch on plain integers. Raises Undecided."""
     try:
         agrees = not differences(view, i, given, explain=False)
-    except Exception:  # the plain integers will show whether the symbols are to blame
+    except Exception:  # the rerun with plain integers shows whether the symbols caused it
         agrees = False
     if agrees and oracle.refusal is None:
         return None
@@ -312,7 +319,7 @@ def check_steps(
     try:
         oracle = StrictOracle(MINIMUM, deadline)
         t, u = map(oracle.symbol, "tu")
-        # Tables and messages are sorted, so the observed subscriber takes each place in them.
+        # Tables and messages are sorted by subscriber, so observe both the first and the second.
         for degree, (s, other) in product(range(MAX_NEIGHBOURS + 1), permutations(SUBSCRIBERS)):
             result.neighbours = degree
             view = View(layout, s, EVENT)

@@ -1,8 +1,8 @@
-"""Symbolic integers that refuse each use on which they cannot branch.
+"""Symbolic integers that raise on any use that symbolic execution could not follow.
 
-A plain `SymbolicInt` hashes to 0, so `n in {700}` is false without a comparison, and the path on
-which n is 700 is never taken. The same goes for `str(n) == "700"` and `n == 700.0`. No object can
-notice `type(n)` or `n is m`, so those two remain unseen.
+Without this, a proof could miss paths. A plain `SymbolicInt` hashes to 0, so `n in {700}` is false
+without a comparison, and the case n == 700 is never explored. The same goes for `str(n) == "700"`
+and `n == 700.0`. No object can detect `type(n)` or `n is m`, so those two uses still go unnoticed.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ def refusing(reason: str) -> Callable[..., Any]:
 
 
 class StrictInt(SymbolicInt):
-    """It can be added to, subtracted from and compared with integers."""
+    """A symbolic integer that allows only addition, subtraction and comparison with integers."""
 
     __slots__ = ()
     __class__ = int  # type: ignore[assignment]  # for `isinstance` and `match`

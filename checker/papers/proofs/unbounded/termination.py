@@ -1,15 +1,15 @@
-"""Once moves stop, the abstract protocol terminates on every finite forest, in any order of steps.
+"""Prove that the simplified protocol terminates once links and the subscriber stop moving.
 
 Each item of pending work, such as a message in flight, has a rank: a tuple of natural numbers,
-compared lexicographically. Z3 shows that each step of the protocol removes an item, and that
-whatever it adds or raises ranks below that item. So the multiset of ranks decreases.
+compared lexicographically. Z3 shows that each step removes an item, and that any item it adds or
+raises ranks lower than the removed one. So the multiset of ranks, the *measure*, decreases.
 
-Two facts are left to the reader. Finitely many brokers hold finitely many items. And finite
+Two facts are not checked by Z3. Finitely many brokers hold finitely many items. And finite
 multisets over a well-founded order have no infinite descending chain (Dershowitz and Manna).
-No fairness is assumed, so a failure may go unnoticed for as long as any other step is enabled.
 
-The forest is needed. A ring has as many links as brokers, and the subscriber's broker has no next
-hop over one, so by `one_arrow_per_link` some link always carries a TURN.
+The steps may come in any order: no fairness is assumed. But the links must form a forest. A ring
+that has the subscriber has more links than next hops over them. So, by `one_arrow_per_link`, a
+route reversal (TURN) would always be in flight.
 """
 
 from __future__ import annotations
@@ -44,12 +44,17 @@ from .terms import (
 
 @dataclass(frozen=True)
 class Frame:
-    """A link from x to y cuts its tree in two. The brokers on y's side are *ahead* of it."""
+    """The facts about the forest and the subscriber that stay fixed once moves stop.
+
+    A link from x to y cuts its tree in two. The brokers on y's side are *ahead* of the link.
+    """
 
     is_ahead: Any  # by (x, y, broker)
     size: Any  # by (x, y): how many brokers are ahead
     newest: Any  # the subscriber's sequence number after the last move
-    owner: Any  # by number: the broker to which the subscriber attached with it, or any broker
+    # For each sequence number, the broker to which the subscriber attached with it (arbitrary if
+    # none).
+    owner: Any
 
 
 def numbers_fit(state: State, frame: Frame, x: Node, y: Node) -> bool:
@@ -60,7 +65,7 @@ def numbers_fit(state: State, frame: Frame, x: Node, y: Node) -> bool:
 
 
 def numbers_are_read_off(state: State, frame: Frame) -> bool:
-    """Define the frame's numbers from a state. An owner is any broker that has the number."""
+    """Return whether `frame.newest` and `frame.owner` agree with the numbers in `state`."""
 
     def has_owner(x: Node) -> bool:
         owner = frame.owner[state.arrival[x]]
@@ -71,7 +76,10 @@ def numbers_are_read_off(state: State, frame: Frame) -> bool:
 
 
 def is_forest(state: State, frame: Frame) -> bool:
-    """Say what the proof needs of `frame`. Having no cycle is not first-order, but implies this."""
+    """Return whether `frame.is_ahead` and `frame.size` behave as they do in a forest.
+
+    First-order logic cannot state "no cycle", so the proof assumes only these consequences.
+    """
 
     def starts(x: Node, y: Node) -> bool:
         if not state.link[x, y]:
@@ -94,9 +102,12 @@ Rank = tuple[int, ...]
 
 @dataclass(frozen=True)
 class Work:
-    """A kind of pending work. The place of an item is a broker, a channel, or none."""
+    """A kind of pending work, such as TURNs in flight, with how to count and rank its items.
 
-    count: Callable[..., int]  # of the state and the place
+    The *place* of an item is a broker, a channel, or nothing.
+    """
+
+    count: Callable[..., int]  # takes the state and the brokers of the place
     rank: Callable[..., Rank] = lambda state, frame, *place: ()
 
     @property
@@ -105,9 +116,11 @@ class Work:
 
 
 def turn_rank(state: State, frame: Frame, x: Node, y: Node) -> Rank:
-    """A TURN moves away from its sender, until a home broker sends it back with its own number.
+    """Return the rank of the TURN from x to y, which falls whenever a broker passes it on.
 
-    Either that number is newer, or the TURN has met the only home broker with its number.
+    Usually the TURN moves on, and fewer brokers are ahead. The subscriber's broker may instead send
+    it back with its own number. Then the number is newer, or the TURN has passed its number's
+    owner.
     """
     t = state.turn_number[x, y]
     is_homeward = frame.is_ahead[x, y, frame.owner[t]]
@@ -115,13 +128,17 @@ def turn_rank(state: State, frame: Frame, x: Node, y: Node) -> Rank:
 
 
 def pub_rank(state: State, frame: Frame, x: Node, y: Node) -> Rank:
-    """A PUB goes back at most once, because no two brokers point at each other."""
+    """Return the rank of an event (PUB) in flight from x to y.
+
+    The event turns back at most once, because no two brokers point at each other.
+    """
     if not state.link[x, y]:
-        return 0, 0, 0  # it waits until x notices
+        return 0, 0, 0  # the event waits until x notices the link's failure
     return 1, state.next_hop[y] == x, frame.size[x, y]
 
 
-# From the lowest kind to the highest. A step may change the kinds below the one it takes at will.
+# The kinds of work, from the lowest rank to the highest. A step that removes an item may add any
+# number of items of lower kinds.
 WORK = (
     Work(lambda state, x: state.last_hop[x]),
     Work(lambda state, x, y: state.pubs[x, y], pub_rank),
@@ -160,7 +177,8 @@ class Items:
         cases = [[z3.If(path, to_number(n), 0) for n in numbers] for path, numbers in outcomes]
         self.kind = kind
         self.count, *self.rank = (z3.Sum(column) for column in zip(*cases, strict=True))
-        # `restater` leaves constants alone, so these keep their values from before a step.
+        # These Z3 constants keep the values from before a step, since `restater` does not touch
+        # them.
         self.old_count = z3.FreshInt()
         self.old_rank = [z3.FreshInt() for _ in self.rank]
 
@@ -187,7 +205,7 @@ class Items:
 
 
 def descent(taken: Sequence[Items], anywhere: Sequence[Items]) -> z3.BoolRef:
-    """Say that one of `taken` was removed, and that it outranks all growth in `anywhere`."""
+    """Return the formula: an item of `taken` is removed, and outranks all growth in `anywhere`."""
     removals = [(items.count < items.old_count, items) for items in taken]
     claims = [z3.Or([is_removed for is_removed, _ in removals])]
     for items in anywhere:
@@ -197,9 +215,10 @@ def descent(taken: Sequence[Items], anywhere: Sequence[Items]) -> z3.BoolRef:
 
 
 def instances(premise: z3.BoolRef, terms: Sequence[Node]) -> z3.BoolRef:
-    """Weaken a premise: replace each `every` by its instances, or drop it if terms are too few.
+    """Return a weaker premise, with each universal quantifier replaced by its instances on `terms`.
 
-    With instances of its own choice, Z3 sometimes exceeds its limit on a goal that is easy.
+    A quantifier with more variables than `terms` is dropped. If Z3 chooses the instances, it
+    sometimes exceeds its limit on an easy goal.
     """
     if z3.is_and(premise) or z3.is_or(premise):
         parts = [instances(part, terms) for part in premise.children()]
@@ -214,9 +233,9 @@ def instances(premise: z3.BoolRef, terms: Sequence[Node]) -> z3.BoolRef:
 
 
 def termination(steps: Sequence[Step] = STEPS) -> Iterator[Obligation]:
-    """Yield that the measure is well founded, and falls unless the links or the subscriber move.
+    """Yield the proof obligations that the measure is well founded, and that each step lowers it.
 
-    A change of filters may leave it as it is.
+    Steps in MOBILITY are exempt, and a change of filters need only not raise the measure.
     """
     state = arbitrary_state()
     frame = arbitrary_frame()

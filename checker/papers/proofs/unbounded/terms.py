@@ -1,7 +1,7 @@
-"""The symbolic interpretation: run plain Python on Z3 terms, along every path.
+"""Turn plain Python functions into Z3 formulas, by running every path on symbolic values.
 
-Unlike `proofs/symbolic.py`, this asks no solver which branches are feasible. A condition may
-mention a quantified broker, and an infeasible path only adds a case that is trivially true.
+Unlike `proofs/symbolic.py`, this module never asks a solver which branches are feasible, since a
+condition may mention a quantified variable. An infeasible path only adds a trivially true case.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ def arithmetic(operation: Callable[[Any, Any], Any]) -> Callable[[Term, object],
 
 
 class Term:
-    """A symbolic value. Testing its truth forks the run that `paths` is making."""
+    """A symbolic value. Using it as a condition makes `paths` explore both branches."""
 
     def __init__(self, expression: z3.ExprRef) -> None:
         self.expression = expression
@@ -75,17 +75,17 @@ class Term:
 
 @dataclass
 class _Path:
-    """One run. It follows `choices`, and takes the true branch beyond them."""
+    """One run of a function. It replays `choices`, and takes the true branch at each later test."""
 
     choices: list[bool]
     conditions: list[z3.BoolRef] = field(default_factory=list)
-    tested: list[z3.BoolRef] = field(default_factory=list)  # by choice, simplified
+    tested: list[z3.BoolRef] = field(default_factory=list)  # each choice's condition, simplified
 
     def decide(self, condition: z3.BoolRef) -> bool:
         simplified = z3.simplify(condition)
         if z3.is_true(simplified) or z3.is_false(simplified):
             return bool(z3.is_true(simplified))
-        # `a and b` returns a false `a`, which its caller then tests again.
+        # Answer a repeated test as before. `a and b` returns a false `a`, which is tested again.
         for earlier, choice in zip(self.tested, self.choices, strict=False):
             if earlier.eq(simplified):
                 return choice
@@ -134,7 +134,7 @@ def nodes(*names: str) -> list[Any]:
 
 
 class SymbolicTable:
-    """An uninterpreted function, and the assignments made to it since."""
+    """A table of unknown contents: an uninterpreted Z3 function, plus later assignments."""
 
     def __init__(self, default: z3.FuncDeclRef) -> None:
         self.default = default
@@ -203,9 +203,10 @@ def arbitrary_state() -> State:
 
 
 def restater(state: State) -> Callable[[z3.BoolRef], z3.BoolRef]:
-    """Return a function that restates formulas about `arbitrary_state()` for a successor, `state`.
+    """Return a function that rewrites a formula about `arbitrary_state()` to be about `state`.
 
-    This equals running a condition again on `state`, and is much faster.
+    `state` must be a successor of `arbitrary_state()`. Rewriting is equivalent to running the
+    condition again on `state`, and is much faster.
     """
     changes = []
     for name, declared in VARIABLES.items():

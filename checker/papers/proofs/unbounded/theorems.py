@@ -1,7 +1,7 @@
-"""What is proved of the abstract protocol, and under which assumptions.
+"""The theorems about the simplified protocol in `protocol.py`, with their lemmas and assumptions.
 
-The invariant holds initially and every step preserves it. Each property then follows from it in a
-single state. Z3 decides all of this but the induction along a path in `routes_spread`.
+The invariant holds initially, and every step preserves it. Each property then follows from the
+invariant. Z3 proves all of this, except one argument in the docstring of `routes_spread`.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ ASSUMPTIONS = (
 
 
 def is_initial(state: State) -> bool:
-    """Say that each link has one next hop over it, and that all else is as yet unused."""
+    """Return whether each link has exactly one next hop over it, and no message is under way."""
 
     def is_unused(x: Node, y: Node) -> bool:
         for name, declared in VARIABLES.items():
@@ -62,7 +62,7 @@ def is_initial(state: State) -> bool:
 
 
 def induction() -> Iterator[Obligation]:
-    """Yield that the invariant holds in every reachable state."""
+    """Yield the proof obligations that the invariant holds initially and after every step."""
     for conjunct in INVARIANT:
         yield Obligation(f"initially: {name_of(conjunct)}", [holds(is_initial)], holds(conjunct))
     yield from preservation()
@@ -80,12 +80,12 @@ def home_points_at_subscriber(state: State) -> bool:
 
 
 def routes_spread(state: State) -> bool:
-    """Say that if y does not point at its neighbour x, then x points at y.
+    """Return whether, on every link, one end's next hop is the other end.
 
-    Take any path that starts at the subscriber's broker and repeats no broker. Its first broker
-    points at the subscriber, so not at the second, and the second points at the first. By induction
-    each broker points at the one before it. The path is thus unique: a component in which the
-    subscriber is attached can only be quiescent if it is a tree.
+    This implies that all routes lead to the subscriber. Take any path that starts at the
+    subscriber's broker and repeats no broker. Its first broker points at the subscriber, so the
+    second must point at the first. By induction each broker points at the one before it. The path
+    is thus unique, so the subscriber's component can be quiescent only if it is a tree.
     """
     hop = state.next_hop
     return state.every(lambda x, y: not state.link[x, y] or hop[y] == x or hop[x] == y)
@@ -102,7 +102,7 @@ def received_or_queued(state: State) -> bool:
 
 
 def quiescence() -> Iterator[z3.BoolRef]:
-    """Yield that each step is disabled, except the moves."""
+    """Yield formulas which say that no step is enabled, except moves of the environment."""
     for step in STEPS:
         if not step.is_move:
             yield z3.ForAll([*map(to_z3, parameters(step))], z3.Not(is_enabled(step)))
@@ -129,7 +129,7 @@ ARRIVES: Lemma = partial(at_quiescence, received_or_queued)
 
 @dataclass(frozen=True)
 class Theorem:
-    """What is proved of one property. It follows from `induction` and its own lemmas."""
+    """The statement proved about one property. It follows from `induction` and from `lemmas`."""
 
     statement: str
     lemmas: tuple[Lemma, ...]

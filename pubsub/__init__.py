@@ -1,10 +1,11 @@
-"""Write a mobile publish/subscribe protocol as two classes, and have it judged from outside.
+"""Check a mobile publish/subscribe protocol that a user writes as two classes.
 
     protocol = pubsub.model(MyBroker, MySubscriber)
 
-Scenarios judge the papers' protocols by their routing tables, which another protocol need not have.
-Here, `environment.py` makes the moves and decides which events are owed, and `judge.py` compares
-that with what the applications receive. Both are ordinary parts of a `Network`.
+The bundled protocols are judged by their routing tables, but a user's protocol may have none. So
+this package looks only at the events that subscribers receive. `environment.py` moves the nodes,
+publishes events, and decides who must get each event. `judge.py` compares that with what arrives.
+Both are ordinary parts of a `Network`.
 """
 
 from .network import bundled, bundled_classes, model

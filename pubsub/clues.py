@@ -1,4 +1,8 @@
-"""What clues know of a `pubsub` model: the event at fault, and where its subscriber is."""
+"""Help to explain why a subscriber missed an event in a publish/subscribe counterexample.
+
+The general code in `checker/core/clues/` follows the event through the trace. This file tells it
+which nodes may hold the event, and how many hops each is from the subscriber.
+"""
 
 from __future__ import annotations
 

@@ -1,10 +1,15 @@
-"""The moves, on a forest of brokers with its subscribers, and which events those are owed.
+"""Move the brokers and subscribers of a publish/subscribe model, and decide who must get an event.
 
-No protocol can serve a subscription that is still on its way, and only its tables would show when
-it has arrived. But once the network rests, the protocol has had its chance. So an event is *owed*
-to a subscriber for a matching filter if, at some moment of rest since it took that filter, it was
-attached in the tree of the event's broker. The event is also *due* if nothing has moved since the
-last moment of rest, and the subscriber is in that tree now.
+The brokers form one or more trees, and subscribers attach to them. Each move is a function that
+returns a `Change`, or else the condition that is not met.
+
+A new subscription needs time to spread, and we cannot see when it has. So we wait until the network
+*rests*: no message can be delivered, all failures are noticed, and only periodic timers run.
+
+* An event is *owed* to a subscriber if it matches a filter that has spread. That means that the
+  network has rested while the subscriber had the filter and was attached in the publisher's tree.
+* An owed event is also *due* if nothing has moved since the last rest, and the subscriber is in
+  that tree now.
 """
 
 from __future__ import annotations
@@ -24,23 +29,23 @@ class Client(NamedTuple):
     name: str
     at: str | None
     phase: str  # "new", "attached", "leaving" or "away"
-    filters: tuple[tuple[str, tuple[str, ...]], ...]  # each with the brokers that need not know it
+    # Each filter, with the brokers to which it may not have spread yet.
+    filters: tuple[tuple[str, tuple[str, ...]], ...]
 
 
 @dataclass(frozen=True)
 class World:
     parents: tuple[tuple[str, str | None], ...]
     clients: tuple[Client, ...]
-    moves: int  # that are left
+    moves: int  # the number of moves that are left
     overlap: int
     events: int
     has_racing_joins: bool  # otherwise no move overlaps a subscriber's first attachment
     published: int = 0
-    unfinished: int = 0  # the moves that have begun since a moment of rest, or were open then
+    # The number of moves that have begun since the last rest, or were still unfinished then.
+    unfinished: int = 0
     is_calm: bool = True
-    recovers_at: int = (
-        -1
-    )  # with so few moves left, the judge is told of one rest; see `rests_again`
+    recovers_at: int = -1  # `rests_again` counts a rest only if at most this many moves are left
 
     def client(self, name: str) -> Client:
         return next(c for c in self.clients if c.name == name)
@@ -80,13 +85,16 @@ class World:
         return replace(self, moves=self.moves - 1, unfinished=self.unfinished + 1)
 
     def restored(self) -> World:
-        """Return the world with its flapping links back. No move may close a cycle in that."""
+        """Return the world with all flapping links up again. No move may create a cycle in it."""
         return self
 
 
 @dataclass(frozen=True)
 class FlappingWorld(World):
-    """A further field in `World` itself would change the digests in stored traces."""
+    """A world in which links can flap, that is, fail and later come back.
+
+    It is a subclass because a new field in `World` would change the digests in stored traces.
+    """
 
     flapping: tuple[tuple[str, str], ...] = ()  # (child, parent) of each link that will come back
 
@@ -100,9 +108,9 @@ class FlappingWorld(World):
 
 @dataclass(frozen=True)
 class StayingWorld(FlappingWorld):
-    """For the kind `stay`, under which the links that a crash cuts only flap."""
+    """A world in which all links that a crash cuts come back later (`kinds="stay"`)."""
 
-    homes: tuple[tuple[str, str], ...] = ()  # (subscriber, broker) of each that a crash has dropped
+    homes: tuple[tuple[str, str], ...] = ()  # (subscriber, broker) of each link cut by a crash
 
     def remembering_links(self, broker: str) -> StayingWorld:
         homes = [*self.homes, *((c.name, broker) for c in self.clients if c.at == broker)]
@@ -111,7 +119,10 @@ class StayingWorld(FlappingWorld):
 
 
 class Reopening(Change):
-    """Any link opens only once both ends have noticed its failure. This awaits `returned` too."""
+    """A change that reopens a link only after both ends have got their undelivered messages back.
+
+    An ordinary `Change` waits only until both ends have noticed the link's failure.
+    """
 
     __slots__ = ()
 
@@ -154,7 +165,7 @@ def publish(broker: str, topic: str, environment: World) -> Change | str:
             if world.is_calm and c.phase == "attached" and world.joins(c.at, broker):
                 due.append(c.name)
         elif world.is_calm and c.phase == "attached" and world.joins(c.at, broker):
-            unwanted.append(c.name)  # at rest, a matching filter would have been a reason
+            unwanted.append(c.name)  # no filter matches: at rest, a match would be in `reasons`
     tells = [(JUDGE, ("published", event, tuple(owed), tuple(due), *unwanted)), (broker, event)]
     return Change(environment=replace(world, published=world.published + 1), tells=tells)
 
@@ -193,7 +204,7 @@ def announce(subscriber: str, environment: World) -> Change | str:
 
 
 def depart(subscriber: str, environment: World) -> Change | str:
-    """The judge defers this move until the subscriber is ready."""
+    """Detach a subscriber that has announced its move. The judge defers this until `ready`."""
     c = environment.client(subscriber)
     if c.phase != "leaving":
         return "the subscriber has announced a move"
@@ -247,7 +258,10 @@ def link_flap(broker: str, environment: FlappingWorld) -> Change | str:
 
 
 def link_back(broker: str, environment: FlappingWorld) -> Change | str:
-    """The broker does not choose this move, so its other links may have failed unnoticed."""
+    """Restore the flapping link from a broker to its parent.
+
+    The broker does not choose this move, so the move does not wait for it to notice other failures.
+    """
     flapping = dict(environment.flapping)
     if broker not in flapping:
         return "the link to the broker's parent is flapping"
@@ -271,7 +285,7 @@ def joined(world: World, broker: str, to: str, **links: Any) -> Change:
 
 
 def crash(broker: str, state: str, environment: World) -> Change | str:
-    """As in a scenario, the broker loses all its links, and is back at once as a tree of one."""
+    """Crash a broker. It loses all its links, and restarts at once as a tree of its own."""
     if not environment.may_begin():
         return MAY_BEGIN
     if isinstance(environment, StayingWorld):

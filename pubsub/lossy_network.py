@@ -1,4 +1,8 @@
-"""Adapt a model's network to a measurement of delivery, and say what that leaves out."""
+"""Rebuild a user's publish/subscribe model so that its delivery rate under loss can be measured.
+
+The measurement brings its own tree of brokers and its own moves. `notes_on` tells the user which of
+the model's settings are ignored.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +29,8 @@ MOVES: tuple[Any, ...] = (
     *(env.migrate, env.link_down, env.merge),
 )
 HAND_OVERS = "client-move", "announced-move", "reconnect"
-# The keywords of `Network`, by what becomes of them. Any other is reset, with a note.
+# A measurement keeps some keywords of `Network` and rebuilds others. It resets the rest to their
+# defaults, and tells the user.
 KEPT = "latency", "world", "harmless", "sealed", "time_limit", "describe"
 REBUILT = "nodes", "links", "environment", "at_most", "background", "terminates", "transport"
 MOVE_LISTS = "moves", "may", "settles", "on_rest"
@@ -35,9 +40,10 @@ RESET: dict[str, Any] = {
 
 
 class Tally(Node):
-    """Takes the place of the judge, which keeps only one duplicate and can hold a move back.
+    """A node that records every delivery, in place of the `Judge`.
 
-    The run collects `earlier` after each move. So this node stays small, and is cheap to copy.
+    The `Judge` would record only the first duplicate, and could delay a move. The run collects
+    `earlier` after each move, so this node stays small and cheap to copy.
     """
 
     def __init__(self) -> None:
@@ -45,7 +51,7 @@ class Tally(Node):
         self.recent: list[tuple[str, Any]] = []
 
     def receive(self, sender: None, message: Any) -> None:
-        if message[0] in ("moved", "published"):  # each move tells exactly one of these
+        if message[0] in ("moved", "published"):  # each move sends exactly one of these two
             self.earlier, self.recent = self.recent, []
 
     def noted(self, word: tuple[str, Any]) -> None:
@@ -53,7 +59,7 @@ class Tally(Node):
 
 
 def is_announced(model: ComparableNetwork) -> bool:
-    """Return whether subscribers are told of hand-overs, because the model has no silent ones."""
+    """Return whether the model's only hand-overs are those announced to the subscriber first."""
     return "announced-move" in model.kinds and "client-move" not in model.kinds
 
 
@@ -69,7 +75,10 @@ def has_own_functions(value: Any) -> bool:
 
 
 def classes_in(model: ComparableNetwork) -> tuple[Any, Any, bool]:
-    """Return the broker's class, the subscriber's, and `direct`. Raises UsageError."""
+    """Return the broker class, the subscriber class, and whether brokers have direct lines.
+
+    Raises UsageError if the model has a setting that a measurement cannot keep.
+    """
     world = model.initial_world()
     nodes, *others = model.initial_nodes()
     brokers = [b for b, _ in world.parents]
@@ -87,7 +96,7 @@ def classes_in(model: ComparableNetwork) -> tuple[Any, Any, bool]:
             f"a measurement of delivery cannot keep the model's own `{name}`; leave that out"
         )
     [broker], [subscriber] = kinds
-    if model.settles:  # see reconnect.py; here each move waits until its end has been heard of
+    if model.settles:  # undo `with_late_ends`: here moves wait until link failures are noticed
         broker = broker.__bases__[0]
     return broker, subscriber, line_of(brokers[0]) in nodes
 
@@ -95,9 +104,10 @@ def classes_in(model: ComparableNetwork) -> tuple[Any, Any, bool]:
 def lossy_network(
     model: ComparableNetwork, parents: Mapping[str, str | None], clients: Sequence[str], radio: str
 ) -> ComparableNetwork:
-    """Return the model on a script's tree, with unlimited moves and losses.
+    """Return the model's network on the tree `parents`, with unlimited moves and losses.
 
-    The model's function cannot build this: it chooses its own root, and may hide `subscribers`.
+    The user's function cannot build this network: it chooses its own root, and may have no
+    parameter `subscribers`.
     """
     world = env.World(
         parents=tuple(sorted(parents.items())),
@@ -112,23 +122,24 @@ def lossy_network(
     parts["nodes"][JUDGE] = Tally()
     parts |= {
         "environment": world,
-        # These only show the guards the functions. The run supplies the arguments of each move.
+        # The moves are listed only so that the purity checks see their code. The run supplies the
+        # real arguments.
         "may": [partial(move, *[""] * (move.__code__.co_argcount - 1)) for move in MOVES],
         "at_most": UNBOUNDED,
         "background": (),
         "terminates": False,
         "latency": model.latency or INSTANT,
         "losses": AT_RANDOM,
-        # In the real world a lost message returns in a step of its own, which the run arranges.
+        # With `world="real"`, a lost message returns in a later step, which `PubSubRun` arranges.
         "return_lost": radio == "detected" and model.world == "ideal",
     }
     return replace(model, **parts)
 
 
 def notes_on(model: ComparableNetwork, workload: Workload, radio: str) -> Iterator[tuple[str, str]]:
-    """Yield labels, each with a sentence that lacks the model's name as its subject.
+    """Yield a (label, text) for each way in which the measurement departs from the model.
 
-    Raises UsageError if the model cannot be measured.
+    Each text is to follow the model's name. Raises UsageError if the model cannot be measured.
     """
     classes_in(model)
     if is_announced(model) and "client-move" in workload.kinds:

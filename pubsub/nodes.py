@@ -1,4 +1,8 @@
-"""The base classes of a protocol, which turn the events of a `Node` into calls of their hooks."""
+"""The base classes from which users derive the broker and subscriber of their protocol.
+
+They turn the low-level events of a `Node` into calls of hooks, such as `on_publish`. They also
+report each delivery to the judge, the node that checks what subscribers receive.
+"""
 
 from __future__ import annotations
 
@@ -31,15 +35,16 @@ def line_of(broker: str) -> str:
 
 
 def require_done(hook: str, result: object) -> None:
-    """A protocol that could put off a move would never be judged on it."""
+    """Raise ModelError if a hook has returned LATER: a move that is put off is never tested."""
     if result is LATER:
         raise ModelError(f"{hook} cannot return LATER; keep the work in an attribute")
 
 
 def renamable(hook: F) -> F:
-    """Confine a hook's `/` to type checkers, which then let an override rename the parameters.
+    """Let a hook's positional-only parameters be passed by keyword at run time.
 
-    A call such as `super().on_link_up(other=other)` must keep working.
+    The `/` is there so that type checkers let an override rename the parameters. But a call such as
+    `super().on_link_up(other=other)` must keep working.
     """
     hook.__code__ = hook.__code__.replace(co_posonlyargcount=0)
     return hook
@@ -53,7 +58,7 @@ class Direct(NamedTuple):
 class Participant(Node):
     @classmethod
     def _variant_guards(cls) -> tuple[Any, ...]:
-        """Return the guards under which it runs a variant of the papers' protocols."""
+        """Return the purity checks for a user's changes to a bundled protocol, if this runs any."""
         return ()
 
     def send(self, to: str | None, message: Any, *, connection: int | None = None) -> None:
@@ -75,7 +80,7 @@ class Broker(Participant):
         subscribers: The names of all subscribers.
     """
 
-    # A result may cut a node's text short, so the protocol's own attributes come first.
+    # A report may truncate a node's text, so the protocol's own attributes are shown first.
     __shown_last__ = ("parent", "neighbours", "clients")
     __not_shown__ = ("former_parent", "subscribers", "_links", "_has_lines")
 
@@ -91,7 +96,7 @@ class Broker(Participant):
         self.neighbours = list(neighbours)
         self.clients: list[str] = []
         self.subscribers = subscribers
-        self._links = tuple(self.neighbours)  # a copy, which shows if the protocol edits the lists
+        self._links = tuple(self.neighbours)  # a copy, to detect a protocol that edits the lists
         self._has_lines = has_lines
 
     @renamable
@@ -139,7 +144,7 @@ class Broker(Participant):
         require_done("on_link_up", self.on_link_up(other))
 
     def link_down(self, other: str) -> None:
-        if other not in self._links:  # it is a link from before a crash
+        if other not in self._links:  # the link dates from before a crash
             return
         self._set_links([name for name in self._links if name != other])
         if other == self.parent:
@@ -170,9 +175,9 @@ class Broker(Participant):
     def _construct(
         self, effects: Effects, run_init: Callable[[], T], crashed: Mapping[str, Any] | None
     ) -> T:
-        """A restart repeats the arguments of `__init__`, but the crash has cut those links."""
+        """Run `__init__`. After a crash, drop the parent and links that its old arguments name."""
         result = run_init()
-        if not hasattr(self, "_links"):  # `vars` would put every hunt under the guards
+        if not hasattr(self, "_links"):  # `vars` here would turn on slow purity checks in all runs
             effects.refuse("must call super().__init__(*args); or set up attributes in start()")
         if crashed:
             self.parent = None
@@ -240,7 +245,10 @@ class Subscriber(Participant):
 
 
 class Line(Node):
-    """The end of all direct lines to one broker. Two nodes have one link, which is the tree's."""
+    """A relay that forwards direct messages, which bypass the tree, to one broker.
+
+    Two nodes can have only one link, and the tree may need the link between two brokers.
+    """
 
     def __init__(self, owner: str) -> None:
         self.owner = owner

@@ -1,4 +1,7 @@
-"""The bundled protocols as brokers and subscribers. They run their own handlers, unchanged."""
+"""Wrap the bundled, published protocols as a `Broker` and a `Subscriber`.
+
+They can then be checked like a user's protocol. Their handlers run unchanged.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ READING_KEYWORDS = tuple(reading.name.replace("-", "_") for reading in ALL_READI
 
 
 class Matching(dict[EventId, frozenset[FilterId]]):
-    """A scenario lists its events beforehand. Here an event's name tells which filters match it."""
+    """Maps an event to the filters that match it, which it computes from the event's name."""
 
     def __missing__(self, event: Any) -> frozenset[FilterId]:
         return frozenset(map(FilterId, topic_of(unwrapped(event))))
@@ -35,10 +38,14 @@ class Matching(dict[EventId, frozenset[FilterId]]):
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LinkedFamily(Family):
     choice: tuple[str | Variant, Mapping[str, str]]
-    guards: tuple[FunctionGuards, ...]  # of a variant's functions
+    guards: tuple[FunctionGuards, ...]  # purity checks for the functions that a user has replaced
 
     def __reduce__(self) -> tuple[Any, ...]:
-        """Pickle would send a variant's modules by name, so an executor would run the originals."""
+        """Pickle the arguments of `family_of`, so that a Spark executor rebuilds this object.
+
+        Pickle would send a user's changed modules by name, and the executor would run the
+        originals.
+        """
         return family_of, self.choice
 
 
@@ -146,7 +153,8 @@ class PaperBroker(PaperNode, Broker):
         self.become(*self.node().receive(sender, message))
 
     def on_link_up(self, other: str) -> None:
-        # The papers have no connections, so both rules for a takeover are ours.
+        # The papers do not cover a subscriber that reconnects before its old link is seen to fail.
+        # The rules for that, here and in `on_link_down`, are ours.
         if other in self.own.subscribers:  # a new connection ends the session of an older one
             self.become(*self.node().link_down(other))
         self.become(self.node().link_up(other))
@@ -174,7 +182,7 @@ class PaperSubscriber(PaperNode, Subscriber):
     def become(self, node: SubscriberNode, sends: Sends = ()) -> None:
         for event in node.own.received[len(self.own.received) :]:
             self.deliver(event)
-        # The history only multiplies states, unless a variant has a client that may read it.
+        # Keeping `received` multiplies the states, so drop it unless a user's code may read it.
         is_plain = isinstance(self.family.acts.clients, ModuleType)
         self.own = replace(node.own, received=()) if is_plain else node.own
         for to, message in sends:

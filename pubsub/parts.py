@@ -1,4 +1,7 @@
-"""The nodes, links and timers that every network of a protocol has, whatever its moves."""
+"""Build the nodes, links and timer names of a publish/subscribe network.
+
+Both the checker and the measurement of delivery rates use these parts, with different moves.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ def nodes_and_links(
     broker: type[Broker], subscriber: type[Subscriber], world: env.World, direct: bool
 ) -> dict[str, Any]:
     clients = tuple(c.name for c in world.clients)
-    # This only serves an error message, so a protocol's own `__init__` need not pass it on.
+    # `has_lines` only serves an error message, so a protocol's own `__init__` does not get it.
     lines = {"has_lines": direct} if broker.__init__ is Broker.__init__ else {}
     brokers = {
         b: broker(parent, world.neighbours(b), clients, **lines) for b, parent in world.parents
@@ -37,5 +40,8 @@ def nodes_and_links(
 
 
 def timer_names(patterns: Iterable[str], nodes: Sequence[str]) -> tuple[str, ...]:
-    """A hunt names the brokers, so a timer for each peer cannot be listed without a `*`."""
+    """Return the timer names, with each `*` replaced by each node's name.
+
+    Users need the `*` because random runs choose the brokers' names.
+    """
     return tuple(sorted({pattern.replace("*", node) for pattern in patterns for node in nodes}))

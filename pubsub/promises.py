@@ -1,4 +1,7 @@
-"""The properties that a protocol need not promise, and which are then checked only on request."""
+"""Let a publish/subscribe protocol opt out of `no_loss`, `no_duplicate` or `in_order`.
+
+A property that the protocol does not promise is checked only if the user asks for it.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,10 @@ PROMISES = "no_loss", "no_duplicate", "in_order"
 
 
 def marked_copy(name: str) -> FunctionType:
-    """Return the judge's property, on request. A mark on the original would affect all models."""
+    """Return a copy of a property in `judge.py`, marked to be checked only on request.
+
+    Marking the original would affect all models.
+    """
     original = getattr(judge, name)
     copy = FunctionType(original.__code__, original.__globals__)
     copy.__annotations__ = original.__annotations__

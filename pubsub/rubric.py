@@ -1,4 +1,8 @@
-"""What the table of a sweep says about a protocol, and the hand-overs whose messages it counts."""
+"""Define the columns of the table that compares publish/subscribe protocols.
+
+The table says whether events are lost, duplicated or reordered. It also counts the messages of a
+hand-over, in which a subscriber moves to another broker.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ from roamcheck.model.rubric import Call, Criterion, Rubric, Workload
 from . import environment as env
 from .nodes import line_of
 
-HAND_OVERS = 8  # on each graph
+HAND_OVERS = 8  # the number of hand-overs that are measured on each graph
 WORDS = {"no_loss": "lost", "no_duplicate": "doubled", "in_order": "reordered"}
 
 
@@ -31,7 +35,10 @@ class ComparableNetwork(Network, Rubric):
         return {name: Criterion(word, "something_is_owed") for name, word in WORDS.items()}
 
     def untested(self, calls: Sequence[Call] | None) -> Collection[str]:
-        """Only two events of one publisher can be reordered, and only if somebody wants both."""
+        """Return `in_order` if the moves in `calls`, or else the model's bounds, cannot violate it.
+
+        A reordering needs two events of one publisher, and a subscriber that wants both.
+        """
         world = self.initial_world()
         if calls is None:
             return ["in_order"] if world.events < 2 else []
@@ -51,7 +58,10 @@ class ComparableNetwork(Network, Rubric):
         return ["graph", "brokers"]
 
     def workload(self, pick: Callable[[Sequence[str]], str]) -> Workload | None:
-        """Nothing is published, so every message is one of control."""
+        """Return random hand-overs whose messages are to be counted, or None if the model has none.
+
+        Nothing is published, so every message is a control message.
+        """
         world = self.initial_world()
         brokers = [name for name, _ in world.parents]
         functions = {move.func for move in self.may if isinstance(move, partial)}

@@ -1,4 +1,7 @@
-"""Refuse the mistakes that would otherwise show up as a lost event, or deep inside this package."""
+"""Check the classes and arguments that a user passes to `pubsub.model`.
+
+A mistake such as a misspelt hook would otherwise show up as a lost event, or as an obscure error.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,8 @@ HOOKS_OF = {
     "link_down": ("on_link_down", "on_detach"),
     "opened": ("on_migrate", "on_attach"),
 }
-# The keywords of `Network` that would change it behind the judge's back, and what to set instead.
+# Users may not set these keywords of `Network`, since the delivery checks would not know of their
+# effects. Each maps to the setting to use instead.
 RESERVED = {
     **dict.fromkeys(("nodes", "links"), "brokers or graph"),
     **dict.fromkeys(("may", "settles", "environment", "on_rest"), "kinds"),
@@ -90,7 +94,10 @@ def validate_signature(where: str, method: FunctionType, original: FunctionType)
 
 
 def may_be_called(name: str, methods: Iterable[FunctionType]) -> bool:
-    """A protocol may name its own helpers like hooks, and look them up by a message's tag."""
+    """Return whether the user's source may call the method `name`, which looks like a hook.
+
+    A protocol may name a helper `on_ack`, and even look it up by a message's tag.
+    """
     files = {method.__code__.co_filename for method in methods}
     use = re.compile(rf"(?<!def )\b{name}\b|\bon_\b|@.*\s+def {name}\b")
     sources = ("".join(linecache.getlines(file)) for file in files)
@@ -104,7 +111,7 @@ def require_counts(least: int, **counts: object) -> None:
 
 
 def chosen(parameter: str, value: object, known: Collection[str]) -> list[str]:
-    """Return the known words in a text such as "migrate+join", or in a list."""
+    """Split a text such as "migrate+join", or take a list. Raise UsageError for an unknown word."""
     words = value or []
     if not isinstance(words, list | tuple):
         words = [word.strip() for word in str(words).split("+")]

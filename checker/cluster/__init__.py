@@ -1,4 +1,5 @@
-"""Spark for the sweeps and the Spark engine: the JVM, sessions, errors and the shipping of code.
+"""Start Spark sessions, ship code to their executors, and explain their errors.
 
-pyspark is an optional dependency and is imported only on use.
+Batches of checks (sweeps) and the distributed search use this package. pyspark is an optional
+dependency and is imported only on use.
 """

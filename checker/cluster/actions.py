@@ -31,9 +31,11 @@ T = TypeVar("T")
 POLL_SECONDS = 0.2
 CANCEL_TIMEOUT = 15  # seconds
 EXECUTOR_TIMEOUT = 300  # seconds that tasks may wait without any executor
-NOTE_SECONDS = 30  # of that wait; starting an executor usually takes less
-MAX_POLL_GAP = 5  # seconds; a longer one lies between two actions
-SETTLE_SECONDS = 1.5  # without a new executor, after which the cluster counts as complete
+# The seconds without an executor after which a note is logged. Starting one usually takes less.
+NOTE_SECONDS = 30
+# The most seconds of waiting that one poll adds. A longer gap is the time between two actions.
+MAX_POLL_GAP = 5
+SETTLE_SECONDS = 1.5  # the cluster counts as complete if no executor joins for this long
 PROBE_ROWS = 100_000  # more than any cluster has cores
 # The local properties of an action's thread, unless the caller has set them.
 DEFAULT_PROPERTIES = {"spark.job.description": "roamcheck", "spark.job.interruptOnCancel": "true"}
@@ -215,10 +217,10 @@ def spark_errors() -> Iterator[None]:
 
 
 class ExecutorWatch:
-    """Gives up on a cluster without executors, for which Spark itself would wait forever.
+    """Raises an error if tasks wait too long for an executor. Spark itself would wait forever.
 
-    Only the time in which tasks wait counts, since dynamic allocation releases idle executors. It
-    adds up over the actions of a sweep, so that those which follow a failure do not wait again.
+    Time counts only while tasks wait, since dynamic allocation releases idle executors. The time
+    adds up over all actions, so that after one has timed out, the next does not wait again.
     """
 
     def __init__(self, session: Any, advice: str = "") -> None:
@@ -230,7 +232,7 @@ class ExecutorWatch:
         self.done = 0
 
     def has_executor(self, tasks: TaskProgress) -> bool:
-        if is_connect(self.session):  # which hides its executors, so only progress shows them
+        if is_connect(self.session):  # Connect hides its executors, so infer them from progress
             return tasks.running > 0 or tasks.done > self.done
         with suppress(Exception):  # if the JVM has exited, the action reports it
             tracker = self.session.sparkContext._jsc.sc().statusTracker()
@@ -239,7 +241,10 @@ class ExecutorWatch:
         return True
 
     def poll(self, tasks: TaskProgress) -> None:
-        """Call this often while actions run. Raises EngineSetupError, SparkJobError."""
+        """Add up the time that tasks have waited for an executor. Call this often.
+
+        Raises EngineSetupError or SparkJobError after EXECUTOR_TIMEOUT.
+        """
         before = self.waited
         now = monotonic()
         if self.has_executor(tasks):

@@ -1,7 +1,7 @@
-"""Collect, on the driver, the modules and data files that a model needs on an executor.
+"""Collect the user's modules and data files that must be sent to Spark's executors.
 
-The analysis is static, so it covers code that runs only for some parameters or in a handler. It may
-miss a computed name; `workspace.py` then fails the job when the file is opened.
+The driver finds them by reading the source, so it also covers code that rarely runs. It may miss a
+file whose name is computed. `workspace.py` then fails the job when that file is opened.
 """
 
 from __future__ import annotations
@@ -51,13 +51,13 @@ class Bundle:
 
 
 class BundleBuilder:
-    """Computes the closure of a model's imports, and the files that its strings name."""
+    """Collects all modules that a model imports, and the files that strings in its code name."""
 
     def __init__(self, search_path: Iterable[str], strings: Iterable[str] = ()) -> None:
         """Start with no modules.
 
-        `search_path` lists the folders in which imports are looked up. `strings` may name data
-        files although they are in no source file, as the values of parameters do.
+        `search_path` lists the folders in which imports are looked up. `strings` are further
+        possible names of data files, such as the values of parameters.
         """
         self.search_path = [os.path.abspath(entry) for entry in search_path]
         self.modules: dict[str, Path] = {}  # to be shipped
@@ -187,7 +187,7 @@ class BundleBuilder:
         ]
         # Code that is pickled by value needs its source only for tracebacks.
         contents |= {path: path.read_bytes() for path in self.scanned - contents.keys()}
-        # Executors get empty placeholders for these, so that reading one is reported.
+        # Executors get an empty placeholder for each omitted file, so that a read is reported.
         nearby = {path for folder in folders for path in list_files(folder)}
         omitted = {str(path) for path in (nearby | named) - contents.keys()}
         return Bundle(

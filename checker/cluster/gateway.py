@@ -1,7 +1,7 @@
-"""Reads the site's Spark configuration, and starts Spark's JVM with its output in a log file.
+"""Read the local Spark configuration, and start Spark's JVM with its output in a log file.
 
-Spark applies the configuration itself. It is read here too, because it decides which Java runs,
-whether one is needed at all, and which of roamcheck's defaults are left to apply.
+Spark applies the configuration itself. But we need it earlier, to decide which Java to run, whether
+Java is needed at all, and which of roamcheck's defaults the user has overridden.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ appender.console.layout.pattern = %p %c{1}: %m%n%ex
 class Site:
     """The configuration of a Spark installation."""
 
-    environment: Mapping[str, str]  # this process's, as spark-env.sh leaves it
+    environment: Mapping[str, str]  # this process's variables, after spark-env.sh has run
     defaults_text: str = ""  # of spark-defaults.conf
 
     @property
@@ -142,7 +142,7 @@ class Gateway:
         environment = launch_environment(site, scratch, fast_start)
         environment["_PYSPARK_DRIVER_CONN_INFO_PATH"] = str(connection_file)
         arguments = [part for item in properties.items() for part in ("--conf", "=".join(item))]
-        if "spark.remote" in site.properties:  # Spark refuses it beside a master, which has won
+        if "spark.remote" in site.properties:  # drop it: Spark refuses it along with a master
             text = re.sub(r"(?m)^[ \t]*spark\.remote(?=[\s=:])", "unused", site.defaults_text)
             (scratch / "defaults.conf").write_text(text, encoding="utf-8")
             arguments += ["--properties-file", str(scratch / "defaults.conf")]
@@ -199,7 +199,7 @@ class Gateway:
 
 
 def launch_environment(site: Site, scratch: Path, fast_start: bool) -> dict[str, str]:
-    """Return the site's environment, with JVM options that any of the user's override."""
+    """Return the JVM's environment variables. The user's JVM options override those added here."""
     site_options = site.environment.get("SPARK_SUBMIT_OPTS", "")
     options = ["-XX:-UsePerfData", f"-Djava.io.tmpdir={scratch}"]
     if fast_start:
@@ -225,7 +225,8 @@ def submit_command(arguments: list[str], environment: dict[str, str]) -> list[st
         environment.pop("JAVA_HOME", None)
     if java_version(java, VECTOR_FLAG) and (bash := which("bash", path=environment.get("PATH"))):
         return [bash, f"{home}/bin/spark-submit", *arguments]
-    # Do what the script does: Spark's launcher prints a line with a NUL, then the JVM's command.
+    # Imitate spark-submit: run Spark's launcher, which prints a line with a NUL and then the JVM's
+    # command.
     launcher = [java, "-cp", f"{home}/jars/*", "org.apache.spark.launcher.Main"]
     launcher += ["org.apache.spark.deploy.SparkSubmit", *arguments]
     run = subprocess.run(launcher, env=environment, capture_output=True)

@@ -1,4 +1,4 @@
-"""Pickle a function or network together with the user's code that it refers to.
+"""Pickle a model for Spark's executors, together with the user's code that it refers to.
 
 The code is pickled by value because the driver's objects may differ from their files: a notebook
 can assign to a module's global, and a file can be edited after it was imported.
@@ -44,7 +44,7 @@ class PickledObject:
     digest: str
 
     def restore(self) -> tuple[Any, ShippedProject]:
-        """Return the object, and the project in whose context its code must run."""
+        """Return the unpickled object, and the project under whose `imports()` it must run."""
         workspace = open_workspace(self.bundle)
         cwd = self.bundle.cwd
         # An object has no model file, so the driver's working directory stands in for one.
@@ -67,7 +67,7 @@ class PickledObject:
                 raise ShippingError(
                     f"cannot unpickle the model on an executor: {summarize(error)}"
                 ) from None
-        for cls, name in class_names.items():  # cloudpickle drops them, and traces contain them
+        for cls, name in class_names.items():  # traces show these names, but cloudpickle drops them
             cls.__qualname__ = name
         project.modules |= modules
         return value, project
@@ -92,10 +92,10 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
         self.class_names: dict[type, str] = {}
 
     def persistent_id(self, obj: object) -> tuple[bool, bytes] | None:
-        """Mark the path of a shipped file or its folder, such as `__file__`, for relocation.
+        """Mark the path of a shipped file or its folder, so that the executor can translate it.
 
-        Returns (whether it is a `str` and not a `Path`, the encoded path). None makes pickle treat
-        the object as usual.
+        Returns (whether `obj` is a `str`, the encoded path). For any other object it returns None,
+        and pickle treats the object as usual.
         """
         if (type(obj) is str or isinstance(obj, Path)) and str(obj) in self.paths:
             return isinstance(obj, str), os.fsencode(obj)
@@ -217,7 +217,7 @@ def user_modules_by_value(model_module: str) -> Iterator[set[str]]:
 def pickle_object(value: object, strings: Iterable[str] = ()) -> PickledObject:
     """Pickle `value` for executors that have none of the user's files. Raises ShippingError.
 
-    `strings` may name further data files to ship, as the values of parameters do.
+    `strings` are further possible names of data files, such as the values of parameters.
     """
     builder = BundleBuilder(sys.path, strings)
     class_names: dict[type, str] = {}

@@ -66,8 +66,8 @@ def spark_session(
 
     The caller's session is `session`, or else the active one. It is never stopped or reconfigured,
     so `master` and `properties` must agree with it. In a new classic session, `properties` override
-    the site's configuration, which overrides `defaults`. `fast_start` trades the speed of
-    long-running Java code for start-up time.
+    Spark's configuration files, which override `defaults`. `fast_start` makes the JVM start sooner
+    but run slower.
 
     Raises EngineSetupError, UsageError. Pass exceptions from inside the block to `summarize_error`.
     """
@@ -197,7 +197,7 @@ def classic_session(
     with ExitStack() as stack:
         folder = stack.enter_context(scratch())
         defaults = {**default_properties(master, given, folder), **defaults}
-        # An address of the user's would not be reachable if Spark listened on loopback.
+        # Listen only on loopback, unless the user has set an address.
         if is_loopback(master) and not ADDRESS_SETTINGS & {*given, *environment}:
             defaults |= {"spark.driver.host": "127.0.0.1", "spark.driver.bindAddress": "127.0.0.1"}
             environment = {**environment, "SPARK_LOCAL_IP": "127.0.0.1"}
@@ -214,7 +214,7 @@ def classic_session(
             stack.callback(gateway.stop)
             stack.callback(reset_gateway)
             variables |= zip(GATEWAY_VARIABLES, (str(gateway.port), gateway.secret), strict=True)
-            # spark-submit took the others, and resolved their paths. Do not undo that.
+            # spark-submit has applied the `spark.*` settings and resolved their paths. Keep those.
             settings = {key: settings[key] for key in settings if not key.startswith("spark.")}
         # Set these only briefly: a subprocess that inherited them would assume spark-submit.
         with temporary_environment(variables):
@@ -319,7 +319,7 @@ def default_properties(master: str, given: Mapping[str, str], scratch: Path) -> 
         properties[f"spark.executorEnv.{DRIVER_VARIABLE}"] = DRIVER_ID
         # The workers start in the user's folder, whose files must not hide Python's modules.
         properties["spark.executorEnv.PYTHONSAFEPATH"] = "1"
-        # Unix sockets lower the cost of a task, but need a short path, which only here is known.
+        # Unix sockets make tasks cheaper. They need a short path, which we know only in local mode.
         sockets = "spark.python.unix.domain.socket"
         folder = os.fsencode(given.get(f"{sockets}.dir", scratch))
         has_reference = b"${" in folder  # Spark will replace it by a text of any length

@@ -1,7 +1,8 @@
-"""Unpack a `Bundle` on an executor, and run the model's code against these files only.
+"""Unpack the user's files on a Spark executor, and run the model against these files only.
 
-The driver's absolute paths are mirrored below a private folder. Each omitted file gets an empty
-placeholder, so directory listings match the driver's, and an audit hook refuses to read it.
+The driver sends the files as a `Bundle`. Their absolute paths are mirrored below a private folder.
+Each file that was not sent gets an empty placeholder, so that directory listings match the
+driver's. A `sys.addaudithook` hook refuses to read a placeholder.
 """
 
 from __future__ import annotations
@@ -65,7 +66,10 @@ class Workspace:
 
     @contextmanager
     def activate(self) -> Iterator[None]:
-        """Resolve imports and relative paths here. Raises ShippingError if one was not shipped."""
+        """Within the block, take imports and relative paths from this workspace.
+
+        Raises ShippingError if the model needs a file that was not shipped.
+        """
         # Blocks may be nested. Only the outermost one forgets an earlier failure.
         if self not in _active:
             self.failure = None
@@ -151,7 +155,7 @@ def open_workspace(bundle: Bundle) -> Workspace:
 
 
 def with_driver_paths(text: str) -> str:
-    """Return a text that names the driver's files, where it named their copies in this process."""
+    """Replace the paths of unpacked copies in a text by the driver's original paths."""
     for workspace in _unpacked.values():
         text = text.replace(workspace.root, "")
     return text

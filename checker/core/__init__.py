@@ -1,1 +1,1 @@
-"""One check, from the input through an engine to a confirmed `Result`. Start at `check.py`."""
+"""Run one check: build a model, search its states and confirm the result. Start at `check.py`."""

@@ -1,4 +1,4 @@
-"""Tie a checkpoint to the model whose states it stores."""
+"""Make sure that a saved search (a checkpoint) is resumed only with the same model."""
 
 from __future__ import annotations
 
@@ -62,11 +62,11 @@ def stored_checkpoint(options: EngineOptions) -> dict[str, Any]:
 
 
 def prepare_checkpoint(builder: ModelBuilder, options: EngineOptions, is_local: bool) -> None:
-    """Have the builder make the same steps as the search that wrote the checkpoint.
+    """Set up the builder to make the same steps as the search that wrote the checkpoint.
 
-    The steps depend on what that search had learned, which the manifest stores.
-    `is_local` is false for an engine with workers.
-    Raises UsageError if the model has no source files to hash.
+    The steps depend on facts that the search learned while running, which the manifest stores.
+    `is_local` is false for an engine with workers. Raises UsageError if the model has no source
+    files to hash.
     """
     system = builder.system
     # Without `resume`, workers use the folder only to share files, so edits do not matter.
@@ -95,7 +95,7 @@ def lock_checkpoint(options: EngineOptions) -> AbstractContextManager[None]:
 
 @contextmanager
 def discarded_on_rebuild(options: EngineOptions) -> Iterator[None]:
-    """Drop the checkpoint if the block requests a rebuild: it has the old step indices."""
+    """Delete the checkpoint if the block raises RebuildModel, since step indices then change."""
     try:
         yield
     except RebuildModel:

@@ -1,14 +1,14 @@
-"""A `holds` that checks itself: random executions in plain Python, compared with the search.
+"""Test a search's verdict `holds` by comparing the search with random runs in plain Python.
 
-The search is fast because it never runs user code the ordinary way. It freezes and thaws nodes,
-memoizes handlers, and evaluates a property once per value of the fields that it seems to read. A
-mistake in any of these hides states silently. The audit shares none of them:
+The search is fast because it takes shortcuts. It stores nodes as immutable snapshots, and memoizes
+handlers. It evaluates a property only once for each value of the fields that the property seems to
+read. A mistake in a shortcut silently hides states. The audit uses none of them:
 
-* `checker/core/live/` executes a model on live objects, and calls its properties directly.
-* `lockstep.py` follows each execution through the memo tables that the search has filled, and
-  compares the two after each step, with a comparison that does not use the freezer.
-* `run.py` sets the budget, and runs the executions.
+* `checker/core/live/` runs a model on ordinary objects, and calls its properties directly.
+* `lockstep.py` follows each run through the search's memo tables, and compares the two states after
+  each step. That comparison does not use the code that makes snapshots.
+* `run.py` sets the budget, and starts the runs.
 
-Both sides take channels, faults and time from the same compiled steps, so that there is one
-semantics. The audit therefore says nothing about those steps, and it is a sample, not a proof.
+Both sides use the same code for channels, faults and time, so the audit does not test that code. It
+is a sample, not a proof.
 """

@@ -1,10 +1,11 @@
-"""Run a trace under the debugger, so that a `breakpoint()` stops each time that it is passed.
+"""Replay a stored execution (a trace) under pdb, so that a `breakpoint()` in user code stops.
 
-A trace does not store the choices of its steps, and finding them runs handlers in vain. So a silent
-rehearsal finds them first, as for `rerun.py`. New objects then go straight through the trace. Their
-coroutines live from step to step, so `next` can pass an `await`.
+A trace does not store the choices made within its steps. Finding them runs handlers several times,
+which would hit breakpoints needlessly. So a silent *rehearsal* finds the choices first. Then new,
+ordinary (*live*) node objects run straight through the trace. Their coroutines survive from step to
+step, so pdb's `next` can pass an `await`.
 
-The barrier still stands, but live objects have no profile hook, and the watchdog is paused.
+Handlers are still barred from I/O, but they have no profile hook and no time limit.
 """
 
 from __future__ import annotations
@@ -43,9 +44,9 @@ INPUT = input
 
 
 class Rehearsal(NamedTuple):
-    """How live objects follow a trace, or as much of it as they can."""
+    """The random state and the choices with which live objects can repeat a trace, or its start."""
 
-    random_state: Any  # with which the executor starts in the trace's initial state
+    random_state: Any  # makes the executor start in the trace's initial state
     steps: list[tuple[int, tuple[int, ...]]]  # the executor's step, and its choices
 
 
@@ -89,8 +90,8 @@ class Debugger(pdb.Pdb):
         if self.heading:
             self.message(self.heading)
             self.heading = ""
-        # What is typed is not the program's doing: printing a reading of the clock would ask for a
-        # finer model, and a refused call would end the run.
+        # Undo what the user's commands have recorded as effects of the handler. Otherwise printing
+        # the time would request a finer clock, and a forbidden call would end the run.
         effects: Any = CURRENT.value
         before = effects and (effects.precision.needed, effects.refusal)
         super().interaction(*arguments)
@@ -117,13 +118,13 @@ def debug(trace: Trace, only_step: int | None = None) -> str | None:
     builder = trace.system.builder()
     debugger = Debugger()
     hook = own_hook() or debugger.hook
-    # Ticks that are folded into a step count as that step.
+    # The clock ticks before a step share that step's heading.
     headings = [(0, "step 0: the nodes start")]
     for step in trace.steps:
         heading = escape_controls(f"step {step.number}: {step}")
         headings += [(step.number, heading)] * (len(step.ticks) + 1)
     skipping = SkippedBreakpoints()
-    done = 0  # of the headings
+    done = 0  # the number of headings whose step has run
     has_begun = False
 
     def mute(is_muted: bool) -> None:
@@ -200,10 +201,10 @@ def perform(
     name: str | None,
     note_rebuild: Callable[[bool], None],
 ) -> Iterator[bool]:
-    """Yield after the start and after each step. Then evaluate the property `name`."""
+    """Run the rehearsed steps, yielding after the start and after each. Then evaluate `name`."""
     executor = live_lockstep(builder, model).executor
     if (objects := executor.objects) is not None:
-        # An object that has deferred an input gets its earlier ones again.
+        # To undo a deferred input, an object is rebuilt from its earlier inputs. Mute that.
         objects.before_rebuild = partial(note_rebuild, True)
         objects.on_rebuild = lambda _: note_rebuild(False)
     executor.rng.setstate(rehearsal.random_state)
@@ -225,7 +226,7 @@ def at_terminal(stdout: IO[str]) -> Iterator[None]:
     """Let a debugger prompt and wait within a step, and remove its trace function afterwards."""
 
     def read_line(prompt: object = "") -> str:
-        rule, THIS_THREAD.program_rule = THIS_THREAD.program_rule, None  # it refuses `input`
+        rule, THIS_THREAD.program_rule = THIS_THREAD.program_rule, None  # the rule forbids `input`
         try:
             with redirect_stdout(stdout):
                 return INPUT(prompt)

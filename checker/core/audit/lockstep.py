@@ -1,8 +1,11 @@
-"""Follow random executions through the search's memo tables, and compare after each step.
+"""Find mistakes in a finished search, by comparing it step by step with random executions.
 
-The executor leads, and its state is never derived from the tables. A step's outcome must be among
-the successors that the tables list for that step. It need not be a particular one, so the order of
-a set is no difference. The tables only guide the walk, towards transitions that it has not taken.
+There are two sides. The *executor* runs the model directly. The *tables* hold the step results that
+the search has memoized, and encode each state as a `Row`. After each step, the executor's state
+must be one of the successors that the tables list. Any of them will do, since the order of a set
+may differ.
+
+The executor's state is never derived from the tables. They only steer it towards new transitions.
 """
 
 from __future__ import annotations
@@ -27,10 +30,10 @@ T = TypeVar("T")
 SEED = 0
 MAX_LENGTH = 200  # steps in one execution
 STATE_KINDS = (PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT, PropertyKind.RUN)
-# The search evaluates these only in states that an execution can stay in or return to. Elsewhere
-# they may raise, for example on an attribute that is set later.
+# The search evaluates these kinds of property only in states that an execution can stay in or
+# return to. Elsewhere they may raise, for example on an attribute that is set later.
 LIMIT_KINDS = (PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.RECURRENT, PropertyKind.STABILIZATION)
-# What a flagged state means for a property, and what any other state means.
+# By kind of property, the words for `is_flagged` being true, and for it being false.
 WORDING = {
     PropertyKind.REACHABILITY: ("true", "false"),
     PropertyKind.LEADS_TO: ("awaits its response", "awaits no response"),
@@ -46,7 +49,7 @@ class Inconclusive(Exception):
 
 
 class Position(NamedTuple):
-    """One state, on both sides."""
+    """One state, both as the executor has it and as a row of the tables."""
 
     state: State
     row: Row
@@ -55,10 +58,11 @@ class Position(NamedTuple):
 class Claims(NamedTuple):
     """What the search has reported, and so what an execution must not contradict."""
 
-    properties: Collection[str]  # those that hold, and the goals that are unreachable
-    found_exception: bool  # then an execution that raises is no news
-    # Whether it skipped orders of sets or starts, so that a step may have outcomes that the tables
-    # lack. This is asked only then, when this process has evaluated the step too.
+    properties: Collection[str]  # the properties that hold, and the unreachable goals
+    found_exception: bool  # if so, a handler that raises contradicts nothing
+    # Returns whether the search skipped some orders of sets or of node starts, so that the tables
+    # may lack outcomes. It is called only on a mismatch, when this process has evaluated the step
+    # too.
     skipped_orders: Callable[[], bool] = lambda: False
 
 
@@ -66,7 +70,7 @@ NO_CLAIMS = Claims(properties=(), found_exception=True)
 
 
 class Lockstep:
-    """Compares `executor` with `tables`, and its properties with their `memos`."""
+    """Compares the executor's steps with the search's `tables`, and its properties with `memos`."""
 
     def __init__(
         self, executor: Executor, tables: MemoTables, memos: PredicateMemos, claims: Claims
@@ -86,8 +90,8 @@ class Lockstep:
         self.inputs = [input_slots(executor.model, step) for step in executor.model.steps]
         self.disabled_on: dict[int, list[Any]] = {}  # by step, the latest values of its `inputs`
         self.taken: set[Hashable] = set()  # the `transition_key` of each step so far
-        self.agreed = 0  # steps in all executions; calling `start` is one
-        self.remaining = 0  # steps of the budget
+        self.agreed = 0  # the number of steps on which both sides agreed, counting each start
+        self.remaining = 0  # the steps that are left in the budget
         self.execution: list[Callable[[], str]] = []  # gives the text of each step on demand
 
     @property
@@ -155,7 +159,10 @@ class Lockstep:
         return None
 
     def require_disabled(self, state: State, index: int) -> None:
-        """Try a step that the tables do not list, unless it has just failed on the same objects."""
+        """Confirm that a step which the tables omit is disabled for the executor too.
+
+        Skip the test if the step was last found disabled on the very same objects.
+        """
         inputs = [state[slot] for slot in self.inputs[index]]
         if index in self.disabled_on and all(map(is_, inputs, self.disabled_on[index])):
             return
@@ -189,7 +196,7 @@ class Lockstep:
             self.execution.append(self.executor.describer(index))
 
     def follow(self, before: Position | None, state: State, rows: Iterable[Row]) -> Position:
-        """Return the position at the one of `rows` that is the same state as `state`."""
+        """Return the executor's `state` together with the row in `rows` that equals it."""
         compared: dict[tuple[int, int], Difference | None] = {}
 
         def first_difference(row: Row) -> Difference | None:
@@ -212,14 +219,14 @@ class Lockstep:
                 raise Disagrees(found)
             self.continue_alone(state)
         self.agreed += 1
-        if len(matches) > 1:  # they differ only inside objects that cannot be compared
+        if len(matches) > 1:  # the rows differ only in objects that cannot be compared
             raise Inconclusive
         return Position(state, matches[0])
 
     def continue_alone(self, state: State) -> NoReturn:
-        """Finish an execution that has left the search's states, by a set order that it skipped.
+        """Finish an execution without the tables, which lack its state, and raise Inconclusive.
 
-        A warning has said that this may happen. Only a violation contradicts the verdict.
+        The search has warned that it skipped some set orders. So only a violation contradicts it.
         """
         executor = self.executor
         if not self.executed("constraint", lambda: executor.is_within_bounds(state)):
@@ -253,7 +260,7 @@ class Lockstep:
     # ---- properties ------------------------------------------------------------------------------
 
     def compare_bounds(self, position: Position) -> bool:
-        """Return whether a state is within the bounds."""
+        """Return whether a state meets the model's constraints. Both sides must agree on that."""
         state, row = position
         live = self.executed("constraint", lambda: self.executor.is_within_bounds(state))
         constraints = self.model.constraints
@@ -300,7 +307,7 @@ class Lockstep:
             self.disagree(prop.name, flagged, "this state was never checked")
 
     def is_flagged(self, prop: Property, row: Row) -> bool:
-        """Return the tables' counterpart of `Executor.is_flagged`."""
+        """Return whether, in `row`, `prop` is violated, reached or awaiting its response."""
         fails = [self.memos[predicate].fails(row) for predicate in prop.predicates]
         if prop.kind is PropertyKind.LEADS_TO:  # triggers and responses alternate
             return (False, True) in zip(fails[::2], fails[1::2], strict=True)
@@ -309,11 +316,11 @@ class Lockstep:
     # ---- disagreements ---------------------------------------------------------------------------
 
     def executed(self, subject: str, function: Callable[[], T]) -> T:
-        """Return the result of the executor's side. The search has not seen it raise."""
+        """Call `function` for the executor. An exception that the search missed is a mismatch."""
         return self.without_exception(function, lambda text: (subject, text, "raises nothing"))
 
     def searched(self, subject: str, function: Callable[[], T]) -> T:
-        """Return the result of the tables' side, which may be in a state that was never visited."""
+        """Call `function` for the tables. It may raise in a state that the search never visited."""
         return self.without_exception(function, lambda text: (subject, "reaches this state", text))
 
     def without_exception(

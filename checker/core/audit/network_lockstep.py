@@ -1,4 +1,9 @@
-"""The lockstep of a network: real nodes against thawed ones, with their timers and actions."""
+"""Compare the nodes of a user's network with the search's snapshots of them, step by step.
+
+This is part of the audit, which tests a finished search against random executions. Those run on
+*live* nodes, which are ordinary objects. Each live node must equal a copy restored from the
+search's snapshot, and have the same timers and actions.
+"""
 
 from __future__ import annotations
 
@@ -28,10 +33,11 @@ LIVENESS_KINDS = (PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.LEADS_TO)
 
 
 class NetworkLockstep(Lockstep):
-    """`compiler` is the one that built the search's model."""
+    """A `Lockstep` that also compares nodes. `compiler` must have built the search's model."""
 
     executor: NetworkExecutor
-    # A single pass sees each state once. It only borrows a program, which the next state continues.
+    # Whether to cache restored snapshots. A replay sees each state once, and turns this off. It
+    # then only peeks at an asyncio program, which the next state can reuse.
     keeps_copies = True
 
     def __init__(
@@ -46,10 +52,11 @@ class NetworkLockstep(Lockstep):
         self.shapes: Callable[[Any], Shape] = shape_of
         super().__init__(executor, tables, memos, claims)
         self.names = [*compiler.nodes]  # the nodes occupy the first slots
-        self.thawed: dict[Any, Any] = {}  # by snapshot; only the comparison reads these
-        self.current: dict[object, Any] = {}  # by `LiveState` of the latest state, its snapshot
+        self.thawed: dict[Any, Any] = {}  # restored copies by snapshot, used only to compare
+        self.current: dict[object, Any] = {}  # the snapshot of each node's current `LiveState`
         self.last_row: Row = ()
-        # Only a timeout that changes something counts as a move, which live nodes cannot tell.
+        # If timeouts count as moves, the budget of moves is copied from the search. Only a timeout
+        # that changes something counts, and live nodes cannot tell whether one has.
         self.borrowed_slot = compiler.slot[BUDGET] if compiler.net.counts_timeouts else None
         if executor.objects is not None:
             executor.objects.on_rebuild = self.require_repeated
@@ -88,10 +95,13 @@ class NetworkLockstep(Lockstep):
         return super().visit(position, may_go_on)
 
     def compare_queries(self, name: str, live: NodeState, searched: NodeState) -> None:
-        """Compare the timers and actions of a node, which share their steps."""
+        """Compare the timers and the actions that a node offers on the two sides.
+
+        Comparing enabled steps is not enough, since one step serves several timers or actions.
+        """
         layout = self.executor.layout
         subject = f"the timers of {name}"
-        # The search's side comes first, since only it reports an exception as a handler's.
+        # Ask the search first: only it reports an exception as a `HandlerError`.
         expected = self.searched(subject, lambda: dict(self.compiler.timers(searched)))
         timers = self.executed(subject, lambda: layout.timers(live))
         if timers != expected:
@@ -115,7 +125,7 @@ class NetworkLockstep(Lockstep):
             return super().compare_slot(slot, live, value_id)
         name = self.names[slot]
         searched: Any = self.tables.values[value_id]
-        # Without a latency, the clocks are bits for fairness, which the executor does not have.
+        # Without a latency, `clocks` only tracks fairness, which the executor does not do.
         for part in ("up", "links", "clocks")[: 2 if self.compiler.net.latency is None else 3]:
             mine, theirs = getattr(live, part), getattr(searched, part)
             if mine != theirs:
@@ -151,9 +161,9 @@ class NetworkLockstep(Lockstep):
         return False
 
     def require_repeated(self, live: LiveState) -> None:
-        """Give up an execution if a node that was built anew is not what it was before.
+        """Abandon the execution if a node, rebuilt from its inputs, differs from the original.
 
-        A set of objects is ordered by their addresses, so this is no fault of the search.
+        That is no fault of the search: the order of a set of objects depends on their addresses.
         """
         if live in self.current and self.compare_object(live.name, live, self.current[live]):
             live.spoil()
@@ -166,9 +176,9 @@ def lockstep_of(runtime: Runtime) -> type[NetworkLockstep]:
 
 
 def is_same_channel(live: Any, searched: Any) -> bool:
-    """Return whether two tuples plainly have the same messages. False means nothing.
+    """Cheaply test whether two channels hold the same messages. False means "unknown".
 
-    A packet's digest suffices, because `Wire` has compared the packet with the message.
+    Comparing packets by digest suffices, because `Wire` has compared each with its message.
     """
     if type(live) is not tuple or type(searched) is not tuple or len(live) != len(searched):
         return False

@@ -1,8 +1,8 @@
-"""Run a trace once more on live objects, to learn what its handlers print and log.
+"""Replay a stored execution (a trace) to show what its handlers print and log.
 
-A search calls a handler for every outcome and timer, twice, and never again for a known input. Its
-output therefore says little about one execution. The audit's executor calls each handler as a real
-process would, and its lockstep recognizes the outcome that the trace has taken.
+The search's own output is of no use here. It calls a handler several times for a new input, and
+never again for a known input. So the trace is replayed on *live* (ordinary) objects, whose handlers
+run as in a real process. Each step is retried with other choices until its state matches the trace.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ def output_of(trace: Trace) -> str:
     output = HandlerOutput(keeps_text=True)
     with repeated_warnings(), output.diverted():
         texts = output_by_step(trace, output.take)
-    # Ticks print nothing, and those that are folded into a step have no number.
+    # Skip the clock ticks before each step: they print nothing, and have no step number.
     ends = accumulate((len(step.ticks) + 1 for step in trace.steps), initial=0)
     texts = [texts[end] for end in ends if end < len(texts)]
     lines = [
@@ -96,7 +96,7 @@ def output_by_step(trace: Trace, take_output: TakeOutput) -> list[str]:
             if isinstance(after, tuple):
                 state = after
 
-    # A collection would change the live programs, which then match no state of the trace.
+    # A garbage collection could change running asyncio programs, so that they no longer match.
     uncollected = trace.system.runtime.uncollected()
     with uncollected, suppress(Unrepeatable, Inconclusive, RoamcheckError, KeyError):
         builder.with_model(rerun)
@@ -104,7 +104,10 @@ def output_by_step(trace: Trace, take_output: TakeOutput) -> list[str]:
 
 
 def output_of_failed_start(step: TraceStep, take_output: TakeOutput) -> list[str]:
-    """Call the handler again. The model has no initial state, and its only step just raises."""
+    """Return the output of a `start` handler that has raised, by calling it again.
+
+    The trace cannot be replayed, since its model has no initial state.
+    """
     call = step.error.source if isinstance(step.error, HandlerError) else None
     if not isinstance(call, HandlerCall):
         return []
@@ -132,7 +135,7 @@ def attempt(
 
 
 class Rerun:
-    """For a model without live objects: a step's output is that of the search's own step."""
+    """Collects each step's output from the search's own step, for a model without live objects."""
 
     def __init__(self, model: Model, take_output: TakeOutput) -> None:
         self.model = model
@@ -143,7 +146,7 @@ class Rerun:
         return ""
 
     def step(self, index: int, expected: State | Disabled | None) -> str:
-        """Return the output of the step that has just given `expected`, or None by raising."""
+        """Return the output of the step just fired. `expected` is its result; None if it raised."""
         return self.take_output()
 
 
@@ -156,9 +159,9 @@ class LiveRerun(Rerun):
         lockstep.keeps_copies = False
         self.executor = lockstep.executor
         self.state: State = ()
-        self.kept = ""  # of the current attempt, from before an object was rebuilt
+        self.kept = ""  # this attempt's output, without what rebuilding an object has printed
         if (objects := self.executor.objects) is not None:
-            # To go back, an object is given its old inputs again, and repeats their output.
+            # To undo a step, an object is rebuilt from its old inputs. Discard what that prints.
             objects.before_rebuild = self.keep_output
             objects.on_rebuild = lambda _: take_output()
 
@@ -169,7 +172,7 @@ class LiveRerun(Rerun):
         for _ in range(MAX_STARTS):
             self.take_output()
             self.kept = ""
-            self.random_state = self.executor.rng.getstate()  # with which this start repeats
+            self.random_state = self.executor.rng.getstate()  # to repeat this start later
             self.state = self.executor.start()
             self.keep_output()
             output = self.kept

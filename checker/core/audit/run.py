@@ -1,4 +1,7 @@
-"""Audit the result of a search, within a budget of steps."""
+"""Run the audit, which tests a finished search against random executions in plain Python.
+
+The audit has a budget of steps. If the two disagree, the search's `holds` verdicts are withdrawn.
+"""
 
 from __future__ import annotations
 
@@ -24,16 +27,16 @@ from roamcheck.model.interface import Model
 from .lockstep import MAX_LENGTH, SEED, Claims, Lockstep
 from .network_lockstep import lockstep_of
 
-PREDICATES_PER_STEP = 50  # evaluating that many costs as much as the rest of a step
-MIN_STEPS = 40  # a search that has wrongly merged states has small counts
+PREDICATES_PER_STEP = 50  # this many evaluations of predicates cost as much as a step
+MIN_STEPS = 40  # even after a tiny search, which may be tiny because it wrongly merged states
 DISAGREES = "the audit disagrees with the search"
 
 
 def default_budget(stats: Stats, model: Model, base_steps: int) -> int:
-    """Return a number of steps that costs about 50 ms, or a twentieth of a longer search.
+    """Return how many steps to audit: about 50 ms worth, or a twentieth of a longer search.
 
-    It depends on counts alone, so that a result is repeatable. Larger searches are faster per
-    transition, hence the root.
+    The number depends on counts and not on time, so that results are repeatable. It grows with the
+    square root of the transitions, because larger searches are faster per transition.
     """
     predicates = sum(len(prop.predicates) for prop in model.properties)
     affordable = max(base_steps, isqrt(stats.transitions) // 3)
@@ -44,10 +47,10 @@ def default_budget(stats: Stats, model: Model, base_steps: int) -> int:
 def audited(
     result: Result, builder: ModelBuilder, search: MemoizedSearch | None, budget: int | None
 ) -> Result:
-    """Return the result with its audit, and without any `holds` if that disagrees.
+    """Audit a result, and return it with the outcome. A disagreement withdraws every `holds`.
 
-    `builder` must still hold the result's model. `search` has the tables that the search has filled
-    in this process, if any. A `budget` of None selects the default.
+    `builder` must still hold the result's model. `search` has the memo tables, if they were filled
+    in this process. A `budget` of None selects the default.
     """
     builder.verify()  # a search that has to be repeated needs no audit
     lockstep = None
@@ -58,13 +61,14 @@ def audited(
         # Twice the depth of the search, because a random walk takes detours.
         max_length = min(2 * result.stats.depth + 10, MAX_LENGTH)
         steps = budget or default_budget(result.stats, lockstep.model, lockstep.base_steps)
-        # One collection would walk all that the search has stored, and cost more than the audit.
+        # A garbage collection would walk all stored states, and cost more than the audit.
         with nullcontext() if budget else gc_disabled(may_collect=False):
             found = lockstep.run(steps, max_length)
     except KeyboardInterrupt:
         audit = None if lockstep is None else replace(outcome(lockstep), interrupted=True)
         return replace(result, audit=audit, stats=replace(result.stats, interrupted=True))
-    # Live nodes that share a memo table differ from the search's, which leaves a warning instead.
+    # If a node has changed a cached result in place, a mismatch is expected. The search gave the
+    # node a copy, and a warning says so.
     has_changed = isinstance(builder, NetworkBuilder) and builder.undo_live_changes()
     if has_changed and found is not None:
         return result
@@ -100,16 +104,16 @@ def make_lockstep(
 def lockstep_for(
     builder: ModelBuilder, model: Model, search: MemoizedSearch | None, claims: Claims
 ) -> Lockstep | None:
-    """Return what audits a search of `model`, or None if there is nothing to compare.
+    """Return a `Lockstep` that audits a search of `model`, or None if there is nothing to compare.
 
-    `search` has the memo tables that were filled in this process, if any. Only a compiled network
-    has live objects; of any other model, only those tables can be audited.
+    `search` has the memo tables, if they were filled in this process. Only a user's network can run
+    on ordinary objects. For any other model, only those tables are audited.
     """
     if not isinstance(builder, NetworkBuilder) or builder.compiler is None:
         if search is None:
             return None
         return Lockstep(Executor(model, Random(SEED)), search, search.predicates, claims)
-    # New tables are still filled from the search's frozen nodes and memoized handler calls.
+    # Even new tables test the search, since they are filled from its snapshots and cached calls.
     tables = MemoTables(model) if search is None else search
     memos = PredicateMemos(tables.values) if search is None else search.predicates
     kind = lockstep_of(builder.system.runtime)

@@ -1,7 +1,11 @@
-"""Try changes to a counterexample: force one test, or let one lost message arrive.
+"""Explain a counterexample by finding a small change with which the violation disappears.
 
-A forced test finds code that is missing, which no write or send can show. But the run may also
-pass only because it now avoids the situation. So the result is an experiment, and not the cause.
+One change *forces a test*: a condition in the user's code gets the other outcome in one step. The
+other change lets a lost message arrive. The run *passes* if it then satisfies its properties.
+
+Forcing can reveal code that should have run, which no recorded write or send can show. But the run
+may also pass only because it avoids the situation. So the result is reported as an experiment, not
+as the cause.
 """
 
 from __future__ import annotations
@@ -27,9 +31,9 @@ from .source import conditions
 from .values import differ, shortened, value_at
 from .writes import last_writes
 
-MAX_DELIVERIES = 6  # lost messages that are tried, from the last
-MAX_STEPS = 60  # whose tests are tried, from the last
-MAX_TRIES = 4  # of one test, in different steps
+MAX_DELIVERIES = 6  # only the last few lost messages are tried
+MAX_STEPS = 60  # tests are forced only in this many final steps
+MAX_TRIES = 4  # the most steps in which the same test is forced
 
 
 class Trial(NamedTuple):
@@ -41,7 +45,7 @@ class Trial(NamedTuple):
 
 
 class Experiments:
-    """The experiments on one counterexample. `reads` are those of the violated property."""
+    """The experiments on one counterexample. `reads` are the data that its property has read."""
 
     def __init__(self, replica: Replica, reads: Sequence[Read]) -> None:
         self.replica = replica
@@ -65,7 +69,10 @@ class Experiments:
         return all(self.replica.satisfies(run, prop) for prop in properties)
 
     def has_bearing(self, message: TrackedMessage) -> bool | None:
-        """Return whether a lost message would have mended the run, or changed what was read."""
+        """Return whether delivering a lost message removes the violation or changes `reads`.
+
+        None means unknown.
+        """
         self.deliveries += 1
         if self.deliveries > MAX_DELIVERIES:
             return False
@@ -82,11 +89,11 @@ class Experiments:
         return [value_at(live_node(nodes[name]), path) for name, path in self.reads if nodes]
 
     def best(self, first_steps: Sequence[int]) -> list[Clue]:
-        """Return the forced tests with which the run passes, the most telling first.
+        """Return a clue for each forced test with which the run passes, the most useful first.
 
-        A test that makes its step do more has found something that the code omits. The earliest is
-        then nearest to the cause, since later steps can only make up for it. A test that makes its
-        step do less may only avoid the situation, and the latest avoids the least of it.
+        Tests that make their step do more come first, since they reveal an omission. The earliest
+        of them is nearest to the cause. A test that makes its step do less may only avoid the
+        situation, so there the latest is best.
         """
 
         def rank(trial: Trial, run: Run) -> tuple[bool, bool, int]:
@@ -101,11 +108,11 @@ class Experiments:
         return [experiment_clue(self.case, trial) for trial, _ in found]
 
     def passing(self, first_steps: Sequence[int]) -> Iterator[tuple[Trial, Run]]:
-        """Yield the forced tests that pass while the budget lasts, from `first_steps` on."""
+        """Yield each trial with which the run passes, and that run. Try `first_steps` first."""
         case = self.case
         replica = self.replica
-        # The times of a widened run may be impossible. And a node that cannot be thawed is restored
-        # by running its calls again, which would undo the forced one.
+        # Give up in two cases. A run with rounded durations may be impossible in real time. And a
+        # node that cannot be copied is restored by repeating its calls, without the forced test.
         nodes = case.frozen_nodes(0).values()
         is_restored = any(isinstance(node, Snapshot) and node.kind.ignore for node in nodes)
         if case.trace.is_widened or is_restored:
@@ -142,7 +149,7 @@ class Experiments:
 
 
 def effect(before: State, after: State) -> int:
-    """Return how much a step does: the slots that it changes, and the messages that it adds."""
+    """Return the number of parts of the state that a step changes, plus the messages it adds."""
     changed = [(old, new) for old, new in zip(before, after, strict=True) if old != new]
     queues = ((old, new) for old, new in changed if type(old) is tuple and type(new) is tuple)
     return len(changed) + sum(len(new) - len(old) for old, new in queues)
@@ -153,7 +160,10 @@ def is_required(prop: Property) -> bool:
 
 
 def ordered_trials(case: Investigation, first_steps: Sequence[int]) -> Iterator[Trial]:
-    """Yield the tests to force: those of the state from the last, and then those of settings."""
+    """Yield the tests to force: in `first_steps`, then backwards from the last step.
+
+    Tests that read only fixed settings come after all others.
+    """
     backwards = range(case.trace.length, 0, -1)[:MAX_STEPS]
     of_settings = []
     for number in filter(None, dict.fromkeys([*first_steps, *backwards])):
@@ -166,7 +176,7 @@ def ordered_trials(case: Investigation, first_steps: Sequence[int]) -> Iterator[
 
 
 def trials_in(case: Investigation, number: int) -> Iterator[Trial]:
-    """Yield each test of a step with the outcome that it has not had; both if that is unknown."""
+    """Yield a trial of the opposite outcome for each test in a step; of both if that is unknown."""
     seen = set()
     for node in case.callers(number):
         for statement in reversed(case.record(number, node).statements):

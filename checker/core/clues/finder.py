@@ -1,4 +1,8 @@
-"""Choose the clues of a counterexample: at most three, which fit on the last screen."""
+"""Choose up to three clues, which are short hints at the cause of a counterexample.
+
+A clue names a step and cites source lines. It may show a lost message, the last write to the data
+that the property read, or an *experiment*: a condition whose other outcome avoids the violation.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,7 @@ from .writes import earlier_write, last_writes, origin, send_clue, write_clue, w
 
 T = TypeVar("T")
 MAX_CLUES = 3
-MAX_ROWS = 14  # of 80 columns, which leaves a screen room for the verdict and its assumptions
+MAX_ROWS = 14  # at 80 columns; leaves room on one screen for the verdict and its assumptions
 KINDS = ("route", "fate", "write", "send", "experiment")  # in the order in which they are shown
 
 
@@ -41,7 +45,8 @@ def find_clues(trace: Trace, investigate: Callable[[], Investigation]) -> tuple[
             ignored = attempt(lambda: ignored_clues(case, reads))
         best = [*leading, *of_event[:1], *lost, *causes[:1]]
         others = [*best[2:], *of_event[1:], *causes[1:], *ignored]
-        # Only an experiment can show an omission, so it gets a place, unless its test is cited.
+        # Only an experiment can reveal missing code. So rank it third, unless another clue already
+        # cites its condition.
         cited = {(each.step, line) for each in (*best, *others[:2]) for line in each.lines}
         news = [each for each in experiments if (each.step, each.lines[0]) not in cited]
         return chosen([*best[:2], *news, *others, *experiments])
@@ -49,7 +54,7 @@ def find_clues(trace: Trace, investigate: Callable[[], Investigation]) -> tuple[
 
 
 def attempt(find: Callable[[], Iterable[T | None]]) -> list[T]:
-    """Return what `find` yields before it raises. No clue may cost the user a counterexample."""
+    """Return what `find` yields before any exception, so that a bug here cannot hide the trace."""
     found = []
     with suppress(Exception):
         for each in find():
@@ -58,7 +63,7 @@ def attempt(find: Callable[[], Iterable[T | None]]) -> list[T]:
 
 
 def chosen(candidates: Sequence[Clue]) -> tuple[Clue, ...]:
-    """Return the first candidates that fit, and that each add a step or a line."""
+    """Return the first candidates that fit in MAX_ROWS, skipping any that cite nothing new."""
     clues: list[Clue] = []
     for clue in candidates:
         same_step = [line for each in clues if each.step == clue.step for line in each.lines]
@@ -79,7 +84,7 @@ def event_clues(case: Investigation) -> Iterator[Clue | None]:
 
 
 def ignored_clues(case: Investigation, reads: Sequence[Read]) -> Iterator[Clue | None]:
-    """Yield a message without effect, if something has failed to happen in its receiver."""
+    """If the violation is that something never happens, yield a clue about an ignored message."""
     if case.trace.is_hang:
         nodes = {node for node, _ in reads}
         subscriber = case.subject and case.subject.subscriber
@@ -87,7 +92,10 @@ def ignored_clues(case: Investigation, reads: Sequence[Read]) -> Iterator[Clue |
 
 
 def causal_clues(case: Investigation, reads: Sequence[Read]) -> Iterator[Clue | None]:
-    """Yield the last write, or else the last step's own input, and then what has led to it."""
+    """Yield clues about the last write to `reads`, and the writes and the send that led to it.
+
+    If there is no such write, start from the last step. For an endless loop, cite its sends.
+    """
     trace = case.trace
     number = trace.length
     kind = case.trace.prop.kind if case.trace.prop else PropertyKind.EVERY_STATE
@@ -118,7 +126,7 @@ def causal_clues(case: Investigation, reads: Sequence[Read]) -> Iterator[Clue | 
 def rerun_clues(
     case: Investigation, reads: Sequence[Read], known: Sequence[Clue]
 ) -> tuple[list[Clue], list[Clue]]:
-    """Return the lost message that matters, and the experiments. Both need a second build."""
+    """Return the clues that need changed reruns: on a lost message, and from experiments."""
     lost: list[Clue] = []
     passing: list[Clue] = []
 

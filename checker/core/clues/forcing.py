@@ -1,8 +1,9 @@
-"""Force one test of a function, by compiling the function again.
+"""Make one condition in the user's code come out true or false, by recompiling its function.
 
-The test `T` becomes `(T, OUTCOME)[switch.is_on]`. That calls nothing, so the guards see code like
-the user's own. The switch is local to a thread, since another thread may be checking the same
-functions, and must not see the forced outcome.
+This shows whether the other branch would have avoided a violation. The condition (or *test*) `T`
+becomes `(T, OUTCOME)[switch.is_on]`. That calls no function, so the purity checks treat it like the
+user's own code. The switch is thread-local, since another thread may be checking the same
+functions.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from types import CodeType, FunctionType
 
 from .source import SourceFile, is_dispatch
 
-PLACEHOLDER = "<roamcheck switch>"  # a constant that the switch replaces in the compiled code
+PLACEHOLDER = "<roamcheck switch>"  # stands for SWITCH until the code has been compiled
 
 
 class Switch(threading.local):
@@ -27,9 +28,10 @@ SWITCH = Switch()
 
 
 def forced_codes(file: SourceFile, test: ast.expr, outcome: bool) -> Iterator[CodeType]:
-    """Yield the code of each function around a test, compiled with that outcome."""
+    """Yield the code of each function that encloses `test`, recompiled to force `outcome`."""
     parent = next(n for n in ast.walk(file.tree) if any(c is test for c in ast.iter_child_nodes(n)))
-    # `kind == "ack" and self.is_waiting` must not become true for another kind of message.
+    # Keep the parts that test a message's kind: `kind == "ack" and self.is_waiting` must not become
+    # true for other messages.
     is_conjunction = isinstance(test, ast.BoolOp) and isinstance(test.op, ast.And)
     parts = ast.iter_child_nodes(test) if is_conjunction and outcome else ()
     kept = [part for part in parts if isinstance(part, ast.expr) and is_dispatch(part)]
@@ -39,7 +41,7 @@ def forced_codes(file: SourceFile, test: ast.expr, outcome: bool) -> Iterator[Co
     forced = ast.fix_missing_locations(
         ast.copy_location(ast.Subscript(choices, switch, ast.Load()), test)
     )
-    # The other definitions are not needed. Imports are, as `from __future__` shows.
+    # Compile only the definition with the test, and the imports: `from __future__` affects it.
     body = [
         each
         for each in file.tree.body
@@ -65,7 +67,7 @@ def replace_test(parent: ast.AST, old: ast.expr, new: ast.expr) -> None:
 
 
 def with_switch(code: CodeType, changed: list[CodeType]) -> CodeType:
-    """Return the code with the real switch, and add each code object that holds it to `changed`."""
+    """Return `code` with SWITCH in place of PLACEHOLDER. Add each altered code to `changed`."""
     count = len(changed)
     constants = [with_switch(c, changed) if type(c) is CodeType else c for c in code.co_consts]
     if len(changed) == count and PLACEHOLDER not in constants:

@@ -1,4 +1,9 @@
-"""`Investigation`: one counterexample, with the values and the records that its clues need."""
+"""Gather the facts from which clues, the hints at a counterexample's cause, are made.
+
+An `Investigation` gives each node's state after each step of the trace, and the statements that
+each step ran. It also formats statements for display. A *test* is the condition of an `if` or
+`while`. The *subject* is the published event that a violation is about, if there is one.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +38,7 @@ class Subject(NamedTuple):
 
 
 class Investigation:
-    """Serves any network. A subclass adds what only a protocol's own model knows."""
+    """The facts about one counterexample. A subclass adds knowledge of a specific protocol."""
 
     subject: Subject | None = None
 
@@ -60,11 +65,12 @@ class Investigation:
         return str(statement.line)
 
     def is_informative(self, test: ast.expr) -> bool:
-        """Return whether a test decides more than which handler or which design applies."""
+        """Return whether a test is worth citing. One that only checks a message's kind is not."""
         return not is_dispatch(test)
 
     def record_step(self, number: int, node: str) -> StepRecord:
-        # A program's state is in the frames of its tasks, which a `Recorder` cannot follow.
+        # Step 0 is the start. An asyncio program cannot be rerun, since its state is in its tasks'
+        # frames, which a `Recorder` cannot follow.
         if not number or not self.can_rerun:
             return StepRecord()
         return record_node(self.step(number), node, self.source_of)
@@ -83,18 +89,18 @@ class Investigation:
         return self.subject is not None and contains(message, self.subject.event)
 
     def instant_messages(self, step: TraceStep) -> Iterator[tuple[str | None, str, Any]]:
-        """Yield (sender, receiver, message) for what enters no channel, such as an input."""
+        """Yield (sender, receiver, message) for a step's messages that use no channel."""
         receipts = [(who, args) for who, handler, args in step.events if handler == "receive"]
-        # The first receipt of a delivery is that of the channel's message.
+        # In a delivery, the first `receive` has the message from the channel, so skip it.
         for receiver, (sender, message) in receipts[step.action in DELIVERIES :]:
             yield sender, receiver, message
 
     def is_ghost(self, node: str, path: Path) -> bool:
-        """Return whether only properties read this part of a node, so that it keeps no event."""
+        """Return whether only properties read this part of a node, and the protocol does not."""
         return False
 
     def is_bookkeeping(self, path: Path) -> bool:
-        """Return whether a library keeps undelivered messages there, until it hands them back."""
+        """Return whether a library, not the protocol, holds undelivered messages at `path`."""
         return False
 
     def distance(self, node: str) -> float:
@@ -119,7 +125,7 @@ class Investigation:
         return self.trace.steps[number - 1]
 
     def node(self, name: str, position: int) -> Any:
-        """Return a node's object after so many steps. The caller must not change it."""
+        """Return a node's object after `position` steps. The caller must not change it."""
         frozen = self.frozen_nodes(position)[name]
         if id(frozen) not in self.live:
             self.live[id(frozen)] = live_node(frozen)
@@ -149,7 +155,7 @@ class Investigation:
         return shortened(" ".join(text.split()), MAX_MESSAGE)
 
     def guard(self, statement: Statement) -> Statement | None:
-        """Return the nearest test that has let a statement run, apart from those that dispatch."""
+        """Return the nearest test that let a statement run, skipping tests of a message's kind."""
         return self.last_test(statement.tests)
 
     def last_test(self, statements: Sequence[Statement]) -> Statement | None:
@@ -159,7 +165,10 @@ class Investigation:
         return None
 
     def cite(self, statement: Statement, shows_operands: bool = False) -> Citation:
-        """Return a statement with its source. A test has its operands, and others their limits."""
+        """Return a statement's place and source, with the values of its operands.
+
+        By default, a statement that is not a test shows only its numeric limits, such as a size.
+        """
         is_test = isinstance(statement.tree, ast.If | ast.While)
         operands = [
             each for each in statement.operands if is_test or shows_operands or each.is_limit
@@ -173,15 +182,15 @@ class Investigation:
         return Citation(self.place(statement), source, ", ".join(remarks))
 
     def cite_test(self, test: Statement) -> list[Citation]:
-        """Return a test, and the `return` that has decided it if it calls a function."""
+        """Cite a test. If it calls a function, also cite the `return` that decided it."""
         result = test.result if isinstance(test.tree, ast.If | ast.While) else None
         return [self.cite(each, shows_operands=True) for each in (test, result) if each]
 
     def cite_with_guard(self, statements: Sequence[Statement]) -> tuple[Citation, ...]:
-        """Return statements of one call, after the test that has let the last of them run.
+        """Cite statements of one handler call, preceded by the test that let the last one run.
 
-        If the last statement uses a variable that comes from the node or from a function, the
-        statement that has computed its value comes first.
+        If the last statement uses a variable that was read from the node or returned by a function,
+        the statement that computed the value is cited first.
         """
         if not statements:
             return ()
@@ -196,7 +205,7 @@ class Investigation:
         statements = self.record(number, node).statements
         limits = [each for each in statements if each.has_limit]
         tests = [s for s in statements if any(map(self.is_informative, conditions(s.tree)))]
-        # A loop over the neighbours ends with a test too, but one of the state has decided more.
+        # Prefer a test of the node's state. The very last test may only end a loop over neighbours.
         of_state = [each for each in tests if each.reads_node]
         chosen = {*limits[-1:], *(of_state or tests or statements)[-1:]}
         return [each for each in statements if each in chosen]
@@ -206,7 +215,7 @@ class Investigation:
 
 
 def source_of_value(assignment: Statement) -> Statement | None:
-    """Return the statement that takes an assigned value from the node, or that computes it."""
+    """Return the statement that read an assigned value from the node, or else that returned it."""
     if (result := assignment.result) is None:
         return assignment if assignment.reads_node else None
     return next((each for each in (result, *result.inputs) if each.reads_node), result)

@@ -1,4 +1,8 @@
-"""Find the attributes and keys of the nodes that a false property reads."""
+"""Find which attributes and keys of the nodes a violated property has read.
+
+The last write to that data helps to explain the counterexample. So the property is evaluated again
+under `sys.settrace`. A *path* names a place within a node, such as `.routes['a']`.
+"""
 
 from __future__ import annotations
 
@@ -18,15 +22,15 @@ from .source import Scope, header, span_of
 from .values import Path, differ, paths_by_address
 
 Read = tuple[str, Path]  # a node's name, and a path in it
-MAX_EVENTS = 5_000  # of one evaluation; the reads of a longer one are not known
-IDENTITY = (), (".name",)  # to read these only picks a node
+MAX_EVENTS = 5_000  # trace events in one evaluation; beyond this, the reads count as unknown
+IDENTITY = (), (".name",)  # paths that only identify a node, and explain nothing
 
 
 class ReadWatch:
-    """A trace function that notes which parts of the nodes each line of the user's code names.
+    """A `sys.settrace` function that records which parts of the nodes the user's code reads.
 
-    Here a path begins with the node's name. `reads` has, for each expression, the paths that it has
-    stood for, and the latest expression comes last.
+    Here a path begins with the node's name. `reads` maps each expression to the paths that it has
+    read, with the most recent expression last.
     """
 
     def __init__(self, case: Investigation, state: State) -> None:
@@ -44,19 +48,20 @@ class ReadWatch:
         self.events += file is not None
         if file is None or self.events > MAX_EVENTS:
             return None
-        # A line is read when it has run, since only then do its loop variables have their values.
+        # Inspect a line after it has run, since only then do its loop variables have values.
         line = self.lines.pop(frame, None)
         if event != "return":
             self.lines[frame] = frame.f_lineno
         if line is None or (statement := file.statements.get(line)) is None:
             return self
-        with suppress(Exception):  # which the property must not get
+        with suppress(Exception):  # our errors must not reach the property
             scope = Scope(frame, self.paths)
             for value in scope.locals.values():
                 self.name_nodes(value)
             spans = {*file.spans(frame.f_code)}
             for node in (inner for each in header(statement) for inner in ast.walk(each)):
-                # A lambda shares its statement with other code. pytest rewrites an `assert`.
+                # Note only this frame's expressions, since a lambda shares its statement with other
+                # code. But take all of an `assert`, which pytest may have rewritten.
                 if isinstance(node, ast.expr) and (
                     span_of(node) in spans or isinstance(statement, ast.Assert)
                 ):
@@ -64,7 +69,7 @@ class ReadWatch:
         return self
 
     def name_nodes(self, value: Any) -> None:
-        """Learn the paths of a node's parts, if the value is a node, or a `net` with nodes."""
+        """If `value` is a node or a `net` of nodes, add the objects within to `paths`."""
         if id(value) in self.paths:
             return
         if type(value).__module__.startswith("roamcheck.model.") and hasattr(value, "nodes"):
@@ -91,10 +96,10 @@ class ReadWatch:
 
 
 def property_reads(case: Investigation) -> list[Read]:
-    """Return what the violated property reads where it is false, the latest read first.
+    """Return the parts of nodes that the property reads in the violating state, the latest first.
 
-    A loop such as `all(…)` stops at the element that offends. So of the values that one expression
-    has had, the last counts. For an invariant they all do, since its last step has broken it.
+    A loop such as `all(…)` stops at the offending element, so only each expression's last read
+    counts. For an invariant all reads count, since the last step has changed one of them.
     """
     if (known := case.known_reads()) is not None:
         return [*known]
@@ -108,7 +113,7 @@ def property_reads(case: Investigation) -> list[Read]:
         if predicate.explain and case.can_rerun:
             previous = sys.gettrace()
             sys.settrace(watch)
-            try:  # this calls the function on copies, which no memo or guard stands in front of
+            try:  # this calls the property on copies, bypassing caches and purity checks
                 predicate.explain(
                     tuple(state[slot] for slot in predicate.reads), lambda *_: 0, True
                 )

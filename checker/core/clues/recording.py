@@ -1,7 +1,10 @@
-"""Run a step of a trace again, and record its statements: their tests, writes and sends.
+"""Run a step of a counterexample again, and record each statement that the user's code executes.
 
-The handlers run as they are, under `sys.settrace`. An `if` was true if the next line is in its
-body. Operands are read off the frame, or seen as a call returns, so nothing is evaluated twice.
+Explanations cite these records: the outcome of a condition (a *test*), a write to the node, or a
+send. The handlers run unchanged, under `sys.settrace`. An `if` was true if the next line is in its
+body. Operands are read from the frame or from a returning call, so nothing is evaluated twice.
+
+A *class node* changes in place, whereas a *frozen node* returns a changed copy.
 """
 
 from __future__ import annotations
@@ -34,8 +37,8 @@ from .source import Scope, SourceFile, bound_names, controls, header, span_of
 from .values import MAX_TEXT, Path, brief, is_container, is_data, paths_by_address, value_at
 
 MAX_STATEMENTS = 3_000  # of one call; a longer call has no record
-MAX_PICTURED_PARTS = 100_000  # see `LineWatch`
-MAX_ALTERNATIVES = 20  # that a frozen node's handler yields
+MAX_PICTURED_PARTS = 100_000  # caps the work of comparing the node after each line
+MAX_ALTERNATIVES = 20  # the most outcomes taken from a handler that is a generator
 
 
 class Operand(NamedTuple):
@@ -50,10 +53,9 @@ class Operand(NamedTuple):
 class Statement:
     """One execution of a statement.
 
-    `tests` are the executions of the `if` and `while` statements that have led to it, the nearest
-    last. `outcome` is the result of its own test, if it has one and the result was seen.
-    `result` is the `return` of the last function that it has called, and `inputs` are the
-    statements that have assigned its local variables.
+    `tests` are the `if` and `while` statements that led to it, the nearest last. `outcome` is the
+    result of its own test, if known. `result` is the `return` of the last function that it called.
+    `inputs` are the statements that assigned the local variables that it reads.
     """
 
     file: SourceFile
@@ -84,7 +86,7 @@ class StepRecord:
     statements: list[Statement] = field(default_factory=list)
     writes: list[tuple[str, Statement]] = field(default_factory=list)  # by path, as in `LineWatch`
     sends: list[tuple[str, Any, Statement]] = field(default_factory=list)  # to, message
-    # A frozen node is never written to. So this has the values that each statement has made.
+    # A frozen node has no writes, so this lists each new value with the statement that made it.
     values: list[tuple[Any, Statement]] = field(default_factory=list)
     is_complete: bool = True
 
@@ -93,9 +95,10 @@ class StepRecord:
         return self if self.is_complete else StepRecord()
 
     def writers(self, path: Path, node: Any, is_changed: Callable[[Any], bool]) -> list[Statement]:
-        """Return the statements that write to a path of a class node.
+        """Return the statements that write to `path` in a class node.
 
-        For a frozen node, return the first that makes a copy whose value there `is_changed`.
+        For a frozen node, return the first statement that makes a copy of `node` whose value at
+        `path` satisfies `is_changed`.
         """
         text = "".join(path)
         in_place = [s for at, s in self.writes if is_within(at, text) or is_within(text, at)]
@@ -152,7 +155,7 @@ class Recorder(LineWatch):
         try:
             with self.watching():
                 function()
-        except BaseException as error:  # that of a last step, which the trace has
+        except BaseException as error:  # the handler may raise, as it did in the trace's last step
             pass_interruption(error)
 
     def enter(self, frame: FrameType, event: str, argument: Any) -> Any:
@@ -167,11 +170,11 @@ class Recorder(LineWatch):
         return self.follow
 
     def follow(self, frame: FrameType, event: str, argument: Any) -> Any:
-        # To look at a set must not use up one of the handler's choices of order.
+        # Turn off the choice of set orders, so that our reading a set uses none of the handler's.
         orders, ORDERS.value = ORDERS.value, None
         try:
             self.take(frame, event, argument)
-        except Exception:  # which the user's code must not get
+        except Exception:  # our errors must not reach the user's code
             self.record.is_complete = False
         finally:
             ORDERS.value = orders
@@ -197,7 +200,7 @@ class Recorder(LineWatch):
             self.note_result(frame, frame.f_back, argument)
 
     def note_effects(self, frame: FrameType, result: Any) -> None:
-        """Blame the statement that was running for all that has happened since the last event."""
+        """Record the writes, sends and new values since the last trace event, under `current`."""
         statement = self.current
         if self.effects is None:
             for value in unnested((*frame.f_locals.values(), result)):
@@ -209,7 +212,7 @@ class Recorder(LineWatch):
             self.running = statement.line if statement else None
             self.compare()
         if statement is not None:
-            if self.budget <= 0:  # a write that was missed could be the last
+            if self.budget <= 0:  # the last write may have been missed, so trust none
                 self.record.writes.clear()
             else:
                 self.record.writes += ((path, statement) for path, _ in self.changes)
@@ -292,7 +295,7 @@ def conclude(activation: Activation, next_line: int | None) -> None:
         return
     first = test.tree.body[0].lineno
     last = test.tree.body[-1].end_lineno or 0
-    if first > (test.tree.test.end_lineno or 0):  # in `if x: return`, no line tells
+    if first > (test.tree.test.end_lineno or 0):  # in a one-line `if`, the next line tells nothing
         test.outcome = next_line is not None and first <= next_line <= last
 
 
@@ -307,7 +310,7 @@ def leads_to(test: ast.stmt, statement: ast.stmt) -> bool:
 
 
 def unnested(values: Sequence[Any], depth: int = 3) -> Iterator[Any]:
-    """Yield the values, and the items of those that may be a handler's result or its sends."""
+    """Yield the values and, recursively, the items of any tuples and lists among them."""
     for value in values:
         yield value
         if depth and is_a(value, tuple | list):
@@ -317,7 +320,7 @@ def unnested(values: Sequence[Any], depth: int = 3) -> Iterator[Any]:
 def record_node(
     step: TraceStep, name: str, source_of: Callable[[FrameType], SourceFile | None]
 ) -> StepRecord:
-    """Return the record of one node of a network. It is empty if the calls cannot be told."""
+    """Rerun one node's handlers in a step, and return their record. It is empty if that fails."""
     start, end = (step.presenter.nodes(step.model, s)[name] for s in (step.before, step.after))
     record = StepRecord()
     if isinstance(start, MergedSnapshot):

@@ -1,8 +1,9 @@
-"""Run a counterexample again with one change, and judge the run that results.
+"""Run a counterexample again with one change, to see whether the violation disappears.
 
-The change leads to states that the model cannot reach. So the runs have a build of their own, whose
-tables no search will see, and all guards are on. Their budget is counted in steps and in lines, so
-that every machine gets the same clues.
+The change either forces a condition or delivers a lost message. It leads to states that the real
+model cannot reach. So these runs use a second build of the model, whose caches no search will see,
+with all purity checks on. Their budget counts steps and lines, not time, so every machine gets the
+same results.
 """
 
 from __future__ import annotations
@@ -25,11 +26,11 @@ from roamcheck.nodes.values.identity import ExactTuple
 from .investigation import Investigation
 from .values import size_of
 
-# The budget of all runs. A step that is disabled costs 1.
+# The total cost that all runs may have. Trying a disabled step costs 1.
 BUDGET = 100_000
 STEP_COST = 25
-PARTS_PER_COST = 4  # a step also costs more with the size of the largest node
-MAX_SETTLING = 200  # steps after the trace's own, in which a run must end or repeat
+PARTS_PER_COST = 4  # a step costs 1 more for this many parts of the largest node
+MAX_SETTLING = 200  # a run must end or loop within this many steps after the trace's end
 MAX_LINES = 20_000  # of the code under test, in one step
 
 
@@ -38,12 +39,12 @@ class Inconclusive(Exception):
 
 
 class EndlessStep(Interruption):
-    """Ends a step that runs too many lines. A loop with `except Exception` lets it pass."""
+    """Aborts a step that runs too many lines. A user's `except Exception` does not catch it."""
 
 
 class Run(NamedTuple):
     states: list[State]
-    loop: int | None  # it stays in `states[loop:]` forever; None if it was cut off
+    loop: int | None  # the run repeats `states[loop:]` forever; None if it was cut off
 
     @property
     def has_ended(self) -> bool:
@@ -72,7 +73,7 @@ class Replica:
         indices = {(step.action, step.arguments): k for k, step in enumerate(model.steps)}
         steps = trace.unfolded.steps
         self.schedule = [indices[each.step.action, each.step.arguments] for each in steps]
-        # In a widened trace, a step stands for the ticks before it too.
+        # By step number, the position in `states`. A step may include clock ticks before it.
         self.positions = [0]
         for step in trace.steps:
             self.positions.append(self.positions[-1] + len(step.ticks) + 1)
@@ -90,10 +91,10 @@ class Replica:
 
     @contextmanager
     def limited(self) -> Iterator[None]:
-        """Raise Inconclusive, in place of any failure of the code under test or of its guards."""
+        """Limit the lines that user code runs in the block. Turn any failure into Inconclusive."""
         previous = sys.gettrace()
         try:
-            with self.builder.system.imports():  # so that a refusal ends only this run
+            with self.builder.system.imports():  # so that a forbidden call ends only this run
                 sys.settrace(self.count_lines)
                 yield
         except (Exception, EndlessStep) as error:
@@ -127,9 +128,10 @@ class Replica:
         return True
 
     def finish(self, states: list[State], position: int) -> Run:
-        """Follow the schedule from a position, as far as it applies, and let the network settle.
+        """Take the trace's remaining steps from `position`, and go on until the run ends or loops.
 
-        Every move and fault must happen, or else the run would only have avoided them.
+        A node's step is skipped if it is disabled. But every move and fault must happen, since a
+        run that avoids them shows nothing.
         """
         limit = len(self.schedule) + MAX_SETTLING
         for index in self.schedule[position:]:
@@ -137,13 +139,13 @@ class Replica:
                 # The move may be waiting for messages that the trace did not have.
                 if len(states) > limit or not self.take_each(self.node_steps, states):
                     raise Inconclusive
-        starts: dict[State, int] = {}  # of the rounds, each of which tries every fair step
+        starts: dict[State, int] = {}  # where each round began; a round tries every fair step
         while (state := states[-1]) not in starts:
             if len(states) > limit:
                 return Run(states, None)
             starts[state] = len(states) - 1
             self.take_each(self.settling_steps, states)
-        # A step that a bound holds back counts as enabled, so the run would not be fair.
+        # The loop is not fair if it omits a step only because a bound forbids that step.
         held_back = (k for each in states[starts[state] :] for k in self.space.pruned(each))
         if not {*self.settling_steps}.isdisjoint(held_back):
             raise Inconclusive
@@ -194,7 +196,7 @@ class Replica:
             return self.finish([*states, ExactTuple(after)], position)
 
     def functions(self) -> list[FunctionType]:
-        """Return the functions that the nodes can reach. A variant runs copies of the user's."""
+        """Return the functions that the nodes can reach, including any copies of the user's."""
         reachable = [guards.shared.scan.visited for guards in self.builder.all_guards()]
         tables: list[dict[Any, Any]] = [*reachable, *self.namespaces.values()]
         values = (value for table in tables for value in table.values())
@@ -223,7 +225,7 @@ class Replica:
         )
         match prop.kind:
             case PropertyKind.QUIESCENT:
-                # A run that never rests would pass only for that reason.
+                # A run that is never quiescent would pass vacuously, so it must have ended.
                 is_judged = run.has_ended or prop.name != self.case.trace.property
                 return is_judged and not any(
                     fails(state) and self.space.is_quiescent(state) for state in reversed(states)
@@ -241,9 +243,9 @@ class Replica:
 
 
 def with_replica(case: Investigation, use: Callable[[Replica], object]) -> bool:
-    """Call `use` if the trace replays on a second build. Return whether its findings are valid.
+    """Call `use` with a `Replica`, if the trace replays. Return whether the results are valid.
 
-    They are not if the changed code has written to a global. The global then gets its value back.
+    They are invalid if the changed code has written to a global. That write is undone.
     """
     system = case.trace.system
     if not isinstance(system, System) or not case.can_rerun or not case.trace.steps:
@@ -259,7 +261,8 @@ def with_replica(case: Investigation, use: Callable[[Replica], object]) -> bool:
         finally:
             for guards in builder.all_guards():
                 is_valid &= not guards.undo_changes()
-        # The build's last checks would repeat some calls, and find the forced ones different.
+        # Raise to skip the builder's final checks, which would repeat forced calls and get other
+        # results.
         raise Inconclusive
 
     with suppress(Exception):

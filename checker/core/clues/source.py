@@ -1,4 +1,8 @@
-"""Map running code back to its statements, and read their operands without running anything."""
+"""Find the source statement that a frame is running, and read the values of its operands.
+
+Explanations of a counterexample quote both. No user code is run to get a value. A *path* names a
+place within a node, such as `.routes['a']`. A *test* is a condition, as in an `if`.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +38,7 @@ class SourceFile:
 
     @cached_property
     def statements(self) -> dict[int, ast.stmt]:
-        """The statement of each line. A compound statement has only the lines of its header."""
+        """Maps each line number to its statement. A compound statement has only its header."""
         by_line: dict[int, ast.stmt] = {}
         for node in ast.walk(self.tree):  # outer statements come first
             if isinstance(node, ast.stmt):
@@ -48,7 +52,7 @@ class SourceFile:
         """Return a statement on one line; of a compound statement, only its header."""
         last = last_line(statement)
         line = self.lines[statement.lineno - 1].strip()
-        # Only the tree can tell a comment from a string, or join several lines.
+        # Use the source line if it is simple. To drop a comment or join lines, unparse the tree.
         if last == statement.lineno and "#" not in line and not line.endswith(("(", "[", "{")):
             return line
         return ast.unparse(statement).partition("\n")[0]
@@ -128,9 +132,9 @@ def reads_self(node: ast.expr) -> bool:
 
 
 class Scope:
-    """Reads names, attributes and items as a frame sees them. No property or hook runs.
+    """Evaluates names, attributes and items in a frame, without running any `property` or hook.
 
-    `paths` has the path of each object of a node, by the object's address.
+    `paths` maps the `id` of each object within a node to its path.
     """
 
     def __init__(self, frame: FrameType, paths: Mapping[int, Path]) -> None:

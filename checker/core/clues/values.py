@@ -1,4 +1,4 @@
-"""Take live values apart: to compare them, to search them, and to name one of their parts."""
+"""Compare, search and abbreviate the values in a user's nodes, to explain a counterexample."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ from roamcheck.nodes.values.identity import SCALARS, attributes
 Path = tuple[str, ...]
 
 ABSENT = object()  # the value at a path that does not exist
-MAX_DEPTH = 12  # which also ends cycles
+MAX_DEPTH = 12  # how deep to look into a value; this also stops at cyclic references
 MAX_TEXT = 44  # characters of one value
-MAX_ITEMS = 6  # a longer container is shown by its ends
+MAX_ITEMS = 6  # a longer container is abbreviated
 SEQUENCES = list, tuple, deque
 SETS = set, frozenset
 
@@ -35,7 +35,10 @@ def key_label(key: object) -> str:
 
 
 def parts(value: Any) -> dict[str, Any]:
-    """Return a value's attributes, entries or items by label. A set's members have no labels."""
+    """Return a value's attributes or items, keyed by labels such as ".age" or "[0]".
+
+    A set gives an empty dict, since its members have no labels.
+    """
     if is_a(value, dict):
         return {key_label(key): item for key, item in contents_of(value)}
     if is_a(value, tuple) and (names := tuple_fields(type(value))):
@@ -63,7 +66,7 @@ def value_at(value: Any, path: Path) -> Any:
 
 
 def paths_by_address(node: Any, root: Path = ()) -> dict[int, Path]:
-    """Return the shortest path to each object in a node, apart from plain values."""
+    """Map the `id` of each object in a node to its shortest path. Skip scalars and plain tuples."""
     queue = [(root, node)]
     paths = {id(node): root}
     for path, value in queue:  # the queue grows during the loop
@@ -96,9 +99,9 @@ def differ(first: Any, second: Any) -> bool:
 
 
 def narrowed(path: Path, old: Any, new: Any) -> tuple[Path, Any, Any]:
-    """Return the innermost path that holds all of a change, with its two values.
+    """Return the innermost path that contains every difference, with its old and new value.
 
-    A node itself is never the answer: if several attributes have changed, the first is taken.
+    The path is never the whole node: if several attributes have changed, the first is taken.
     """
     while type(old) is type(new) and len(path) < MAX_DEPTH:
         before, after = parts(old), parts(new)
@@ -113,7 +116,7 @@ def narrowed(path: Path, old: Any, new: Any) -> tuple[Path, Any, Any]:
 
 
 def contains(value: Any, name: str, depth: int = 0) -> bool:
-    """Return whether a value holds a name, such as an event's, also as a word of a string."""
+    """Return whether `name` occurs as a whole word in any string within `value`."""
     if is_a(value, str | bytes):
         text = value if is_a(value, str) else value.decode("latin-1")
         return name in text and re.search(rf"(?<!\w){re.escape(name)}(?!\w)", text) is not None
@@ -127,7 +130,7 @@ def shortened(text: str, width: int = MAX_TEXT) -> str:
 
 
 def brief(value: Any) -> str:
-    """Return a short text for a value. A long container has its length and its ends."""
+    """Return a short text for a value. A long sequence shows its length and its two end items."""
     if not is_container(value):
         return shortened(value_text(value, {}))
     items = contents_of(value)

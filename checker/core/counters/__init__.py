@@ -1,14 +1,17 @@
-"""Check a network whose counters grow for ever, under any number of moves.
+"""Check a network whose counters, such as sequence numbers, grow without bound.
 
-The check itself stays an ordinary one, of a model with ints. Only its search runs on a *twin* of
-that model, in which `counter` returns a `Number`, and states are known by their normal forms. The
-twin has the form of every real execution, so what holds there holds. But it may have others too,
-so each of its paths is followed with ints, and only the real path reaches the check. Traces, the
-audit and the refinement of ticks thus never see a `Number`.
+With ints, such a network has infinitely many states. So the search runs on a *twin* of the model,
+in which `counter` returns a symbolic `Number`. The twin renumbers each state to a *normal form*:
+counters 7 and 9 may become the same state as 3 and 5. The *resolution* says what is kept besides
+their order, such as small differences.
+
+The twin covers every real execution, so a property that holds there really holds. But it may have
+impossible executions too. So each counterexample is repeated with ints before it is reported, and
+no code outside the search sees a `Number`.
 
 * `detection.py` loads the rest only for a network that has counters.
 * `twin.py` builds the twin, for one resolution.
 * `search.py` raises the resolution until the verdicts are certain.
-* `memoized.py` begins each search, and hands a wide one to the compiled engine.
-* `real_paths.py` follows a path with ints.
+* `memoized.py` begins each search, and hands a large one to the compiled engine.
+* `real_paths.py` repeats a path with ints.
 """

@@ -1,4 +1,8 @@
-"""Tell whether a network has counters, which may show only once a handler calls `counter`."""
+"""Detect whether a network uses counters, and if so switch to the search that renumbers them.
+
+A counter is an unbounded number, such as a sequence number, that the user marks with `counter()`.
+That call may first happen in a handler, in the middle of a search.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +29,10 @@ class CounterFound(Exception):
 
 
 class EndlessMoves:
-    """The searches of one check under any number of moves. Make it before the model is built."""
+    """Runs the searches of a check with unlimited moves, in which counters could grow forever.
+
+    Create it before the model is built, so that it sees every call of `counter`.
+    """
 
     def __init__(
         self, builder: ModelBuilder, engine: Engine, options: EngineOptions, has_own_limit: bool
@@ -35,7 +42,7 @@ class EndlessMoves:
         self.options = options
         self.has_own_limit = has_own_limit  # whether the user has limited the states
         self.has_called_counter = watch_calls()
-        self.counters: CounterSearch | None = None  # once the model is known to have some
+        self.counters: CounterSearch | None = None  # set once a counter has been seen
 
     @property
     def has_refused(self) -> bool:
@@ -44,7 +51,7 @@ class EndlessMoves:
     def explore(
         self, model: Model, progress: Observer | None, context: SearchContext
     ) -> Exploration:
-        """Search with ints until a counter turns up, usually at once, and then on normal forms."""
+        """Search with ints. If `counter` is called, search again with renumbered counters."""
         builder = cast("NetworkBuilder", self.builder)
 
         def observe(report: Progress) -> None:

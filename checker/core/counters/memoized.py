@@ -1,7 +1,8 @@
-"""The search on normal forms in Python, for as long as its levels are narrow.
+"""Start the search of a model with renumbered counters in Python, until its queue gets long.
 
-A level costs the compiled search as much as dozens of states cost here, and counters make deep
-searches: to reach the number 1000 takes thousands of levels. A small model is also spared NumPy.
+The compiled engine is faster per state, but each breadth-first level costs it as much as dozens of
+states cost here. Counters make searches deep: reaching the number 1000 takes thousands of levels.
+So the compiled engine takes over only at a wide level. A small model then never imports NumPy.
 """
 
 from __future__ import annotations
@@ -18,13 +19,15 @@ from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.verdicts.verdict import StepFailed
 from roamcheck.model.interface import Slot, State, Value
 
-WIDE_QUEUE = 400  # unexpanded states; far more will follow, which repays the import of NumPy
+# The number of unexpanded states at which the compiled engine takes over. Far more states will
+# follow, which repays the import of NumPy.
+WIDE_QUEUE = 400
 
 
 class NormalMemoizedSearch(MemoizedSearch, NormalReferenceSearch):
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
-        self.slots: dict[int, Slot] = {}  # by value
+        self.slots: dict[int, Slot] = {}  # the slot of each value ID
         self.numbers = ValueCache(lambda v: self.renumbering.numbers(self.slots[v], self.values[v]))
         self.rewritings = cache(self.make_rewritings)
 

@@ -1,7 +1,9 @@
-"""Follow a path through normal forms with real numbers.
+"""Confirm a counterexample that was found with renumbered counters, by repeating it with ints.
 
-Outcomes and unordered messages are numbered by their values, which differ between the two models.
-So a step stands for all those of its action, though the one with the same index nearly always fits.
+The search runs on a *twin* of the model, whose symbolic counters may allow impossible paths.
+
+A step's index may differ between the two models, because outcomes and unordered messages are sorted
+by value. So we try the same index first, and then the other steps of the same action.
 """
 
 from __future__ import annotations
@@ -15,10 +17,11 @@ from roamcheck.checker.verdicts.verdict import Counterexample, StepFailed
 from roamcheck.model.interface import Disabled, Model, Property, State, Step, StepKey, fire
 from roamcheck.nodes.errors import HandlerError
 
-# A cycle of forms may need a few turns before the real gaps are as wide as the forms say.
+# How often to repeat a cycle. The real counters may need a few turns to get as far apart as the
+# symbolic ones.
 TURNS = 6
-MAX_DETOURS = 5_000  # states beside the path; to give up only leaves the verdict unknown
-MAX_JUDGED_CYCLES = 100  # likewise
+MAX_DETOURS = 5_000  # the most states tried off the path; beyond that the verdict is unknown
+MAX_JUDGED_CYCLES = 100  # the most real cycles that are tested for the violation
 
 
 def action_of(step: Step) -> StepKey:
@@ -28,9 +31,9 @@ def action_of(step: Step) -> StepKey:
 def real_runs(
     model: Model, initial: int, wanted: Sequence[int]
 ) -> Iterator[tuple[int, list[int], list[State]]]:
-    """Yield the start, steps and states of each run that follows a prefix of `wanted`.
+    """Yield (initial index, steps, states) for each run that takes a prefix of the steps `wanted`.
 
-    The search is depth first, and reuses the two lists.
+    The search is depth first. It reuses the two lists, so a caller must copy them to keep them.
     """
     alike = defaultdict[StepKey, list[int]](list)
     for index, step in enumerate(model.steps):
@@ -56,7 +59,7 @@ def real_runs(
             del steps[position:], states[position + 1 :]
             try:
                 after = fire(model, model.steps[index], states[-1])
-            except HandlerError:  # the search finds that by itself
+            except HandlerError:  # the main search finds this exception anyway
                 continue
             if not isinstance(after, Disabled) and model.satisfies_constraints(after):
                 steps.append(index)

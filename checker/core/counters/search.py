@@ -1,8 +1,13 @@
-"""Search the twin again and again, until its resolution suffices.
+"""Search a model with unbounded counters, keeping more detail until the verdicts are certain.
 
-Two things raise it. An operation asks for more, which voids the search at once. Or real numbers
-cannot follow a path; what the search has proved of other properties then stays true.
-If no resolution would do, ints are searched for a while, which can still find a violation.
+The search runs on a *twin* of the model, whose counters are renumbered so that the states are
+finite. The *resolution* is what it keeps of the counters besides their order, such as small
+differences. The resolution is raised in two cases:
+
+* An operation in the user's code needs more detail. The current search is then discarded.
+* A path of the twin cannot be repeated with ints. The other verdicts then remain valid.
+
+If no resolution would do (a *refusal*), a limited search with ints can still find a violation.
 """
 
 from __future__ import annotations
@@ -43,13 +48,14 @@ from .memoized import NormalMemoizedSearch
 from .real_paths import real_failure, real_path
 from .twin import Inexact, Twin
 
-# After a refusal, unless the user has set a limit. Nearly each of them runs a handler.
+# The state limit for the search with ints, unless the user has set one. It is low because nearly
+# every new state runs a handler.
 STATES_WITH_INTS = 10_000
 UNCONFIRMED = Unknown("it has a path if counters are renumbered, which ints did not confirm")
 
 
 class CounterSearch:
-    """Takes the place of `dispatch.explore` in one check."""
+    """Searches one check's model with renumbered counters, in place of `dispatch.explore`."""
 
     def __init__(
         self, builder: NetworkBuilder, engine: Engine, options: EngineOptions, has_own_limit: bool
@@ -66,7 +72,10 @@ class CounterSearch:
     def explore(
         self, model: Model, progress: Observer | None, context: SearchContext
     ) -> Exploration:
-        """Return an exploration of `model`, whose counts are those of normal forms."""
+        """Search the twin, and return verdicts whose paths are valid in `model`.
+
+        The counts of states are the twin's.
+        """
         if not self.engine.is_local or self.options.checkpoint is not None:
             option = "--checkpoint" if self.engine.is_local else f"--engine {self.engine.name}"
             raise UsageError(f"{option} cannot renumber counters; leave it out, or set at_most")
@@ -95,7 +104,8 @@ class CounterSearch:
                 and not (is_over or real.complete)
                 and unconfirmed - self.given_up
             ):
-                self.given_up |= unconfirmed  # they must not end the search for the others
+                # Unconfirmed properties must not stop the search for the other properties.
+                self.given_up |= unconfirmed
             else:
                 self.builder.reviewer = self.twin
                 model.exceeded_bounds.update(self.twin.model.exceeded_bounds)
@@ -107,18 +117,18 @@ class CounterSearch:
     def search_twin(
         self, model: Model, progress: Observer | None, findings: Findings
     ) -> Exploration | None:
-        """Return the twin's exploration, or None after replacing the twin or giving it up."""
+        """Search the twin once. Return None if it had to be refined or given up."""
         twin = self.twin
         ledger = twin.ledger
         own = Findings()
         own.listener = partial(self.pass_on, own, model, findings)
 
-        is_reporting = False  # an exception then comes from a callback, and not from the twin
+        is_reporting = False  # true inside a callback, whose exceptions are not the twin's
 
         def observe(report: Progress) -> None:
             nonlocal is_reporting
             is_reporting = True
-            with counting(None):  # both may run the model with ints
+            with counting(None):  # both callbacks may run the model with ints
                 findings.publish()
                 if progress is not None:
                     progress(report)
@@ -136,7 +146,7 @@ class CounterSearch:
             twin.require_exact()
         except (RebuildModel, MemoryError, UsageError, EngineSetupError):
             raise
-        except Exception as error:  # if it is the model's own fault, ints raise it too
+        except Exception as error:  # a real bug in the model will raise again with ints
             if is_reporting:
                 raise
             if ledger.refused:
@@ -188,13 +198,13 @@ class CounterSearch:
         )
 
     def pass_on(self, own: Findings, model: Model, findings: Findings, is_urgent: bool) -> None:
-        """Record those paths of a running search that are real, for the check to announce."""
+        """While the twin is searched, copy its paths that ints confirm from `own` to `findings`."""
         ledger = self.twin.ledger
         self.twin.require_exact()
         with counting(None):
             for finding in own.found:
                 real = self.confirmed(finding.name, finding.path, model, findings)
-                # Beyond an unreal state there may be no end of others, so do not wait for that.
+                # An impossible state may have endless successors, so raise the resolution at once.
                 if real is None and finding.is_shortest and (sharper := ledger.sharpened()):
                     ledger.needs = sharper.has
                     raise Inexact
@@ -202,7 +212,10 @@ class CounterSearch:
     def confirmed(
         self, name: str, path: Counterexample, model: Model, findings: Findings
     ) -> Counterexample | None:
-        """Return the real path for one of the twin's, and keep it whatever ends the check."""
+        """Repeat a path of the twin with ints, and return the real path or None.
+
+        A real path also goes into `findings`, so that it survives an aborted check.
+        """
         if (name, path) not in self.followed:
             prop = next(prop for prop in model.properties if prop.name == name)
             real = self.followed[name, path] = real_path(model, prop, path)

@@ -1,4 +1,9 @@
-"""The model with a `Number` for each counter, and its normal form."""
+"""Build a copy of a model (its *twin*) in which unbounded counters have finitely many states.
+
+In the twin, each counter is a symbolic `Number`, and is renumbered after every step. A `Ledger`
+says how much detail is kept, and records when the user's code needs more. A `Point` describes a
+number as (family, level, least value). Only numbers of one family are compared.
+"""
 
 from __future__ import annotations
 
@@ -30,9 +35,10 @@ class Inexact(Exception):
 
 
 class Twin(Review):
-    """Follows the rebuilds of `original`, and answers for its review, since it ran the handlers.
+    """The symbolic copy of the model that `original` builds, for one `Ledger`.
 
-    A memoized call does not tell the ledger of its needs again, so each ledger has its own twin.
+    The twin runs the handlers, so it also supplies the warnings about them (a `Review`). A new
+    ledger needs a new twin, because a memoized call would not report again what detail it needs.
     """
 
     model: Model
@@ -47,7 +53,7 @@ class Twin(Review):
         builder.recorder = original.recorder
         builder.handler_functions = original.handler_functions
         self.builder = builder
-        self.followed: Layout | None = None  # only a rebuild that just adds steps keeps it
+        self.followed: Layout | None = None  # changes unless a rebuild only adds steps
         self.shares_fairness = False  # whether a fairness class has named a counter
         renumbering = Renumbering(
             numbers=lambda slot, value: numbers_in(value),
@@ -59,7 +65,7 @@ class Twin(Review):
         self.form = NormalForm(renumbering=renumbering)
 
     def follow(self, real: Model) -> None:
-        """Build the twin of the original's latest model, whose steps then have the same indices."""
+        """Build the twin of the model `real`. Both then have the same steps at the same indices."""
         if real.layout is not self.followed:
             self.builder.discard_model()
             self.followed = real.layout
@@ -80,10 +86,10 @@ class Twin(Review):
         return renumbered(value, mapping, self.model.layout.slots[slot])
 
     def fairness_class(self, of: Callable[[StepContext], Hashable], inputs: StepContext) -> Any:
-        """Keep only the order of the numbers in a class, which may name a message.
+        """Return a step's key for fairness, with each counter in it reduced to its sorted position.
 
-        Otherwise a message could wait under one name and arrive under another, and a fair cycle
-        would look unfair.
+        The key may name a message. If renumbering changed the key, the message could wait under one
+        name and arrive under another, and a fair cycle would look unfair.
         """
         key = of(inputs)
         if not (points := numbers_in(key)):
@@ -92,9 +98,10 @@ class Twin(Review):
         return renumbered(key, {point: (point[0], 0, rank) for rank, point in enumerate(points)})
 
     def tell_apart(self, old: frozenset[Point], new: frozenset[Point]) -> None:
-        """Ask for wider gaps if a step may have changed no real number, which decides quiescence.
+        """Request more detail if it is unclear whether a step has changed any real counter.
 
-        `x = y + 1` is such a step where x is known to be at least y + 1.
+        That decides whether a state is quiescent. For example, `x = y + 1` may or may not change x
+        if we know only that x is at least y + 1.
         """
         if all(may_equal(p, new) for p in old) and all(may_equal(p, old) for p in new):
             self.ledger.need_gap(1)
@@ -127,7 +134,10 @@ class Twin(Review):
 
 
 def may_equal(point: Point, others: frozenset[Point]) -> bool:
-    """Return whether a number may be one of the others. A higher level may have more slack."""
+    """Return whether the real value of `point` may equal that of any point in `others`.
+
+    A value may exceed its least value, and by more if its level is higher.
+    """
     family, level, least = point
     return any(
         least == its_least or (level - its_level) * (least - its_least) < 0
@@ -141,7 +151,8 @@ def network_with_numbers(system: BuildableNetwork) -> Network:
     if system.remake is None:
         return marked_network(system.network)
     fresh = system.remake()
-    # Classes that the function defines are new too, and only its new properties know them.
+    # If the function defines node classes, they are new too. Then take the whole new network, since
+    # the old properties refer to the old classes.
     if [*node_classes(fresh)] != [*node_classes(system.network)]:
         return marked_network(fresh)
     return marked_network(replace(system.network, nodes=fresh.nodes))

@@ -1,12 +1,12 @@
-"""The core of AODV on-demand routing (RFC 3561).
+"""The core of AODV on-demand routing (RFC 3561), as a node that roamcheck can check.
 
 A node without a route floods a request, and any node with a fresh enough route replies. Sequence
-numbers order routes by freshness and are the only defence against loops. `Careful` injects three
-common implementation bugs.
+numbers order routes by freshness and are the only defence against loops. The options in `Careful`
+can inject three common implementation bugs.
 
-Hello messages, local repair and gratuitous replies are omitted. There are no precursor lists: a
-route error is broadcast to all neighbours. `aodv_rfc.RfcRouter` adds previous-hop routes and a rate
-limit. docs/findings/radio.md lists the remaining deviations from the RFC.
+Hello messages, local repair and gratuitous replies are omitted. A route error goes to all
+neighbours, since no precursor lists are kept. `aodv_rfc.RfcRouter` adds routes to previous hops and
+a rate limit. docs/findings/radio.md lists the remaining deviations from the RFC.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ class Route(NamedTuple):
     hops: int
     number: int  # the destination's sequence number; raised on invalidation
     valid: bool = True
-    used: bool = False  # since the lifetime timer last fired
+    used: bool = False  # whether the route was used since its lifetime timer last fired
 
     def __repr__(self) -> str:
         state = ", gone" * (not self.valid) + ", used" * self.used
@@ -70,7 +70,7 @@ class Careful(NamedTuple):
     """Protocol options. Turning off any of the first three allows routing loops."""
 
     keeps: bool = True  # keep an invalid route for its sequence number
-    raises: bool = True  # raise the number on expiry, as on link failure
+    raises: bool = True  # increment a route's sequence number when it expires
     remembers: bool = True  # sequence numbers survive a crash
     renews: bool = True  # using a route extends its lifetime
     asks: int = 3  # the maximum number of discovery attempts
@@ -95,7 +95,7 @@ class Router:
     # pending route discoveries: (destination, buffered events, attempts)
     waiting: tuple[tuple[str, tuple[str, ...], int], ...] = ()
     got: tuple[str, ...] = ()
-    # for each origin, a bit set of the request IDs below its latest that have not arrived
+    # For each origin, a bit mask of the skipped request IDs, which may still arrive.
     missed: tuple[tuple[str, int], ...] = field(default=(), metadata=ADDED)
 
     # ---- routing table ---------------------------------------------------------------------------
@@ -114,7 +114,9 @@ class Router:
         return replace(self, routes=tuple(sorted({**dict(self.routes), to: route}.items())))
 
     def learns(self, to: str, new: Route) -> Router:
-        """Adopt a route that is fresher, or equally fresh where the old one is longer or
+        """Return the router with route `new` to `to`, if that route beats the stored one.
+
+        A higher sequence number wins. On a tie, `new` wins if it is shorter or the old route is
         invalid.
         """
         old = self.route(to)
@@ -195,7 +197,7 @@ class Router:
         )
 
     def flush(self, sends: Sends = ()) -> tuple[Router, Sends]:
-        """End each discovery that has a route, and send its packets after `sends` (section 6.2)."""
+        """Send the buffered packets whose destination now has a route, after `sends` (RFC §6.2)."""
         router = self
         packets = []
         for to, events, _ in self.waiting:
@@ -233,8 +235,8 @@ class Router:
     def told(self, lost: Iterable[tuple[str, int]], numbers: dict[str, int]) -> Answer[Router]:
         """Update the `lost` routes with a route error's sequence numbers, and propagate the error.
 
-        `lost` holds (destination, own sequence number) for the routes just invalidated. `numbers`
-        holds the error's number for each destination. The larger one is kept.
+        `lost` holds (destination, stored sequence number) for the routes just invalidated.
+        `numbers` holds the error's number for each destination. The larger number is kept.
         """
         router = self
         unreachable = []
@@ -254,7 +256,7 @@ class Router:
         bit = 1 << request.request
         if request.request > latest:
             heard[request.origin] = request.request
-            gaps |= bit - (2 << latest)  # the IDs in between
+            gaps |= bit - (2 << latest)  # the IDs between `latest` and this request
         elif gaps & bit:
             gaps -= bit
         else:

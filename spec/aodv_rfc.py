@@ -1,7 +1,8 @@
-"""AODV with previous-hop routes and a rate limit (RFC 3561, sections 6.5 and 6.3).
+"""An AODV router that follows RFC 3561 more closely, for comparison in the radio simulation.
 
-This is the baseline of the radio evaluation. Both rules add timers to every route discovery, which
-would multiply the states of `aodv.Router` and invalidate its stored traces.
+It adds two rules to `aodv.Router`: a node learns a route to each neighbour that sends it a request
+or reply (section 6.5), and limits its rate of requests (section 6.3). Both rules add timers. In
+`aodv.Router` itself, they would multiply the states and invalidate stored traces.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ class RfcRouter(Router):
     # One-hop routes without a valid sequence number, as (neighbour, used). They are kept outside
     # the table because they carry packets but must never be advertised (section 6.6).
     direct: tuple[tuple[str, bool], ...] = ()
-    recent_requests: int = 0  # originated in the current second
+    recent_requests: int = 0  # the number of requests originated in the current second
     throttled: tuple[str, ...] = ()  # destinations whose request waits for the next second
 
     # ---- routing table ---------------------------------------------------------------------------
@@ -96,7 +97,7 @@ class RfcRouter(Router):
         return router, sends
 
     def flush(self, sends: Sends = ()) -> tuple[Router, Sends]:
-        """Also cancel the postponed requests for destinations that have a route."""
+        """Send the buffered packets that now have a route, and cancel their postponed requests."""
         throttled = tuple(to for to in self.throttled if not self.way(to))
         router = self if throttled == self.throttled else replace(self, throttled=throttled)
         return Router.flush(router, sends)
@@ -108,12 +109,16 @@ class RfcRouter(Router):
         if sender is None or not isinstance(message, Rreq | Rrep):
             return super().receive(sender, message)
         ((router, sends),) = parse_outcomes(super().receive(sender, message), self, "receive")
-        # The previous hop comes last, or a reply from its target would not count as an update.
+        # Add the route to the sender last. Otherwise a reply about the sender itself would not
+        # count as a better route.
         updated: Router = router.with_previous_hop(sender)
         return updated.flush([*sends])
 
     def timers(self) -> dict[str, float]:
-        """Add the neighbour and rate-limit timers. A postponed request has no reply timer."""
+        """Return the inherited timers, plus timers for the one-hop routes and the rate limit.
+
+        A request that the rate limit has postponed has no reply timer.
+        """
         timers = super().timers() | {NEIGHBOUR_TIMER + to: LIFE for to, _ in self.direct}
         for to in self.throttled:
             del timers[f"answer about {to}"]
@@ -122,7 +127,9 @@ class RfcRouter(Router):
         return timers
 
     def timeout(self, name: str) -> Answer[Router]:
-        """Also end the rate limit's second, or expire a one-hop route that was not used."""
+        """Handle a timer: reset the rate limit, expire an unused one-hop route, or defer to
+        Router.
+        """
         if name == RATE_TIMER:
             return self.reset_rate_limit()
         if name.startswith(NEIGHBOUR_TIMER):

@@ -1,4 +1,4 @@
-"""Deprecated import path of `roamcheck.nodes.violation.Violation`."""
+"""Keeps old imports of `Breach` working. It is now `roamcheck.nodes.violation.Violation`."""
 
 from warnings import warn
 

@@ -1,6 +1,7 @@
-"""`replace`: as in `dataclasses`, but several times as fast for the classes marked `copied_often`.
+"""A faster `dataclasses.replace`, for the states that the protocols' handlers copy often.
 
-The standard function inspects the fields on every call, which took a third of a handler's time.
+The standard function inspects the fields on every call, which took a third of a handler's time. So
+the decorator `copied_often` generates a copying function for its class.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ COPIERS: dict[type, Callable[..., Any]] = {}
 
 
 def copied_often(cls: type[T]) -> type[T]:
-    """Compile `replace` for a dataclass with slots, and without a `__post_init__`."""
+    """Generate a fast `replace` for `cls`, a dataclass with slots and without `__post_init__`."""
     names = [field.name for field in dataclasses.fields(cls)]  # type: ignore[arg-type]
     lines = [
         f"def replace(old, /, *, {', '.join(f'{name}=...' for name in names)}):",
@@ -32,7 +33,7 @@ def copied_often(cls: type[T]) -> type[T]:
     return cls
 
 
-if TYPE_CHECKING:  # which then checks the names and types of the fields
+if TYPE_CHECKING:  # mypy checks field names and types only for the standard function
     from dataclasses import replace
 else:
 

@@ -1,9 +1,10 @@
-"""The types by which a field of a state or message says how it is used.
+"""Type annotations that tell the checker which fields of a state or message it may normalize.
 
-A check under any number of moves ends only because many states behave alike: they differ in large
-sequence numbers, in the names of brokers, or in events that are long finished. These types say
-which fields it may rewrite to make such states equal. It tests that the handlers agree. A field
-without one of them is never rewritten, which can make that check endless, but not wrong.
+A check that allows any number of moves ends only because it merges states that behave alike. Such
+states differ only in the size of sequence numbers, in the names of brokers, or in events that are
+long finished. These annotations mark the fields that may be rewritten to make them equal. The
+checker tests that the handlers behave alike after the rewrite. An unmarked field is never
+rewritten, which can make the check endless, but not wrong.
 """
 
 from __future__ import annotations
@@ -25,11 +26,11 @@ class Use(Enum):
 SequenceNumber = Annotated[int, Use.SEQUENCE_NUMBER]
 """The type of a field with a subscriber's sequence number, which a check may then renumber.
 
-It is copied, and compared with 0, with 1 and with the other numbers of its subscriber. Only that
-subscriber makes a new one, by adding 1 to its latest.
+Handlers may only copy the number, and compare it with 0, 1 and the same subscriber's other numbers.
+Only the subscriber makes a new number, by adding 1 to its latest.
 """
-# Only the differences between the numbers of one direction of a link matter. The direction is seen
-# from the node that holds the number, or that has sent it.
+# The types of frame numbers on an acknowledged link. Only the differences within one direction
+# matter. "Outgoing" and "incoming" are as seen by the node that holds or has sent the number.
 OutgoingFrameNumber = Annotated[int, Use.OUTGOING_FRAME]
 IncomingFrameNumber = Annotated[int, Use.INCOMING_FRAME]
 SortedSet = Annotated[tuple[T, ...], Use.SORTED_SET]
@@ -37,5 +38,5 @@ SortedSet = Annotated[tuple[T, ...], Use.SORTED_SET]
 EventRecord = Annotated[tuple[T, ...], Use.EVENT_RECORD]
 """The type of a node's field with the events that it has seen, in a tuple or a frozenset.
 
-Handlers only add to it, and ask it with `in`. So a check may erase an event that is finished.
+Handlers only add events and test them with `in`. So a check may erase a finished event.
 """

@@ -1,4 +1,7 @@
-"""Check the identifiers (broker, filter, event, ...) in a message by its type annotations."""
+"""Check that a message names only brokers, filters and events that the scenario declares.
+
+A field's type annotation, such as `BrokerId`, says which kind of name it must hold.
+"""
 
 from __future__ import annotations
 
@@ -11,11 +14,11 @@ Test = Callable[[Any], bool]
 
 
 class IdentifierCheck:
-    """Tells whether each identifier in a record is among the `names` of its field's type."""
+    """A test that each identifier in a record is among the `names` allowed for its type."""
 
     def __init__(self, names: Mapping[Any, frozenset[str]]) -> None:
-        self.names = names  # by BrokerId, FilterId, …
-        self.tests: dict[type, list[tuple[str, Test]]] = {}  # by class, for its fields
+        self.names = names  # the allowed identifiers of each type, such as BrokerId
+        self.tests: dict[type, list[tuple[str, Test]]] = {}  # (field, test) pairs of each class
 
     def accepts(self, value: Any) -> bool:
         tests = self.tests.get(type(value))

@@ -1,7 +1,7 @@
-"""Content-based filters: the papers' predicate f(e), whose form TR19 section 2 leaves open.
+"""Parse and evaluate the filters with which subscribers select events by their content.
 
-A filter is a conjunction of constraints on an event's attributes. The empty filter matches every
-event. In TOML:
+The papers leave the form of a filter open (TR19 section 2). Here it is a conjunction of constraints
+on an event's attributes. The empty filter matches every event. In TOML:
 
     hot = { topic = "t6", value = { ge = 30, lt = 50 } }
 
@@ -196,11 +196,11 @@ def _holds(
 
 
 def satisfiable(f: Filter) -> bool:
-    r"""Return whether some event matches the filter.
+    r"""Return whether any possible event would match the filter.
 
-    Attributes are independent, so each is decided separately. The result is exact for rationals and
-    for a dense order of strings with minimum "". Thus `gt = "a", lt = "a\0"` counts as satisfiable,
-    although no real string lies between the two.
+    Each attribute is decided separately. Numbers are treated as rationals, and strings as if
+    another string lay between any two. So `gt = "a", lt = "a\0"` counts as satisfiable, although no
+    real string lies between the two.
     """
     by_attribute: dict[str, list[Constraint]] = {}
     for c in f.constraints:
@@ -209,8 +209,10 @@ def satisfiable(f: Filter) -> bool:
 
 
 def _satisfiable(constraints: Sequence[Constraint]) -> bool:
-    """Return whether one attribute can satisfy all these constraints, by being absent or by having
-    one of finitely many sample values. An `=` or `in` constraint lists the only candidates.
+    """Return whether one attribute can satisfy all these constraints.
+
+    The test tries an absent attribute, and the values from `_samples`. If there is an `=` or `in`
+    constraint, its constants replace those samples.
     """
     fixed = next((c for c in constraints if c.operator in ("=", "in")), None)
     samples = (
@@ -225,11 +227,12 @@ def _satisfiable(constraints: Sequence[Constraint]) -> bool:
 
 
 def _samples(constraints: Sequence[Constraint]) -> Iterator[tuple[str, Any]]:
-    """Yield enough (kind, value) test points to decide constraints without `=` and `in`.
+    """Yield sample (kind, value) pairs, of which one satisfies the constraints if any value does.
 
-    No constraint distinguishes two numbers between the same adjacent constants. The satisfying
-    strings form an interval, minus finitely many points, that starts at a constant or at "".
-    Strings are tuples of code points here, so appending -1 gives a value just above a string.
+    The constraints must not use `=` or `in`. One number between two adjacent constants stands for
+    all numbers there. The satisfying strings form an interval, minus finitely many points, that
+    starts at a constant or at "". Strings are tuples of code points here, so appending -1 gives a
+    value just above a string.
     """
     yield from (("b", True), ("b", False))
     constants = [constant for c in constraints for constant in c.constants()]

@@ -1,11 +1,12 @@
-"""Leader election and spanning tree construction by heartbeat flooding.
+"""Elect a leader among the brokers and build their spanning tree, by flooding heartbeats.
 
-TR19 section 4 (same text in WN23) and RP16 section 3.3 describe this overlay without pseudocode. A
-leader floods numbered rounds. A broker that receives a new round adopts the sender as its next hop
-and forwards the heartbeat. After too many missed rounds it declares itself leader. Between two
-leaders, the one with the smaller name wins.
+The papers describe this tree, the overlay, without pseudocode (TR19 and WN23 section 4, RP16
+section 3.3). A leader floods one heartbeat in each numbered round. A broker that receives a new
+round makes the sender its next hop and forwards the heartbeat. After too many missed rounds, a
+broker declares itself leader. Between two leaders, the smaller name wins. A reading is a named
+interpretation of an unclear passage.
 
-Only the order and age of rounds matter. So `now` may either grow with each round, or stay fixed
+Only the order and age of rounds matter. So the current round, `now`, may either grow, or stay fixed
 while all stored round numbers decrease.
 """
 
@@ -56,7 +57,7 @@ def priority(b: BrokerId) -> tuple[tuple[str | int, ...], str]:
 
 @dataclass(frozen=True, slots=True)
 class Member:
-    """A broker's overlay state."""
+    """What one broker knows of its leader, and of its next hop towards that leader."""
 
     me: BrokerId
     leader: BrokerId
@@ -101,10 +102,11 @@ PERIOD = 1.0  # seconds from one round to the next
 
 @dataclass(frozen=True, slots=True)
 class Station:
-    """The overlay protocol as an executable node, with absolute round numbers.
+    """A node that runs the heartbeat protocol for one broker, with ever-growing round numbers.
 
-    Its own links are radio links. It opens and closes the tree's links, and the brokers at both
-    ends are notified. A tree link that went out of range is reopened at the next heartbeat.
+    Heartbeats travel over radio links. The node also opens and closes the links of the tree, which
+    notifies the brokers at both ends. A tree link that went out of range is reopened at the next
+    heartbeat.
     """
 
     member: Member
@@ -117,7 +119,10 @@ class Station:
     joined: bool = False  # the tree link to the next hop is open
 
     def timers(self) -> dict[str, float]:
-        """Return the leader's round timer, or a follower's timeout, with half a period of slack."""
+        """Return the leader's timer for its next round, or a follower's timer for a missed round.
+
+        A follower's first timeout has half a period of slack.
+        """
         i = self.member
         if i.hop is None:
             return {f"round {self.now + 1}": PERIOD}
@@ -127,8 +132,8 @@ class Station:
     def timeout(self, name: str) -> tuple[Station, Sends]:
         """Start the next round, or count a missed one and become leader after too many.
 
-        A leader, which has no `hop`, sends a heartbeat to the radio neighbours in `hears`. A
-        follower tolerates `misses` missed rounds, then closes its tree link and does the same.
+        A leader sends a heartbeat to the radio neighbours in `hears`. A follower tolerates `misses`
+        missed rounds, then closes its tree link and starts to lead.
         """
         i = self.member
         now = self.now + 1

@@ -1,7 +1,7 @@
-"""Heuristic scores for guided search: how far routing tables are from convergence.
+"""Score how wrong the brokers' routing tables are, to guide a search towards failures.
 
-These are not properties. Correct executions also have positive scores until the messages caused by
-a move have been handled.
+The scores are heuristics, not properties: a correct execution also scores above zero until the
+messages caused by a move are handled. A subscriber's component is the brokers connected to it.
 """
 
 from __future__ import annotations

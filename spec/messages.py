@@ -1,7 +1,9 @@
-"""The messages of the papers: TR19 Tables 1–4 and RP16 Table 1.
+"""The messages that brokers and clients exchange in the publish/subscribe protocols.
 
-`t` is a subscriber's sequence number and `h` a hop count. Protocols without timestamps send 0 for
-both. Class and field names are stored in traces and must not change.
+They follow the papers (TR19 Tables 1–4, RP16 Table 1), plus our repaired protocol, mft-pubsub-r.
+`s` is a subscriber, `f` a filter and `e` an event. `t` is a subscriber's sequence number and `h` a
+hop count, both 0 in protocols without timestamps. Class and field names are stored in traces and
+must not change.
 """
 
 from __future__ import annotations
@@ -46,7 +48,7 @@ def fresher(stamp: Timestamp, other: Timestamp) -> bool:
 
 
 class Entry(NamedTuple):
-    """(f, z, s) ∈ R_i: an event that matches f goes to interface z for subscriber s."""
+    """A routing entry: events that match `filter` go to `next_hop`, on behalf of `subscriber`."""
 
     filter: FilterId
     next_hop: Interface
@@ -54,7 +56,7 @@ class Entry(NamedTuple):
 
 
 class Stamped(NamedTuple):
-    """(s, t, h): a subscriber in the lists of BMIG."""
+    """A subscriber with its timestamp, as listed in a BMIG message."""
 
     subscriber: SubscriberId
     t: SequenceNumber
@@ -83,13 +85,13 @@ class Uns:
 
 @dataclass(frozen=True, slots=True)
 class Pub:
-    """PUB: publish e. The ghost field `sent_for` is set only under return-to = original."""
+    """PUB: publish e. With the option return-to = original, `sent_for` records its recipients."""
 
     event: EventId
     sent_for: tuple[SubscriberId, ...] = ()
-    # under matching = first-broker: the subscribers that the publisher's broker matched
+    # With the option matching = first-broker: the subscribers matched by the publisher's broker.
     matched: tuple[SubscriberId, ...] = field(default=(), metadata={"omit_if_empty": True})
-    # under replay = since-timestamp, on the link to a subscriber: its broker's clock
+    # With the option replay = since-timestamp: the broker's clock when it sent e to a subscriber.
     timestamp: int = field(default=0, metadata=ADDED)
 
 
@@ -102,7 +104,7 @@ class Mig:
     t: SequenceNumber = 0
     h: int = 0
     anew: bool = field(default=False, metadata={"omit_if_empty": True})
-    # under replay = since-timestamp: the timestamp of the last event that s received
+    # With the option replay = since-timestamp: the timestamp of the last event that s received.
     since: int = field(default=0, metadata=ADDED)
 
 
@@ -144,7 +146,7 @@ class Fmig:
 
 @dataclass(frozen=True, slots=True)
 class Bmig:
-    """BMIG of Algorithm 6: the sender's branch has migrated."""
+    """BMIG of Algorithm 6: a broker has moved, with the subscribers of its subtree (`children`)."""
 
     children: tuple[Stamped, ...]  # C_j
     others: tuple[Stamped, ...]  # O_j
@@ -171,7 +173,7 @@ class Bsub:
 
 
 class Numbered(NamedTuple):
-    """(s, t): a subscriber in the lists of mft-pubsub-r's BMIG and TURN."""
+    """A subscriber with a sequence number, as listed in mft-pubsub-r's BMIG and TURN messages."""
 
     subscriber: SubscriberId
     t: SequenceNumber
@@ -179,9 +181,9 @@ class Numbered(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class SubSince:
-    """SUB between mft-pubsub-r brokers: filter version t is version `base` plus f.
+    """SUB between mft-pubsub-r brokers: adding f to version `base` of s's filters gives version t.
 
-    Base 0 also claims that s is reached through the sender.
+    A `base` of 0 also tells the receiver that s is reached through the sender.
     """
 
     filter: FilterId
@@ -192,9 +194,9 @@ class SubSince:
 
 @dataclass(frozen=True, slots=True)
 class UnsSince:
-    """UNS between mft-pubsub-r brokers: filter version t is version `base` minus f.
+    """UNS between mft-pubsub-r brokers: version `base` of s's filters, without f, is version t.
 
-    Base 0 also claims that s is reached through the sender.
+    A `base` of 0 also tells the receiver that s is reached through the sender.
     """
 
     filter: FilterId
@@ -207,7 +209,7 @@ class UnsSince:
 class Turn:
     """TURN (path reversal): these subscribers are now reached through the sender."""
 
-    turned: tuple[Numbered, ...]  # S, with attachment numbers; 1 if unknown
+    turned: tuple[Numbered, ...]  # each with the sequence number at which it attached, or 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -353,7 +355,10 @@ def kind(message: Message) -> str:
 
 
 def unwrapped(message: Any) -> Any:
-    """Return what a link's wrappers hold. A variant's own field `message` is not one of them."""
+    """Return the message inside any `Frame` and `Earlier` wrappers.
+
+    A user's message class may also have a field `message`, which is not unwrapped.
+    """
     while isinstance(message, Frame | Earlier):
         message = message.message
     return message

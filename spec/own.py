@@ -1,4 +1,7 @@
-"""What a variant adds to a bundled protocol: messages, fields and properties of its own."""
+"""Support for the messages, fields and properties that a user adds to a bundled protocol.
+
+A bundled protocol with a user's changes is called a variant.
+"""
 
 from __future__ import annotations
 
@@ -11,9 +14,9 @@ from weakref import WeakKeyDictionary
 from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.nodes.support.quoting import printable
 
-OWN = "own"  # the module of a linked variant that has its handlers and properties
-# The kind of each message class that some variant has declared. Only for display: what a protocol
-# handles and returns is in its `Protocol`.
+OWN = "own"  # the name of the module that holds a variant's added handlers and properties
+# The display name of each message class that a variant has declared. It is used only for output: a
+# variant's `Protocol` says which messages it handles.
 OWN_KINDS: WeakKeyDictionary[type, str] = WeakKeyDictionary()
 
 
@@ -37,23 +40,24 @@ class Link(NamedTuple):
 
 @dataclass(frozen=True)
 class OwnProperty:
-    """A function of `always` or `when_quiescent`."""
+    """A property that a variant declares with `always=` or `when_quiescent=`."""
 
     name: str
     description: str
     is_invariant: bool  # otherwise it is checked in quiescent states
-    # What each ranges over: "broker", "subscriber", "publisher", "link", "net" or one node's name.
+    # For each parameter of the property, what it ranges over: "broker", "subscriber", "publisher",
+    # "link", "net" or one node's name.
     parameters: tuple[tuple[str, ...], ...]
 
     @property
     def function(self) -> str:
-        """Its name in the module OWN."""
+        """The name of the property's function in the variant's module `OWN`."""
         return f"property_{self.name}"
 
 
 @dataclass(frozen=True)
 class Unparsed:
-    """A variant's message as a trace stores it. Reading runs no code, so it has no class."""
+    """A variant's message, read from a trace as plain data because loading runs no user code."""
 
     kind: str
     fields: Any
@@ -77,7 +81,10 @@ def _added_fields(cls: Any) -> tuple[tuple[str, Any], ...]:
 
 
 def unwrapped(event: Any) -> Any:
-    """Return the event in a record such as a subclass of a bundled broker may publish."""
+    """Return an event's name, given either the name or a record with a field `event`.
+
+    A user's subclass of a bundled broker may publish such records.
+    """
     return event if isinstance(event, str) else getattr(event, "event", event)
 
 

@@ -1,10 +1,11 @@
-"""The properties of the bundled protocols: their registry and predicates.
+"""The correctness properties of the bundled protocols, and the predicates that check them.
 
-A predicate is pure and returns a `Violation`, or None if it holds. Invariants read local values (a
-broker, a subscriber with the publishers, or a channel). Properties of quiescent states read a
-`View` of the network. Violation texts are stored in traces and must not change.
+A predicate returns a `Violation`, or None if it holds. An invariant reads only a few nodes or one
+channel. Other properties read a `View` of the network in quiescent states, where no protocol step
+can change anything. A broker's component is the brokers connected to it.
 
-A variant may override any method of its brokers, so the predicates call those of `Broker` itself.
+Violation texts are stored in traces and must not change. A user's subclass may override any method
+of a broker, so the predicates call the methods of `Broker` itself.
 """
 
 from __future__ import annotations
@@ -50,7 +51,7 @@ class PropertyInfo:
     name: str
     scope: str  # where it is evaluated; one of the constants below
     description: str
-    source: str  # the passage that motivates it; few of them state the property
+    source: str  # the passage that motivates the property, though few state it
     required: bool = True  # affects the exit code even if not selected by name
     violation_persists: bool = False  # no later state satisfies it again
     needs_timestamps: bool = False
@@ -58,7 +59,8 @@ class PropertyInfo:
     needs_names: bool = False  # routing entries must name their subscriber
     needs_hops: bool = False  # timestamps must include hop counts
     only: str | None = None  # the only protocol that it applies to
-    reading: str | None = None  # applies only if this reading has its first alternative value
+    # The property applies only if this option of `readings.py` has its second value.
+    reading: str | None = None
 
 
 EVERY_STATE = "every state"
@@ -215,9 +217,9 @@ PROPERTIES: dict[str, PropertyInfo] = {
 
 
 def is_required(name: str) -> bool:
-    """Return whether a violation counts although the property was not selected by name.
+    """Return whether violating this property fails a check that did not select it by name.
 
-    That is so for all but a few of the registry, and for every property of the user's own.
+    Most bundled properties are required, and so is every property that a user defines.
     """
     return name not in PROPERTIES or PROPERTIES[name].required
 
@@ -413,7 +415,7 @@ def same_matching(i: Broker, z: Interface, m: Message, rules: Rules) -> Violatio
         return None
     # The (filter, subscriber) entries whose next hop y does not lead back to the sender.
     onward = [(f, s) for f, y, s in i.routing if y != z]
-    # Of their subscribers: those that the message lists, and those whose filter matches here.
+    # Among the subscribers of `onward`, compare the listed ones with those that match here.
     named = sorted({s for _, s in onward if s in m.matched})
     matching = sorted({s for f, s in onward if rules.matches(f, m.event)})
     if named == matching:
@@ -537,9 +539,9 @@ def no_routing_loop(view: View, s: Subscriber) -> Violation | None:
 def _find_broken_route(
     view: View, s: Subscriber, start: BrokerId, verified: set[str]
 ) -> tuple[str, ...]:
-    """Return a next-hop path from `start` that does not end at s, or (), by depth-first search.
+    """Return a path of next hops from `start` that fails to reach s, or () if there is none.
 
-    Brokers in `verified` are known to reach s. If no path fails, the visited brokers are added.
+    `verified` holds the brokers known to reach s. If no path fails, the visited brokers are added.
     """
     visited: set[str] = set()
     stack: list[tuple[tuple[str, ...], BrokerId]] = [((start,), start)]
@@ -575,7 +577,9 @@ def no_stranded_event(view: View, s: Subscriber, held: Held = held_events) -> Vi
 
 
 def delivered(view: View, s: Subscriber, held: Held = held_events) -> Violation | None:
-    """Check that s has received every event owed to it, unless another partition queues it."""
+    """Check that s has received every event in `s.owed`, except those queued in other
+    components.
+    """
     if not s.attached:
         return None
     component = view.component(cast(BrokerId, s.broker))

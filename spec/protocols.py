@@ -1,4 +1,8 @@
-"""The registry of bundled protocols: their message handlers, supported moves and features."""
+"""The registry of bundled protocols: their message handlers, supported moves and features.
+
+A move is an action of the environment, such as a client detaching. A variant is a bundled protocol
+with a user's changes. A reading is a named interpretation of an unclear passage in a paper.
+"""
 
 from __future__ import annotations
 
@@ -97,8 +101,7 @@ ALGORITHMS: dict[str, ModuleType] = {
         mftr_alg4_links,
     )
 }
-# What a variant can replace: the algorithms, and the helpers and optional layers, which cite no
-# pseudocode.
+# The modules whose functions a variant can replace: the algorithms, helpers and optional layers.
 MODULES: dict[str, ModuleType] = {
     **ALGORITHMS,
     "rules": helpers,
@@ -115,9 +118,9 @@ NO_REPLAY = frozenset({"attach-without-replay"})
 
 @dataclass(frozen=True, slots=True)
 class Protocol:
-    """A bundled protocol.
+    """The definition of one protocol: its handlers, moves and features.
 
-    Handlers are given as "module.function", so that they resolve in MODULES or in a copy of it.
+    Handlers are given as "module.function", to be looked up in MODULES or in an edited copy.
     """
 
     name: str
@@ -127,11 +130,11 @@ class Protocol:
     handlers: Mapping[type, str]
     migrate: str | None
     moves: frozenset[str]  # the supported environment moves
-    timestamps: bool  # keeps T_i
-    queues: bool  # keeps Q_i; PUB and REP are returned when a link goes down
+    timestamps: bool  # brokers keep a timestamp for each subscriber
+    queues: bool  # brokers queue events, and get undelivered ones back when a link goes down
     names_subscribers: bool = True  # entries are (f, z, s), not (f, z)
     hops: bool = True  # timestamps count hops
-    spins: bool = False  # its paper prescribes the reading flush = spin
+    spins: bool = False  # replay to a link that is down loops forever, as its paper prints
     sends_unsolicited_filters: bool = False  # a broker may send FILTERS unsolicited
     repeats_uns: bool = False  # a subscriber that has dropped all filters still answers FILTERS
     broker: type[Broker] = Broker  # the local state of a broker
@@ -140,11 +143,11 @@ class Protocol:
     returned: str = "returns.on_return"  # the handler for an undelivered PUB or REP
     # handlers for the messages of optional layers
     layers: Mapping[type, str] = field(default_factory=dict)
-    # reversing a next hop over an existing link can count as a migration (reading reroot)
+    # Whether a broker may migrate when a merge merely makes its child its parent (reading reroot).
     reroot_migrates: bool = True
-    # Only a variant has the rest.
-    returns: Mapping[type, str] = field(default_factory=dict)  # for its messages that carry events
-    name_events: frozenset[type] = frozenset()  # its messages that only name an event
+    # Only variants set the remaining fields.
+    returns: Mapping[type, str] = field(default_factory=dict)  # handlers for undelivered events
+    name_events: frozenset[type] = frozenset()  # messages that mention an event, but carry none
     subscriber: type[Subscriber] | None = None
     subscriber_handlers: Mapping[type, str] = field(default_factory=dict)
     properties: tuple[OwnProperty, ...] = ()
@@ -155,7 +158,7 @@ class Protocol:
 
     @property
     def holds_events_elsewhere(self) -> bool:
-        """Whether events may wait in a broker's other fields than `queues`."""
+        """Whether the broker class may keep events in fields other than `queues`."""
         return self.broker.held is not Broker.held or self.broker.queue is not Broker.queue
 
     def carries_event(self, message: object) -> bool:
@@ -370,17 +373,18 @@ class Behaviour:
     migrate: Migrate | None
     on_link_down: LinkDown | None
     on_return: Handler
-    clients: Any  # the module, or what stands for it
+    clients: Any  # the module `clients`, or a variant's substitute for it
     custody: ModuleType
     frames: ModuleType
     timestamp_replay: ModuleType
     returns: dict[type, Handler]
     subscriber_handlers: dict[type, Any]
-    # A variant's classes may override methods, so it has its own ways to call them.
-    change: Callable[..., Broker] = call_method  # those that create a broker, or change its links
+    # A variant supplies its own `change`, `accept` and `held`, since it may override methods.
+    change: Callable[..., Broker] = call_method  # calls a method that creates or relinks a broker
     accept: Callable[[Subscriber, EventId], Subscriber] = with_received
     held: Callable[[Broker, SubscriberId], tuple[EventId, ...]] = held_events
-    # Each takes a tuple of arguments for each of several calls, and returns their results.
+    # A variant's properties by name. Each takes a batch of argument tuples, and returns one result
+    # per tuple.
     properties: Mapping[str, Callable[..., list[bool | str]]] = field(default_factory=dict)
 
     def handle(self, i: Broker, z: Interface, m: Message, rules: Rules) -> Reaction:
@@ -392,12 +396,12 @@ class Behaviour:
 
 
 class VariantModules(dict[str, ModuleType]):
-    """The modules of a variant, which may also have handlers and classes that its base lacks."""
+    """A variant's algorithm modules by name. `definition` adds its new handlers and classes."""
 
     definition: Protocol | None = None
 
     def supervised(self, acts: Behaviour) -> Behaviour:
-        """Return the same handlers, with the checks that a user's code needs."""
+        """Return `acts`. A subclass wraps the handlers in checks of the user's code."""
         return acts
 
 

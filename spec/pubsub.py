@@ -1,7 +1,11 @@
-"""Adapters that run the papers' brokers, subscribers and publishers as nodes.
+"""Run the papers' brokers, subscribers and publishers as nodes of a network.
 
-A node pairs a local state from `state.py` with the shared `Family`, and dispatches events to the
-transcribed algorithms. Acknowledged links add the go-back-N layer of `repaired/frames.py`.
+A node pairs a local state from `state.py` with the shared configuration, a `Family`. It passes each
+input to the protocol's handlers. Optionally, links acknowledge and retransmit numbered frames
+(`repaired/frames.py`).
+
+A note, or ghost update, is bookkeeping that reaches a node's `noted` method without crossing a
+link. For example, a note records that an event is owed to a subscriber, and so must arrive.
 """
 
 from __future__ import annotations
@@ -46,7 +50,7 @@ from .rules import Reaction, Rules
 from .state import Broker, Owed, Publisher, Received, Subscriber
 
 State = TypeVar("State", bound=Broker | Subscriber | Publisher)
-Sends = Sequence[Any]  # (to, message) and notes
+Sends = Sequence[Any]  # each item is a (receiver, message) pair or a `Note`
 RETRY = 0.2  # the retransmission timeout in seconds; the checker ignores durations
 
 
@@ -75,7 +79,7 @@ class Family:
 
     @property
     def replays_by_timestamp(self) -> bool:
-        """Whether brokers resend what follows a subscriber's last timestamp, as Phoenix did."""
+        """Whether brokers resend all events newer than the last one that a subscriber received."""
         return self.rules.readings.replay == SINCE_TIMESTAMP
 
 
@@ -119,7 +123,10 @@ def family(
 
 
 class Gone(NamedTuple):
-    """A ghost note for instantaneous client links: the subscriber left, unnoticed by its broker."""
+    """A note that tells a broker that a subscriber has left, before its protocol detects that.
+
+    It is used only if client links deliver instantly.
+    """
 
     subscriber: SubscriberId
 
@@ -273,7 +280,7 @@ class BrokerNode(Party[Broker]):
         return super().answer(own, sends)
 
     def handle(self, sender: str, message: Message) -> tuple[Self, Sends]:
-        """Run the protocol's handler. A client's publication also creates delivery obligations."""
+        """Run the protocol's handler. For a client's PUB, also note to whom the event is owed."""
         own = self.own
         config = self.family
         obligations = []
@@ -295,11 +302,10 @@ class BrokerNode(Party[Broker]):
         return reaction
 
     def debts(self, message: Message) -> list[Note]:
-        """Return ghost updates that record which subscribers must receive a published event.
+        """Return notes that record which subscribers must receive a published event.
 
-        They are those with a matching routing entry at this broker right now.
-
-        If routing entries name no subscriber, all get a note with the matching filters, and each
+        The event is owed to each subscriber with a matching routing entry at this broker. If
+        entries name no subscriber, every subscriber gets a note with the matching filters, and
         decides whether it has one of them.
         """
         assert isinstance(message, Pub)
@@ -317,7 +323,8 @@ class BrokerNode(Party[Broker]):
     def link_up(self, other: str) -> Self:
         """Add `other` as a subscriber, publisher or neighbouring broker, according to its name.
 
-        If replay is by timestamp, the broker notes that the subscriber has yet to state its own.
+        If replay is by timestamp, a returning subscriber's events are held back until its MIG
+        arrives.
         """
         i = self.own
         clients = self.family
@@ -338,9 +345,11 @@ class BrokerNode(Party[Broker]):
         return self.answer(*migrate(i, instead_of, other, self.family.rules))
 
     def link_down(self, other: str) -> tuple[Self, Sends]:
-        """Remove the link, and resend its undelivered messages so that `returned` receives them."""
-        # The strongest enabled layer knows what is undelivered: the events that subscribers have
-        # not acknowledged, the unacknowledged frames, or what was sent after a client had left.
+        """Remove the link, and send its undelivered messages again so that they bounce to
+        `returned`.
+        """
+        # Take the undelivered messages from the first source that applies: events that subscribers
+        # have not acknowledged, unacknowledged frames, or messages sent after a client had left.
         in_flight: Iterable[Message] = ()
         if self.family.in_custody:
             in_flight = self.family.acts.custody.pending_messages(self.own, other)
@@ -421,7 +430,9 @@ class SubscriberNode(Client[Subscriber]):
         return self.answer(turn.subscriber, [(turn.subscriber.broker, m) for m in turn.sends])
 
     def receive(self, sender: str | None, message: Any) -> Any:
-        """Handle a message, or a request to (un)subscribe, which waits until it has an effect."""
+        """Handle a message, or a `Wish` to (un)subscribe. A wish that would change nothing
+        waits.
+        """
         if not isinstance(message, Wish):
             return super().receive(sender, message)
         if (message.filter in self.own.wants) == (message.do == "subscribe"):
@@ -430,7 +441,10 @@ class SubscriberNode(Client[Subscriber]):
         return self.says(change(self.own, message.filter, self.family.rules))
 
     def handle(self, sender: str, message: Message) -> tuple[Self, Sends]:
-        """Reconcile the broker's list of filters, or record an event (acknowledged in custody)."""
+        """Handle a broker's message: correct its list of filters, or record a received event.
+
+        With the custody layer, the event is also acknowledged.
+        """
         if handler := self.family.acts.subscriber_handlers.get(type(message)):
             s = self.own
             if isinstance(message, Pub | Rep) and message.timestamp:
@@ -459,10 +473,10 @@ class SubscriberNode(Client[Subscriber]):
         return self.hung_up(self.family.acts.clients.detach(self.own))
 
     def noted(self, word: object) -> Self:
-        """Record that an event is due or has arrived. A reliability layer discards duplicates.
+        """Apply the note `word`: an event is now owed to this subscriber, or has arrived.
 
-        `word` is the record. An `Owed` event counts only if a current filter matches it; `via`, if
-        given, restricts which filters count.
+        An `Owed` event counts only if a current filter matches it, and is in `via` if that is
+        given. A `LayeredSubscriber` ignores a second arrival of an event.
         """
         s = self.own
         match word:

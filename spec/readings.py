@@ -1,8 +1,10 @@
-"""Readings: named interpretations of passages where the papers are silent or contradictory.
+"""The options that choose how to interpret the papers, where they are silent or contradictory.
 
-The first value of a reading is the printed one, which takes the text literally. Every verdict is
-relative to the chosen readings. A reading with a single value only documents an interpretation that
-the text forces; no code depends on it.
+Each option is called a reading. For example, `queue` says whether an event is queued once per
+routing entry or once per subscriber. A reading's first value is the printed one, which takes the
+text literally. Its amended value is our correction. A verdict holds only for the chosen readings.
+
+A reading with a single value only documents an interpretation, and no code depends on it.
 """
 
 from __future__ import annotations
@@ -21,10 +23,11 @@ class Reading:
     source: str
     question: str
     values: tuple[str, ...]  # the printed value first
-    amended: str | None = None  # None: amended = printed
+    amended: str | None = None  # the corrected value, or None if the printed value stands
     # the protocols that it applies to, or HEARTBEATS; empty for all protocols
     only: tuple[str, ...] = ()
-    # added after traces were first stored, so it is recorded only when it is not the printed value
+    # Whether traces omit this reading at its printed value. Readings newer than the traces' format
+    # do.
     omit_if_printed: bool = False
 
     @property
@@ -33,9 +36,10 @@ class Reading:
         return self.values[0]
 
     def applies_to(self, protocol: str | None, by_messages: bool) -> bool:
-        """Return whether this ambiguity concerns `protocol`, or any protocol if that is None.
+        """Return whether this reading concerns `protocol`, or any protocol if that is None.
 
-        Those about heartbeats apply only if heartbeats maintain the broker tree (`by_messages`).
+        A reading about heartbeats applies only if heartbeats maintain the broker tree
+        (`by_messages`).
         """
         if self.only == HEARTBEATS:
             return by_messages
@@ -361,9 +365,9 @@ class Readings:
         return replace(self, **changes, removed=self.removed.difference(values) | removed)
 
     def as_dict(self, protocol: str | None = None, by_messages: bool = False) -> dict[str, str]:
-        """Return the chosen interpretation of each ambiguity in `protocol`, in registry order.
+        """Return the chosen value of each reading that applies to `protocol`, in registry order.
 
-        `by_messages` includes those about heartbeats.
+        With `by_messages`, the readings about heartbeats are included.
         """
         applicable = (
             reading for reading in ALL_READINGS if reading.applies_to(protocol, by_messages)

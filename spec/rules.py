@@ -1,4 +1,4 @@
-"""The configuration, result type and helpers that all transition functions share."""
+"""The configuration, result type and helpers that the handlers of all bundled protocols share."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ class Rules:
     """The constants of an execution, identical at every broker."""
 
     readings: Readings
-    matching: dict[EventId, frozenset[FilterId]] = field(default_factory=dict)  # e → {f : f(e)}
+    # The filters that each event matches.
+    matching: dict[EventId, frozenset[FilterId]] = field(default_factory=dict)
     timestamps: bool = True  # subscribers number their messages
     queues: bool = True  # brokers queue undelivered events
     names_subscribers: bool = True  # SUB and UNS identify their subscriber
@@ -59,4 +60,4 @@ def neighbour_towards(
 
 
 class EndlessStep(Exception):
-    """A handler would not terminate: it flushes to a down interface under flush = spin."""
+    """Raised in place of an endless loop: the journal paper's replay to a link that is down."""

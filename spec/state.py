@@ -1,8 +1,11 @@
 """The local states of brokers, subscribers and publishers, as defined in the papers.
 
-Values are immutable and canonical: sets and maps are sorted tuples, so equal states compare, hash
-and print alike. Update methods return a copy. Class and field names are stored in traces and must
-not change.
+For broker i, the papers write N_i for its neighbours, R_i for its routing table, T_i for its
+timestamps and Q_i for its queues. A ghost field is bookkeeping for the checker, not protocol state.
+
+Values are immutable, and update methods return a copy. Sets and maps are sorted tuples, so equal
+states compare, hash and print alike. Class and field names are stored in traces and must not
+change.
 """
 
 from __future__ import annotations
@@ -51,12 +54,12 @@ class Delivery(NamedTuple):
 
 
 class History(NamedTuple):
-    """What a broker has sent to a local subscriber, under the reading replay = since-timestamp."""
+    """The events that a broker has sent to one subscriber, kept if replay is by timestamp."""
 
     subscriber: SubscriberId
-    clock: int = 0  # the latest timestamp that the broker has issued to it or heard from it
+    clock: int = 0  # the latest timestamp sent to, or reported by, the subscriber
     sent: tuple[Delivery, ...] = ()  # oldest first
-    awaits_mig: bool = False  # it has reconnected, and has not yet stated its timestamp
+    awaits_mig: bool = False  # the subscriber has reconnected, but its MIG has not arrived
 
 
 @copied_often
@@ -96,7 +99,9 @@ class Broker:
         timestamps: tuple[tuple[SubscriberId, Timestamp], ...],
         next_hops: Mapping[SubscriberId, Interface],
     ) -> Self:
-        """Return a fresh broker with the sorted tables that the first subscriptions leave."""
+        """Return this new broker with the tables that it has once the initial subscriptions
+        arrive.
+        """
         return replace(self, routing=routing, timestamps=timestamps)
 
     def is_up(self, z: Interface) -> bool:
@@ -178,7 +183,7 @@ class Broker:
         return self.queues[k][1] if k < len(self.queues) and self.queues[k][0] == s else ()
 
     def held(self, s: SubscriberId) -> tuple[EventId, ...]:
-        """Return the events that wait here for s. A class that keeps some elsewhere adds those."""
+        """Return the events that wait here for s. A subclass that stores more events adds them."""
         return self.queue(s)
 
     def with_queue(self, s: SubscriberId, events: Iterable[EventId]) -> Self:
@@ -240,7 +245,9 @@ class Broker:
 @copied_often
 @dataclass(frozen=True, slots=True)
 class Subscriber:
-    """A subscriber's local state. `owed` to `unwanted` are ghosts, which no guard reads."""
+    """A subscriber's local state. `owed`, `received` and `unwanted` are there for the
+    properties.
+    """
 
     me: SubscriberId
     broker: BrokerId | None  # its current or most recent broker
@@ -256,14 +263,14 @@ class Subscriber:
     published: EventRecord[EventId] = field(default=(), kw_only=True, metadata=ADDED)
     # under replay = since-timestamp: the timestamp of the last event received
     last_timestamp: int = field(default=0, kw_only=True, metadata=ADDED)
-    # The properties read the fields above. These are the other values that a variant has written
-    # to them, by name, which only its own functions see.
+    # The (field, value) pairs that a user's handlers have written over the fields above. Only those
+    # handlers see them, so the properties still read the true values.
     overwritten: tuple[tuple[str, Any], ...] = field(default=(), kw_only=True, metadata=ADDED)
-    # within one call of a variant's function: the events that it has handed over
+    # the events passed to `accepted` during the current call of a user's handler
     just_accepted: tuple[EventId, ...] = field(default=(), kw_only=True, metadata=ADDED)
 
     def accepted(self, e: EventId) -> Self:
-        """In a variant, hand event e to the application. The delivery properties count this."""
+        """Record that a user's handler has delivered event e, for the delivery properties."""
         return replace(self, received=(*self.received, e), just_accepted=(*self.just_accepted, e))
 
 
@@ -297,12 +304,15 @@ class Received:
 
 
 def as_overwritten(s: Subscriber) -> Subscriber:
-    """Return the subscriber with the values that a variant has written."""
+    """Return the subscriber as a user's handlers see it, with `overwritten` applied."""
     return replace(s, **dict(s.overwritten), overwritten=()) if s.overwritten else s
 
 
 def held_events(i: Broker, s: SubscriberId) -> tuple[EventId, ...]:
-    """Return what waits for s. A variant's `held` can neither hide the queue, nor invent events."""
+    """Return the events that wait for s at broker i: its queue, and others that `i.held` reports.
+
+    A user's `held` cannot hide the queue, or report an event that the broker does not store.
+    """
     queued = Broker.queue(i, s)
     others = [*filterfalse({*queued}.__contains__, i.held(s))]  # a queue may hold a thousand
     return (*queued, *filter({*strings_in(i)}.__contains__, others)) if others else queued

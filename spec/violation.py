@@ -1,4 +1,4 @@
-"""A released import path of `roamcheck.nodes.violation`."""
+"""Re-exports `Violation`, so that imports written for older releases still work."""
 
 from roamcheck.nodes.violation import Violation
 

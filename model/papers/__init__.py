@@ -1,5 +1,5 @@
-"""Compile a scenario for a published protocol into a transition system.
+"""Turn a scenario, a TOML file that runs a published protocol, into a model to be searched.
 
-`layout` assigns the slots, `moves` and `rounds` define the environment's actions, `properties`
-binds the protocol's properties, and `build` assembles the `Model`.
+`layout` divides the state into slots, such as one per node and channel. `moves` and `rounds` define
+the environment's actions, `properties` says what to check, and `build` assembles the `Model`.
 """

@@ -1,4 +1,7 @@
-"""An action of a scenario's environment, described as a `Change` of its network."""
+"""Describe something that happens to a scenario's network, such as a crash or a link failure.
+
+`build.py` compiles each such action into steps of the model.
+"""
 
 from __future__ import annotations
 
@@ -16,21 +19,25 @@ from .layout import ScenarioLayout
 
 @dataclass(frozen=True, slots=True)
 class ScenarioAction:
-    """An action whose `effect` maps the value of one slot to a Change, or to why it is disabled."""
+    """One action of the environment, such as a crash.
+
+    `effect` reads `input_slot`, a part of the state. It returns the `Change` to the network, or a
+    text that says why the action is disabled.
+    """
 
     action: str
     arguments: Arguments
     input_slot: SlotName
     effect: Callable[[Any], Change | str]
-    max_change: Change | None  # covers every possible effect; None: it is never enabled
+    max_change: Change | None  # a superset of every effect, or None if the action is never enabled
     awaited_ends: tuple[Channel, ...] = ()  # link ends that must have detected any disconnect
-    deferred_reason: str = ""  # the unmet condition if a receiver returns LATER
+    deferred_reason: str = ""  # why the action is disabled if its receiver defers it with LATER
 
 
 def ends_to_await(layout: ScenarioLayout, b: BrokerId, *to: BrokerId) -> tuple[Channel, ...]:
     """Return the link ends that must have detected any disconnect before b moves or crashes.
 
-    An end is (node, peer). They are broker b's end of each link that it can have, and the far end
-    of its link to each broker in `to`, which it is about to join.
+    An end is (node, peer). The result has b's end of each possible link, and the far end of its
+    link to each broker in `to`, which b is about to join.
     """
     return (*((b, v) for v in layout.linkable[b]), *((v, b) for v in to))

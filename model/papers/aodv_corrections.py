@@ -1,4 +1,8 @@
-"""Re-execute a step with the AODV router of c5a61bd, to recognize that release's traces."""
+"""Recognize traces that were recorded before a bug fix in the AODV router.
+
+A trace of release 0.1.0 (commit c5a61bd) may no longer replay. If the old behaviour reproduces the
+mismatching step, the fix explains the mismatch.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ CORRECTION = (
 
 
 class FormerRouter(Router):
-    """The former behaviour, in the first step of an execution where it makes a difference."""
+    """A router that behaves as before the bug fix, up to the first step that the fix changes."""
 
     def flush(self, sends: Sends = ()) -> tuple[Router, Sends]:
         return self, sends
@@ -39,7 +43,7 @@ def is_router(value: Any) -> bool:
 
 
 def convert_routers(state: State, new_class: Callable[[Any], type]) -> State:
-    """Return the state with each router copied to the class that `new_class` gives for its own."""
+    """Return the state with each router copied into the class `new_class(type(router))`."""
 
     def convert(value: Any) -> NodeState:
         # Routers are frozen, so the fields are copied without calling the constructor.
@@ -53,9 +57,9 @@ def convert_routers(state: State, new_class: Callable[[Any], type]) -> State:
 
 
 def former_aodv_state(model: Model, step: Step, before: State) -> State | None:
-    """Return the state that the step used to reach, or None if the correction cannot apply.
+    """Return the state that the step reached before the bug fix.
 
-    The step is fired again with routers that behave as before a bug fix, to recognize old traces.
+    Return None if the state has no routers, or the step fails with the old behaviour.
     """
     if not any(map(is_router, before)):
         return None

@@ -1,4 +1,7 @@
-"""Static over-approximations of a scenario: possible links, parents and client positions."""
+"""Work out, before the search, which links and client positions a scenario could ever have.
+
+The answers may include too much, but never too little. The model allocates state only for them.
+"""
 
 from __future__ import annotations
 
@@ -88,7 +91,7 @@ def possible_parents(
 
 
 def may_merge(scenario: Scenario) -> bool:
-    """Return whether components may merge, which is the only cause of re-rooting."""
+    """Return whether two trees of brokers may merge, which alone reverses parent links."""
     return scenario.free.merges > 0 or any(move.do == "merge" for move in scenario.moves)
 
 

@@ -1,4 +1,9 @@
-"""The remaining moves and fault budgets of a scenario, and what each move consumes."""
+"""Track how many moves and faults a scenario's environment may still make.
+
+A move is an action such as a crash or a client detaching. A listed move is scripted in the
+scenario, and fires at most once. A free move is chosen by the search, and uses up one unit of a
+budget such as "crashes".
+"""
 
 from __future__ import annotations
 
@@ -26,8 +31,8 @@ FREE_BUDGETS = (
 )
 HEARTBEAT_BUDGETS = ("heartbeats-lost", "heartbeats-late")
 PERIODS = "periods"
-# A subscriber joins only once, so each late one also has a budget of 1, such as "join of s1".
-# A new field of `ScenarioBudget` would change the digests in stored traces.
+# A subscriber that starts detached joins only once, so it gets its own budget of 1, such as "join
+# of s1". A new field of `ScenarioBudget` would instead change the digests in stored traces.
 JOIN_OF = "join of "
 
 
@@ -62,23 +67,22 @@ class ScenarioBudget:
 
 @dataclass(frozen=True, slots=True)
 class MoveCost:
-    """The cost of a move: a listed one fires once, after its predecessors; a free one uses a unit
-    of its budget.
-    """
+    """What one move requires of the `ScenarioBudget`, and takes from it."""
 
     move: str = ""  # the id of a listed move
     after: tuple[str, ...] = ()
     free_budget: str = ""  # the budget that a free move uses
     starts_roaming: str = ""  # the subscriber that detaches
     stops_roaming: str = ""  # the subscriber that attaches
-    is_late: bool = False  # whether the first attach of that subscriber is a free join
+    # Whether `stops_roaming` pays for its first attach from the budget "join".
+    is_late: bool = False
 
     def __call__(self, budget: ScenarioBudget) -> ScenarioBudget | Disabled:
         """Return the budget after paying this cost, or why it cannot be paid.
 
-        A cost with neither `move` nor `free_budget` is the second half of a free client move: a
-        subscriber that has detached (is "roaming") attaches again at no charge. A join is the same
-        step with another price, since a trace names a step only by its action and arguments.
+        A cost with neither `move` nor `free_budget` attaches a subscriber. That is free after a
+        detach that was paid for. A first attach costs one "join". One cost covers both cases,
+        because a trace names a step only by its action and arguments.
         """
         # A reason states the unmet condition. It is `permanent` if no later state can meet it.
         if self.move:

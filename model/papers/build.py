@@ -1,4 +1,9 @@
-"""Assemble a scenario's `Model` from its message, link, move and fault steps."""
+"""Build the `Model` that the checker searches, from a scenario for a published protocol.
+
+Its steps deliver or lose messages, detect link failures, and make the scenario's moves. A slot is
+one part of the state, such as a node or a channel. The overlay is the tree of brokers. A disabled
+step states the condition that it lacks.
+"""
 
 from __future__ import annotations
 
@@ -74,7 +79,7 @@ def steps(layout: ScenarioLayout) -> Iterator[Step]:
 
 
 def overlay_steps(layout: ScenarioLayout) -> Iterator[OverlayStep]:
-    """Yield the overlay's own steps: heartbeat rounds, or re-rooting after a merge."""
+    """Yield the steps that maintain the broker tree: heartbeats, or reversals after a merge."""
     if layout.scenario.overlay is not None:
         yield from HeartbeatRounds(layout).steps()
     elif layout.protocol.migrate is not None:
@@ -91,9 +96,7 @@ def action_steps(
     """Compile a scenario action, such as a crash or a heartbeat, into model steps.
 
     `cost` charges the scenario's budget. With `when_quiescent`, the steps wait until no node has
-    pending work. `move.max_change` bounds all its effects, and is None if it is never enabled. A
-    layout without brokers models only the overlay (the broker topology, in the slot
-    ENVIRONMENT_SLOT).
+    pending work.
     """
     if move.max_change is None:
         # The action is never enabled, so its effect in any state is the reason why.
@@ -101,8 +104,8 @@ def action_steps(
         return iter([Step(move.action, move.arguments, kind, lambda slots: disabled)])
     if not layout.broker:
         return iter([overlay_only_step(layout, move, cost, when_quiescent, kind)])
-    # A protocol step `serves` the overlay: it is fair and works off the overlay's pending work. A
-    # client's move may involve any broker to which that client can attach.
+    # `serves` names the slot whose pending work a protocol step performs, for fairness. A client's
+    # move may access any broker to which that client can attach.
     branches = change_steps(
         layout.factory,
         move.action,
@@ -207,9 +210,9 @@ def doubt(layout: ScenarioLayout, channel: Channel) -> Iterator[Step]:
 
 
 def retransmit(layout: ScenarioLayout, channel: Channel, early: bool = False) -> Iterator[Step]:
-    """Yield the step in which u resends the frames that v has not acknowledged.
+    """Yield the step in which the channel's sender resends its unacknowledged frames.
 
-    `timeout` needs a loss and an empty link. The `early` variant, `repeat`, is a premature timeout.
+    Normally this needs an earlier loss and an empty link. With `early`, the timeout is premature.
     """
     u, v = channel
     reverse = channel[::-1]
@@ -247,10 +250,10 @@ def retransmit(layout: ScenarioLayout, channel: Channel, early: bool = False) ->
 
 
 def lose(layout: ScenarioLayout, channel: Channel) -> Iterator[Step]:
-    """Yield the step that loses the head of a channel.
+    """Yield the step that loses the first message of a channel.
 
-    Under radio = detected, a sending broker learns of the loss. On an acknowledged link, the loss
-    arms the retransmission timer.
+    If the scenario assumes radio = detected, a sending broker learns of the loss. On an
+    acknowledged link, the loss arms the retransmission timer.
     """
     u, v = channel
     # The kinds of message that may be lost; empty means all. A `framed` protocol acknowledges and
@@ -264,7 +267,7 @@ def lose(layout: ScenarioLayout, channel: Channel) -> Iterator[Step]:
         inner = head.message if isinstance(head, Frame | Earlier) else head
         message_kind = kind(inner)
         if message_kind not in MESSAGE_KINDS and layout.protocol.carries_event(inner):
-            message_kind = "PUB"  # or else a scenario that loses events would lose none
+            message_kind = "PUB"  # a user's message with an event is lost like a PUB
         # HALF_OPEN flags a link failure that u has not noticed. Reasons state the unmet condition.
         if slots.get((HALF_OPEN, *channel)):
             yield Disabled(f"the link between {u} and {v} is up")

@@ -1,7 +1,8 @@
-"""Reduction hints for scenarios.
+"""Tell partial-order reduction which steps of a scenario give the same result in either order.
 
-Two steps commute on the budget if their costs are independent. They commute on a subscriber if both
-only append, and one appends only delivery obligations (the auxiliary field `owed`).
+The search then needs to try only one order. A slot is one part of the state, such as a node or the
+budget of remaining moves. Two steps that write the same slot usually conflict, and this module
+lists the exceptions.
 """
 
 from __future__ import annotations
@@ -42,10 +43,10 @@ def only_appends(slot: Slot, step: Step) -> bool:
 
 
 def appends_only_obligations(layout: ScenarioLayout, slot: Slot, step: Step) -> bool:
-    """Return whether the step can append only delivery obligations to this subscriber's slot.
+    """Return whether the step can only tell this subscriber's slot that an event is owed to it.
 
-    An obligation is a ghost record that an event must arrive. Nothing else is appended if the step
-    hands a publisher's event to a broker that cannot deliver it in the same step.
+    That is so if the step hands a publisher's event to a broker that cannot deliver it in the same
+    step.
     """
     arguments = dict(step.arguments)
     if step.action == "publish":
@@ -66,12 +67,11 @@ def appends_only_obligations(layout: ScenarioLayout, slot: Slot, step: Step) -> 
 def append_bounds(
     layout: ScenarioLayout, steps: tuple[Step, ...]
 ) -> dict[StepKey, tuple[Slot, Callable[[Any], Any]]]:
-    """Return, by step, the slots to which it can send; a hint for partial-order reduction.
+    """Return, for each step that hands a broker a message, a bound on the slots it appends to.
 
-    If disconnects are detected at once, a broker sends only to its current neighbours.
-
-    Each entry is the overlay's slot, and a function from the overlay to the slots that the step may
-    append to. Only deliveries and returns to a broker get one.
+    A bound pairs the slot of the overlay (the broker tree) with a function from the overlay to the
+    allowed slots. It relies on a broker sending only to its current neighbours, so disconnects must
+    be detected at once.
     """
     bounds: dict[StepKey, tuple[Slot, Callable[[Any], Any]]] = {}
     # A variant's broker may disagree with the overlay about its neighbours.

@@ -1,8 +1,7 @@
-"""Canonical encodings of a scenario's states and messages.
+"""Convert a scenario's states and messages to JSON, and hash them, for stored traces.
 
 `to_data` returns readable JSON with field names, and `message_from_data` parses and validates such
-a message. `digest` hashes a type-tagged encoding that is independent of the hash seed and the
-platform.
+a message. `digest` hashes a state, with the same result for every hash seed and platform.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ from .budget import ScenarioBudget
 from .scenario import JSON
 
 DIGEST = re.compile(r"[0-9a-f]{32}")  # what `digest` returns
-LONG_TUPLE = 16  # items; see `Digester`
+LONG_TUPLE = 16  # `Digester` caches the items of longer tuples
 MAPS = {
     (Broker, "timestamps"),
     (Broker, "queues"),
@@ -147,12 +146,12 @@ def digest(state: State) -> str:
 
 
 class Digester:
-    """Returns the `digest` of successive states, and reuses the work on what they share."""
+    """A faster `digest` for successive states, which caches the encodings of shared values."""
 
     def __init__(self) -> None:
-        # Both are by address, so each entry holds its value to keep that address in use.
-        self.slots: dict[int, tuple[Value, str]] = {}  # of the previous state
-        self.items: dict[int, tuple[Value, Any]] = {}  # of long tuples, such as a full channel
+        # Both caches are keyed by `id`. Each entry keeps its value alive, so that no id is reused.
+        self.slots: dict[int, tuple[Value, str]] = {}  # the slots of the previous state
+        self.items: dict[int, tuple[Value, Any]] = {}  # the items of long tuples
 
     def __call__(self, state: State) -> str:
         self.slots = {id(v): self.slots.get(id(v)) or (v, canonical(v, self.tagged)) for v in state}

@@ -1,7 +1,8 @@
-"""The state of a heartbeat overlay: radio links, each broker's view, and heartbeats in flight.
+"""The model's state for a tree of brokers that builds itself by heartbeats (the overlay).
 
-The brokers' behaviour is in `spec/heartbeats.py`. Round numbers are relative, with the current
-round 0 and earlier ones negative, which keeps the state space finite.
+It holds the radio links, each broker's leader and next hop, and the heartbeats in flight. The
+brokers' behaviour is in `spec/heartbeats.py`. The current round is always number 0, and earlier
+rounds are negative. That keeps the state space finite.
 """
 
 from __future__ import annotations
@@ -31,18 +32,17 @@ class HeartbeatOverlay(Overlay):
     air: tuple[tuple[RadioChannel, tuple[Heartbeat, ...]], ...] = ()  # in flight, in FIFO order
     late: tuple[tuple[RadioChannel, Heartbeat], ...] = ()  # delayed; may arrive at any later time
     misses: int = 1  # rounds without a heartbeat, before a broker stands as leader
-    half: bool = False  # reading next-hop = patient: the second half of the round has begun
-    # Reading short-break = migrates: brokers whose next hop is back in range. They rejoin it on its
-    # next heartbeat.
+    half: bool = False  # the round's second half has begun (option next-hop = patient)
+    # The brokers whose next hop is back in range, and which rejoin it on its next heartbeat. This
+    # is used only with the option short-break = migrates.
     healed: tuple[BrokerId, ...] = ()
 
     @property
     def has_pending_leader(self) -> bool:
-        """Whether a broker has yet to begin its round, or to stand as leader.
+        """Whether a leader has yet to begin this round, or a follower is due to become a leader.
 
-        A member without a next `hop` leads; its `newest` round is negative until it begins the
-        current one, round 0. Any other member must stand once it has `missed` more than `misses`
-        rounds.
+        A leader has no `hop`, and its `newest` round is negative until it begins round 0. A
+        follower is due once it has missed more than `misses` rounds.
         """
         return any(i.newest < 0 if i.hop is None else i.missed > self.misses for i in self.members)
 

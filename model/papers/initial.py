@@ -1,4 +1,7 @@
-"""A scenario's initial state. Subscriptions are already flooded ("settled") or not ("none")."""
+"""Build the first state of a scenario: its brokers, clients and messages in flight.
+
+In a "settled" scenario, the routing tables already hold all initial subscriptions.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +47,7 @@ def initial_state(layout: ScenarioLayout) -> State:
         at = s.at if scenario.settled else None
         clients.append(initial_client(layout, s.name, at, s.filters))
     slots |= {client.me: client for client in clients}
-    if layout.broker:  # a model of only the overlay has none
+    if layout.broker:  # a model of only the broker tree has no pub/sub brokers
         slots |= {i.me: i for i in initial_brokers(layout, overlay, clients)}
     for subscriber, b in attaching:
         slots[b] = layout.acts.change(slots[b], "joined_by", subscriber)
@@ -131,7 +134,7 @@ def initial_brokers(
         yield layout.acts.change(i, "settled", table, tuple(stamps[b]), next_hops[b])
 
 
-# A hunt starts a network for each seed, and looking these up is faster than making them.
+# Random testing builds a network for each seed, and caching these table rows speeds that up.
 
 
 @lru_cache(1 << 13)

@@ -1,8 +1,11 @@
-"""A scenario as a network: brokers and clients are the nodes, the overlay is the environment.
+"""Lay out the state of a scenario's model, and say which parts of it each step may touch.
 
-The slots hold the papers' local states, which a step wraps as nodes (`spec/pubsub.py`). Steps
-execute as they do for user-defined networks. This module supplies the slot layout, the papers'
-assumptions about links, and tight footprints.
+A state is a tuple of slots: one for each broker, client and channel, one for the tree of brokers
+(the overlay), and a few for bookkeeping. A step wraps the local states in these slots as nodes
+(`spec/pubsub.py`), and then runs as in a user's network.
+
+This module also applies the scenario's assumptions about links. It keeps each step's footprint, the
+slots that it reads or appends to, as small as possible.
 """
 
 from __future__ import annotations
@@ -59,10 +62,10 @@ def effective_assumptions(assume: Assumptions, protocol: Protocol) -> Assumption
 
 
 class ScenarioLayout(NodeLayout):
-    """A scenario under a protocol, readings and assumptions.
+    """The slots and nodes of one scenario, for a chosen protocol, options and assumptions.
 
-    `algorithms` replaces the published ones by a changed copy. With `is_variant` it has a user's
-    code, to which nothing applies that is known about the published handlers.
+    `algorithms` replaces the published algorithms by a changed copy. `is_variant` says that this
+    copy has a user's code, so no shortcut may rely on how the published handlers behave.
     """
 
     calls_start = False
@@ -134,7 +137,8 @@ class ScenarioLayout(NodeLayout):
         )
         link_slots = self.link_slots(brokers, subscribers, client_channels)
         super().__init__(nodes, [ENVIRONMENT_SLOT, BUDGET, *nodes, *link_slots], policy)
-        # Without branching it caches nothing, so it never compares the symbolic values of a proof.
+        # Without branching, the factory caches nothing, so it never compares a proof's symbolic
+        # values.
         self.factory = StepFactory(self)
 
         self.outgoing_channels: dict[str, list[Channel]] = {
@@ -196,7 +200,7 @@ class ScenarioLayout(NodeLayout):
         ]
 
     def broker_names(self) -> frozenset[BrokerId]:
-        """Return what a well-formed state or message may call a broker."""
+        """Return the broker names that may appear in a well-formed state or message."""
         return frozenset(self.broker)
 
     def possible_brokers(self, client: str) -> tuple[BrokerId, ...]:
@@ -217,7 +221,9 @@ class ScenarioLayout(NodeLayout):
         return value.own if isinstance(value, Party) else value
 
     def has_handler(self, name: str, method: str) -> bool:
-        """Every node handles every message, except that publishers receive only on framed links."""
+        """Return whether the node receives messages. A publisher does only on acknowledged
+        links.
+        """
         return name not in self.publisher or self.framed
 
     def begin_step(self, values: Mapping[SlotName, Any]) -> StepExecution:
@@ -238,7 +244,7 @@ class ScenarioLayout(NodeLayout):
         return (result if type(result) is tuple else (result, ()),)
 
     def decide(self, own: OwnProperty, arguments: tuple[Any, ...]) -> bool | str:
-        """Call a variant's property. Only True means that it holds."""
+        """Evaluate a user's property on `arguments`. Any result but True is a violation."""
         return self.acts.properties[own.name](arguments)[0]
 
     def timers(self, state: Any) -> Mapping[str, float]:
@@ -268,17 +274,19 @@ class ScenarioLayout(NodeLayout):
         return [(tag, u, v) for tag, u, v in self.return_slots if u == name]
 
     def half_open_notes(self, node_name: str, other: str) -> list[Any]:
-        """Return the ghost update of a broker whose synchronous subscriber has left unnoticed."""
+        """Return the note that tells a broker that subscriber `other` has left, if links are
+        instant.
+        """
         is_unreachable = self.instant and other in self.subscriber
         return [("noted", Gone(SubscriberId(other)))] if is_unreachable else []
 
     # ---- footprints ------------------------------------------------------------------------------
 
     def broker_accesses(self, b: str, may_query: bool = False) -> Accesses:
-        """Return the slots that broker b's handlers access. `may_query`: subscribers may reply.
+        """Return the slots that broker b's handlers may read, and those that they may append to.
 
-        A subscriber on a synchronous link is read only if it can reply; otherwise it is appended
-        to.
+        `may_query` says that b may send a message that a subscriber answers. On a synchronous link,
+        that answer comes in the same step, so the subscriber's slot is read too.
         """
         subscribers = [c for c in self.visitors[BrokerId(b)] if c in self.subscriber]
         may_reply = may_query or self.in_custody or self.is_variant

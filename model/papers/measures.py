@@ -1,4 +1,7 @@
-"""Bind the heuristics of `spec/measures.py` to a layout's slots, for guided search."""
+"""Give guided search its scores for a scenario's states, such as the number of wrong routes.
+
+`spec/measures.py` defines the scores. This module feeds each the parts of the state that it reads.
+"""
 
 from __future__ import annotations
 
@@ -18,8 +21,8 @@ from .overlay import Overlay, OverlayView
 def measures(layout: ScenarioLayout) -> tuple[Measure, ...]:
     """Return the heuristics for guided search that apply to the protocol.
 
-    Each needs something that not all protocols keep: routing entries that name their subscriber,
-    hop counts in timestamps, or event queues. All but "queued" are summed over the subscribers.
+    A heuristic applies if the protocol keeps what it reads: subscriber names in routing entries,
+    hop counts or event queues.
     """
     brokers = tuple(layout.broker.values())
     slots = (layout.overlay, *brokers, *layout.subscriber.values())
@@ -41,7 +44,9 @@ def measures(layout: ScenarioLayout) -> tuple[Measure, ...]:
 def _summed(
     layout: ScenarioLayout, measure: Callable[[View, Subscriber], int]
 ) -> Callable[[tuple[Value, ...]], float]:
-    """Return the sum over subscribers, as a function of (overlay, *brokers, *subscribers)."""
+    """Return a function of (overlay, *brokers, *subscribers) that sums `measure` over
+    subscribers.
+    """
     names: tuple[BrokerId, ...] = tuple(layout.broker)
 
     def value(values: tuple[Value, ...]) -> float:

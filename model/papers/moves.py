@@ -1,7 +1,9 @@
-"""The moves of a scenario: client actions, link failures, migrations, merges and crashes.
+"""Define what a scenario's environment can do: client actions, link failures, moves and crashes.
 
-Each move reads one slot, the overlay or a client, and returns a `Change`. The nodes' handlers do
-the rest.
+Each action's `effect` reads either one client's links or the overlay, the tree of brokers. It
+returns a `Change` to the network, or the condition that the action lacks. The nodes' handlers then
+react. `max_change` is a superset of all possible effects, and tells which state the action may
+touch. A scenario either lists a move, or lets the search choose it as a free move.
 """
 
 from __future__ import annotations
@@ -25,9 +27,9 @@ from .rounds import HeartbeatRounds
 
 
 def moves(layout: ScenarioLayout) -> Iterator[tuple[ScenarioAction, MoveCost, bool]]:
-    """Yield scripted, then unscripted environment actions: (action, cost, needs quiescence)."""
+    """Yield each listed and free move as (action, cost, whether it waits for quiescence)."""
     for move in layout.scenario.moves:
-        # A listed attach also ends the subscriber's free client move, if it is on one.
+        # A listed attach also completes a free move in which the subscriber has detached.
         attaching = (move.subscriber or "") if move.do == "attach" else ""
         action = listed_action(layout, move)
         arguments = (*action.arguments, ("move", move.id))
@@ -140,8 +142,7 @@ def detached_reason(layout: ScenarioLayout, client: str) -> str:
 def publish(layout: ScenarioLayout, event: str, by: str | None = None) -> ScenarioAction:
     """Return the action in which the event's publisher, or client `by`, hands it to its broker.
 
-    `effect` receives the publisher's current links. `max_change` bounds all possible effects. The
-    publisher defers an event that it has already published.
+    The action is disabled once the event has been published.
     """
     p = by or next(e.publisher for e in layout.scenario.events if e.name == event)
     change = Change(tells=((p, event),))
@@ -194,11 +195,7 @@ def attach(
 
 
 def detach(layout: ScenarioLayout, c: str) -> ScenarioAction:
-    """detach(c): the client's link goes down.
-
-    `effect` receives the brokers to which the client is linked. `falls` lists the links that go
-    down, and `max_change` bounds all possible effects.
-    """
+    """Return the action in which the link between client c and its broker goes down."""
     return ScenarioAction(
         action="detach",
         arguments=((layout.client_role(c), c),),
@@ -242,8 +239,8 @@ def link_down(layout: ScenarioLayout, u: BrokerId, v: BrokerId) -> ScenarioActio
 def migrate(layout: ScenarioLayout, b: BrokerId, to: BrokerId) -> ScenarioAction:
     """Return the action in which broker b leaves its parent, if linked, and joins `to`.
 
-    b cannot join its own subtree ("branch"). Under the reading merges = wait, it also waits while
-    moving would make two unfinished merges overlap. `max_change` bounds all possible effects.
+    b cannot join its own subtree. With the option merges = wait, b also waits if moving would make
+    two unfinished merges overlap.
     """
 
     def effect(overlay: Overlay) -> Change | str:
@@ -281,10 +278,10 @@ def migrate(layout: ScenarioLayout, b: BrokerId, to: BrokerId) -> ScenarioAction
 
 
 def merge(layout: ScenarioLayout, u: BrokerId, v: BrokerId) -> ScenarioAction:
-    """merge(u, v): a link joins two components.
+    """Return the action in which a new link from u to v joins two trees of brokers.
 
-    u, on the side whose leader yields, migrates to v. Later `turn` steps reverse the next hops on
-    the path to its old leader.
+    u becomes a child of v, so u's tree loses its leader. Later `turn` steps reverse the next hops
+    on the path from u to that old leader.
     """
     # The unmet condition. If no link can go down, components never split again.
     joined = f"{u} and {v} are in different components"
@@ -319,12 +316,9 @@ def merge(layout: ScenarioLayout, u: BrokerId, v: BrokerId) -> ScenarioAction:
 
 
 def crash(layout: ScenarioLayout, b: BrokerId, volatile: bool) -> ScenarioAction:
-    """crash(b): all its links go down at once.
+    """Return the action in which broker b crashes, and all its links go down at once.
 
-    A durable crash keeps its state. A volatile one clears it, along with its undelivered messages.
-
-    `falls` lists the links that go down, and `forgets` the nodes that lose their state.
-    `max_change` bounds all possible effects.
+    A `volatile` crash also clears b's state and its undelivered messages.
     """
     # An overlay that is maintained by heartbeats must also drop its radio links.
     if layout.scenario.overlay is not None:
@@ -360,7 +354,7 @@ def turn(layout: ScenarioLayout, b: BrokerId) -> ScenarioAction:
 
     Depending on the `reroot` option, b also runs the migration algorithm.
     """
-    # The ablation "reroot-is-nothing" drops the rule that reversing a link is not a migration.
+    # Listing "reroot-is-nothing" in `removed` forces each reversal to count as a migration.
     readings = layout.rules.readings
     migrates = layout.protocol.reroot_migrates and readings.reroot == "every-changed-hop"
     migrates |= "reroot-is-nothing" in readings.removed

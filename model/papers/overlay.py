@@ -1,4 +1,9 @@
-"""The abstract overlay: a forest of brokers, and the re-rooting in progress after merges."""
+"""The links between a scenario's brokers, which form a forest called the overlay.
+
+Each tree is rooted at a leader, and a broker's parent is its next hop to that leader. When two
+trees merge, one is re-rooted: the next hops on the path to its old leader are reversed, one per
+step.
+"""
 
 from __future__ import annotations
 
@@ -26,12 +31,12 @@ def link(u: BrokerId, v: BrokerId) -> Link:
 @serialized_as("Overlay")
 @dataclass(frozen=True, slots=True)
 class Overlay:
-    """A forest of brokers.
+    """A forest of brokers, with the merges that are still in progress.
 
-    `parents` keeps a broker's last next hop to its leader even after that link has gone down; it is
-    the b_o of its next migration. `tops` are the brokers that have lost that link. Each leads its
-    detached subtree, even if its former parent reattaches below it. `turning` holds one path (x0,
-    x1, …) per merge in progress: x0 has reversed its next hop, and x1 will point to x0 next.
+    `parents` keeps a broker's parent even after their link has gone down, for its next migration.
+    `tops` lists the brokers that have lost that link. Each of them leads its subtree, even if its
+    former parent reattaches below it. `turning` holds one path (x0, x1, …) per merge: x0 has
+    reversed its next hop, and x1 will point to x0 next.
     """
 
     links: SortedSet[Link]  # the links that are up
@@ -48,7 +53,7 @@ class Overlay:
         return link(u, v) in self.links
 
     def parent(self, b: BrokerId) -> BrokerId | None:
-        """The last next hop of b to its leader."""
+        """Return b's most recent parent, even if their link is down."""
         return dict(self.parents)[b]
 
     def follows(self, b: BrokerId) -> BrokerId | None:
@@ -102,7 +107,7 @@ class Overlay:
         return next_hop
 
     def path_to_leader(self, b: BrokerId) -> tuple[BrokerId, ...]:
-        """b, its parent, … up to the broker that leads its component."""
+        """Return the brokers from b up to its leader, including both."""
         path = [b]
         parents = dict(self.parents) | dict.fromkeys(self.tops)
         while (parent := parents[path[-1]]) is not None and parent not in path:
@@ -179,7 +184,7 @@ class Overlay:
 
 @dataclass(frozen=True, slots=True)
 class OverlayView:
-    """Implements `roamcheck.spec.properties.View`."""
+    """The brokers and their links, as properties read them (`roamcheck.spec.properties.View`)."""
 
     overlay: Overlay
     brokers: Mapping[BrokerId, Broker]
@@ -219,7 +224,7 @@ def _prefix_before_link(path: Iterable[BrokerId], removed: Link) -> Iterator[Bro
 @lru_cache(maxsize=1024)
 def _adjacency(links: tuple[Link, ...]) -> dict[BrokerId, tuple[BrokerId, ...]]:
     neighbours: dict[BrokerId, tuple[BrokerId, ...]] = {}
-    for u, v in sorted(links):  # which also sorts each broker's neighbours
+    for u, v in sorted(links):  # this order also sorts each broker's neighbours
         neighbours[u] = (*neighbours[u], v) if u in neighbours else (v,)
         neighbours[v] = (*neighbours[v], u) if v in neighbours else (u,)
     return neighbours
@@ -234,7 +239,7 @@ def _component(links: tuple[Link, ...], b: BrokerId) -> tuple[BrokerId, ...]:
 def _tree(
     links: tuple[Link, ...], root: BrokerId, skipped: BrokerId | None = None
 ) -> dict[BrokerId, BrokerId | None]:
-    """Search breadth-first from `root`, without its link to `skipped`."""
+    """Return each reachable broker's next hop to `root`, ignoring the link `root`–`skipped`."""
     neighbours = _adjacency(links)
     next_hops: dict[BrokerId, BrokerId | None] = {root: None}
     queue = [root]

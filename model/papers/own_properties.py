@@ -1,4 +1,8 @@
-"""Evaluate a variant's own properties, for the model and for hunts alike."""
+"""Evaluate the properties that a user adds to a bundled protocol, in searches and random runs.
+
+A property is a function whose parameters range over nodes, links or the whole network. The node or
+link chosen for a parameter is its subject. The function is called for each choice of subjects.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,7 @@ from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 from .layout import ScenarioLayout
 
-Subject = str | Channel | None  # of a parameter: a node, a link, or the whole network
+Subject = str | Channel | None  # a node's name, a link, or None for the whole network
 NO_SUBJECT = "it matches no nodes"
 
 
@@ -29,10 +33,10 @@ def choices(
     links: Iterable[Channel],
     changed: Collection[Subject] | None = None,
 ) -> Iterator[tuple[Subject, ...]]:
-    """Yield the subjects of each call. As in a `Network`, parameters take different nodes.
+    """Yield each tuple of distinct subjects with which the property must be called.
 
-    `links` has both directions of each, since a property may look at only one. With `changed`,
-    only the calls that have such a subject are yielded, in the same order.
+    `links` has both directions of each link, since a property may look at only one. If `changed` is
+    given, only the tuples that contain a changed subject are yielded, in the same order.
     """
     ranges: dict[str, Iterable[Subject]] = {
         "broker": brokers,
@@ -91,7 +95,7 @@ def arguments_of(
 def violation_of(
     layout: ScenarioLayout, own: OwnProperty, chosen: Sequence[Subject], result: bool | str
 ) -> Violation:
-    """Describe a call that has given False or a text."""
+    """Return the violation for a call of the property that returned False or a text."""
     values: dict[str, str] = {}
     for subject in filter(None, chosen):
         role = "broker" if subject in layout.broker else "link"
@@ -100,7 +104,8 @@ def violation_of(
         while role in values:
             role = f"other {role}"
         values[role] = subject if isinstance(subject, str) else "–".join(subject)
-    # The user's text names nodes, so it is not the conjunct, which a shrunk failure must keep.
+    # The user's text is only a detail. It may name nodes, which change when a failure is shrunk,
+    # whereas the violation's main text must stay the same.
     if isinstance(result, str) and result.strip():
         values["why"] = printable(" ".join(result.split()))
     return Violation(own.description, tuple(values.items()))

@@ -1,4 +1,8 @@
-"""Bind the properties of `spec/properties.py` to a layout's slots."""
+"""Connect the bundled protocols' correctness properties to the state of a scenario's model.
+
+`spec/properties.py` defines the checks. This module tells the search which slots each one reads. A
+slot is one part of the state, such as a broker or a channel.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,8 @@ from .overlay import Overlay, OverlayView
 Values = tuple[Any, ...]
 SubscriberPredicate = Callable[[p.View, Subscriber], Violation | None]
 
-# Where several fail at once in a hunt, the first leads: a lost event matters more than its cause.
+# If several of these fail at once in a random run, the first is the main failure. A lost event
+# matters more than its cause.
 SUBSCRIBER_PREDICATES: dict[str, SubscriberPredicate] = {
     "delivered": p.delivered,
     "eventual-delivery": p.delivered,
@@ -146,7 +151,10 @@ def predicates(layout: ScenarioLayout, name: str) -> Iterator[Predicate]:
 
 
 def subscriber_predicate(layout: ScenarioLayout, name: str) -> SubscriberPredicate:
-    """Return a property of quiescent states. It may have to ask a variant where events wait."""
+    """Return the named check of one subscriber, which runs in quiescent states.
+
+    If a user's broker keeps events outside its queues, the check looks there too.
+    """
     predicate: Any = SUBSCRIBER_PREDICATES[name]
     if layout.protocol.holds_events_elsewhere and predicate in (p.delivered, p.no_stranded_event):
         return partial(predicate, held=layout.acts.held)
@@ -180,7 +188,10 @@ def _check_overlay(
 
 
 def _has_delivery_obligation(values: Values) -> Violation | None:
-    """Mark non-vacuous states: return a Violation if an attached subscriber is owed an event."""
+    """Return a Violation, as a mere flag, if the subscriber is attached and is owed an event.
+
+    If no state is flagged, a delivery property was never put to the test.
+    """
     return Violation("something is owed") if values[0].attached and values[0].owed else None
 
 

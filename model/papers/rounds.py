@@ -1,7 +1,10 @@
-"""The steps of a heartbeat overlay: leaders begin rounds, brokers relay them, periods elapse.
+"""The model's steps for brokers that build their own tree, the overlay, by radio heartbeats.
 
-Migrations, partitions and merges, which are moves on the abstract overlay, result here from changes
-of radio range.
+In each round, a leader sends a heartbeat, and the other brokers relay it. The scenario changes only
+who is in radio range. Migrations, partitions and merges then follow from the heartbeats.
+
+A reading is a named interpretation of an unclear passage in the papers. A disabled action returns
+the condition that it lacks.
 """
 
 from __future__ import annotations
@@ -31,18 +34,17 @@ class OverlayStep(NamedTuple):
     action: ScenarioAction
     kind: StepKind
     cost: MoveCost | None = None
-    only_when_quiescent: bool = False  # ignoring heartbeats in flight
+    only_when_quiescent: bool = False  # wait until only heartbeats are pending
 
 
 class HeartbeatRounds:
-    """Builds the actions of a heartbeat overlay under a layout's readings."""
+    """A builder of the heartbeat actions for one scenario."""
 
     def __init__(self, layout: ScenarioLayout) -> None:
         """Collect the brokers, their possible radio channels and the overlay's settings.
 
-        `readings` are the chosen interpretations of the papers, and `rules` the scenario's overlay
-        table. With `patient`, a broker waits half a round for its current next hop before it
-        accepts a heartbeat from another neighbour.
+        With `patient`, a broker waits half a round for its current next hop before it accepts a
+        heartbeat from another neighbour.
         """
         assert layout.scenario.overlay is not None
         self.layout = layout
@@ -100,8 +102,7 @@ class HeartbeatRounds:
     def is_deferred(self, overlay: HeartbeatOverlay, channel: RadioChannel) -> bool:
         """Return whether the channel's first heartbeat waits for the second half of the round.
 
-        Under the option next-hop = patient, it does if it would lead the receiver away from a next
-        hop that may still be heard.
+        With `patient`, a heartbeat waits if it would replace a next hop that may still be heard.
         """
         if not self.patient or overlay.half:
             return False
@@ -179,7 +180,7 @@ class HeartbeatRounds:
     def lose_or_delay(
         self, channel: RadioChannel, overlay: HeartbeatOverlay, late: bool
     ) -> HeartbeatOverlay | str:
-        """Drop the channel's first heartbeat (delay it if `late`), or return the unmet guard."""
+        """Return the overlay with the channel's first heartbeat lost, or delayed if `late`."""
         # `air` holds the heartbeats in flight, in FIFO order, by (sender, receiver).
         if channel not in dict(overlay.air):
             return f"a heartbeat of {channel[0]} is in flight to {channel[1]}"
@@ -188,7 +189,7 @@ class HeartbeatRounds:
         return replace(after, late=tuple(sorted([*overlay.late, *delayed])))
 
     def beat(self, b: BrokerId) -> ScenarioAction:
-        """beat(b): a leader begins a round."""
+        """Return the action in which leader b begins a round, and sends its heartbeat."""
 
         def effect(overlay: HeartbeatOverlay) -> HeartbeatOverlay | str:
             i = overlay.member(b)
@@ -200,7 +201,7 @@ class HeartbeatRounds:
         return self.internal_action("beat", (("broker", b),), effect)
 
     def stand(self, b: BrokerId) -> ScenarioAction:
-        """stand(b): b has missed too many heartbeats and becomes a leader."""
+        """Return the action in which b becomes a leader, after missing too many rounds."""
 
         def effect(overlay: HeartbeatOverlay) -> Change | str:
             i = overlay.member(b)
@@ -221,11 +222,10 @@ class HeartbeatRounds:
         )
 
     def hear(self, channel: RadioChannel, late: int | None = None) -> ScenarioAction:
-        """hear(u, b): b receives a heartbeat from u. `late` selects a delayed one by index.
+        """Return the action in which b receives a heartbeat on the channel (u, b).
 
-        `overlay.air` holds the heartbeats in flight by channel, and `overlay.late` the delayed
-        ones. If b accepts the heartbeat, it takes u as its next hop and relays it. Otherwise the
-        heartbeat is only consumed.
+        If b accepts the heartbeat, it takes u as its next hop and relays it. `late` selects a
+        delayed heartbeat by index, instead of the channel's first.
         """
         u, b = channel
         arguments: tuple[tuple[str, str], ...] = (("from", u), ("to", b))
@@ -316,12 +316,12 @@ class HeartbeatRounds:
     # ---- moves -----------------------------------------------------------------------------------
 
     def link_move(self, do: str, u: BrokerId, v: BrokerId) -> ScenarioAction:
-        """link-up(u, v), link-down(u, v): two brokers enter or leave each other's radio range.
+        """Return the action in which brokers u and v enter or leave each other's radio range.
 
-        `do` is the action's name. The pub/sub brokers see a link come up (`meets`) or fail (`cuts`)
-        if a tree link changes. With `drains`, messages may be in flight between former neighbours,
-        so a loss of range always cuts. Under the reading short-break = migrates, a broker whose
-        next hop comes back is marked `healed`, and rejoins on its next heartbeat.
+        `do` is "link-up" or "link-down". The pub/sub brokers are told if a tree link changes. With
+        `drains`, they are told of every loss of range, since former neighbours may have messages in
+        flight. Under the reading short-break = migrates, a broker whose next hop comes back is
+        marked `healed`, and rejoins on the next heartbeat.
         """
         pair = link(u, v)
         up = do == "link-up"
@@ -359,11 +359,9 @@ class HeartbeatRounds:
         )
 
     def crash(self, b: BrokerId, volatile: bool) -> ScenarioAction:
-        """crash(b): b loses all radio links. After a volatile crash it is its own leader.
+        """Return the action in which broker b crashes, and loses all its radio and client links.
 
-        Its links to clients and tree neighbours go down (`falls`). A volatile crash also clears its
-        pub/sub state (`forgets`). `max_change` bounds all possible effects. Without pub/sub brokers
-        (`layout.broker`), only the overlay changes.
+        After a `volatile` crash, b has also lost its pub/sub state, and is its own leader.
         """
         layout = self.layout
         clients = self.layout.visitors[b]

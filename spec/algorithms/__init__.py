@@ -1,14 +1,15 @@
 """Algorithms 1–7 of the technical report TR19, transcribed line by line as pure functions.
 
-`spec/README.md` says which file is which.
+They route published events through a tree of brokers while clients and brokers move.
+`spec/README.md` says which file is which. `clients.py` and `returns.py` add what the papers
+describe only in prose.
 
-`clients.py` and `returns.py` add what the papers describe only in prose: the behaviour of clients,
-and the handling of undelivered events.
+Functions follow the paper's order and notation: broker `i` handles message `m` from peer `z`. A
+handler unpacks `m` into the paper's letters, collects its messages in `sends`, and returns them
+with the new broker in a `Reaction`. A tag such as `# l.16` gives a statement's line in the paper,
+and `NOT_MODELLED` lists the lines without code. Each ambiguous passage is a named option, called a
+reading (`spec/readings.py`).
 
-Functions follow the paper's order and notation: broker `i` handles message `m` from interface `z`.
-Each guard and effect ends in a tag with its line number in the paper (`# l.16`), and `NOT_MODELLED`
-lists the remaining lines. Each ambiguous passage is a named reading (`spec/readings.py`).
-
-`checker/papers/coverage/` parses the tags and the first paragraph of each module docstring, and its
-mutants quote source text and function names from these modules.
+Edit with care: `checker/papers/coverage/` parses the tags and the first paragraph of each module
+docstring. Mutants (deliberate bugs) quote source text and function names.
 """

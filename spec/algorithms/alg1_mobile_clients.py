@@ -1,4 +1,9 @@
-"""TR19 Algorithm 1: Simple Routing with mobile clients (lines 1–34)."""
+"""TR19 Algorithm 1: Simple Routing with mobile clients (lines 1–34).
+
+These handlers of a publish/subscribe broker follow a 2019 report (TR19). Broker `i` gets message
+`m` from peer `z`. MIG announces that subscriber `s` has moved. A reading is a named interpretation
+of an unclear passage.
+"""
 
 from __future__ import annotations
 
@@ -27,15 +32,17 @@ def on_uns(i: Broker, z: Interface, m: Uns, rules: Rules) -> Reaction:  # l.6
 
 
 def on_pub(i: Broker, z: Interface, m: Pub, rules: Rules) -> Reaction:  # l.11
-    """Handle PUB(e): forward e along matching entries, or queue it (lines 11–21).
+    """Handle PUB(e): forward event e along the matching routing entries (lines 11–21).
 
-    The reading queue runs lines 18–19 per entry or per subscriber. The reading matching can
-    restrict line 14 to the first broker.
+    If the link to a next hop is down, e is queued for the subscribers behind it.
     """
+    # In the original Phoenix (PF12 §4.2), only the publisher's broker tests the filters.
     if rules.readings.matching == "first-broker":
         return on_pub_once(i, z, m, rules)
+    # A pure handler cannot send, so it collects its messages and returns them.
     e, sends = m.event, []
     X = set()  # l.12
+    # Line 13 is this loop together with its condition.
     for f, y, _ in i.routing:
         if y != z:  # l.13
             if rules.matches(f, e):  # l.14
@@ -44,6 +51,8 @@ def on_pub(i: Broker, z: Interface, m: Pub, rules: Rules) -> Reaction:  # l.11
         via_y = [s for f, hop, s in i.routing if hop == y and rules.matches(f, e)]  # l.18
         if not i.is_up(y):  # l.17
             for s in via_y if rules.readings.queue == "per-entry" else dict.fromkeys(via_y):
+                # The paper queues e once per matching filter. The other reading removes the
+                # repeats.
                 i = i.enqueued(e, s)  # l.19
         else:
             sends.append(Send(y, rules.pub(e, via_y)))  # l.20–21
@@ -56,6 +65,7 @@ def on_mig(i: Broker, z: Interface, m: Mig, rules: Rules) -> Reaction:  # l.22
     Readings: mig-stop (line 28), mig-next-hop (line 30) and replay (line 34).
     """
     s, sends = m.subscriber, []
+    # The paper stops MIG at the broker that it names. `by_table` follows the old route to its end.
     by_table = rules.readings.mig_stop == "routing-table"
     if z == s:  # l.23
         X = i.filters(s)  # l.24–26
@@ -65,6 +75,7 @@ def on_mig(i: Broker, z: Interface, m: Mig, rules: Rules) -> Reaction:  # l.22
         if b_j is not None:  # l.29
             sends.append(Send(b_j, m))  # l.31
     i = i.rerouted(s, z)  # l.32–33
+    # A subscriber may decline the replay of missed events (PF12 §2.2), so drop its queue.
     if m.anew:
         i = i.with_queue(s, ())
     i, replayed = send_queued_messages(i, s, z, rules)  # l.34

@@ -1,8 +1,9 @@
 """TR19 Algorithm 2: Simple Routing with mobile clients, message replay (lines 35–48); WN23
 Algorithm 2 (lines 39–56).
 
-The two differ in one place, reading flush: TR19 line 40 returns when the interface is down, WN23
-loops forever.
+A broker queues the events for an unreachable subscriber, and later sends them as REP messages. The
+2019 report (TR19) and its journal version (WN23) differ if the link is down: TR19 returns (line
+40), and WN23 loops forever. The option `readings.flush` chooses between them.
 """
 
 from __future__ import annotations
@@ -20,19 +21,22 @@ NOT_MODELLED: dict[str, str] = {
 def send_queued_messages(  # l.35 | WN23 l.39
     i: Broker, s: SubscriberId, y: Interface, rules: Rules
 ) -> Reaction:
-    """Function sendQueuedMessages(s, y): replay Q_i(s) to y.
+    """Send the events queued for subscriber s to peer y (the paper's sendQueuedMessages).
 
-    Raises EndlessStep under reading flush = spin.
+    Raises EndlessStep if the link to y is down and `readings.flush` is "spin".
     """
+    # A pure handler cannot send, so it collects its messages and returns them.
     sends = []
     while i.queue(s):  # l.36 | WN23 l.40
         e, *rest = i.queue(s)  # l.37 | WN23 l.41
         if not i.is_up(y):  # l.38 | WN23 l.42
             if rules.readings.flush == "spin":
+                # WN23 has no return here, and would loop forever. Raise instead of hanging.
                 raise EndlessStep(
                     f"{i.me}: sendQueuedMessages({s}, {y}) never terminates: {y} is down"
                 )
             return Reaction(i)  # l.39–40 | WN23 l.43
+        # Remove e only now, so that line 39 need not put it back.
         i = i.with_queue(s, rest)
         sends.append(Send(y, Rep(e, s)))  # l.41–42 | WN23 l.44–45
     return Reaction(i, tuple(sends))
@@ -41,7 +45,8 @@ def send_queued_messages(  # l.35 | WN23 l.39
 def on_rep(i: Broker, z: Interface, m: Rep, rules: Rules) -> Reaction:  # l.43 | WN23 l.49
     """Handle REP(e, s): forward the replayed event towards s, or queue it.
 
-    Reading rep-route: y is the next hop in R_i, which may be absent, down, or the sender.
+    The event is queued if the next hop for s is missing or down (reading rep-route). Otherwise it
+    is forwarded, even back to its sender.
     """
     y = next(iter(i.next_hops(m.subscriber)), None)  # l.44 | WN23 l.50
     if y is None or not i.is_up(y):  # l.45 | WN23 l.51

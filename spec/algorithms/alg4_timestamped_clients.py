@@ -1,4 +1,10 @@
-"""TR19 Algorithm 4: mobile clients with timestamps (lines 1–26); WN23 Algorithm 1 (lines 1–38)."""
+"""TR19 Algorithm 4: mobile clients with timestamps (lines 1–26); WN23 Algorithm 1 (lines 1–38).
+
+These broker handlers follow a 2019 report and its journal version. A subscriber's message carries a
+sequence number t and a hop count h. It is fresh if t exceeds the stored number, or equals it with
+fewer hops. MIG announces that the subscriber has moved. A reading is a named interpretation of an
+unclear passage.
+"""
 
 from __future__ import annotations
 
@@ -32,16 +38,15 @@ NOT_MODELLED: dict[str, str] = {
 
 
 def is_fresh(i: Broker, s: SubscriberId, t: int, h: int, rules: Rules) -> bool:
-    """Return whether (t, h) > T_i(s), the guard of all three handlers.
-
-    The reading guard-hop compares h either as sent or as it would be stored.
-    """
+    """Return whether a message's (t, h) is fresher than the timestamp that i stores for s."""
+    # The paper compares h, but stores one hop more. The reading guard-hop chooses which counts.
     return fresher(Timestamp(t, h + 1 if rules.readings.guard_hop == "path" else h), i.stamp(s))
 
 
 def on_sub(i: Broker, z: Interface, m: Sub, rules: Rules) -> Reaction:
     """Handle SUB(f, s, t, h): if fresh, store the subscription and flood it (lines 1–6)."""
     f, s, t, h = m.filter, m.subscriber, m.t, m.h
+    # The paper runs this handler only for a fresh message, hence the early return.
     if not is_fresh(i, s, t, h, rules):  # l.1 | WN23 l.1
         return Reaction(i)
     i = i.with_stamp(s, t, h + 1)  # l.2 | WN23 l.2
@@ -53,6 +58,7 @@ def on_sub(i: Broker, z: Interface, m: Sub, rules: Rules) -> Reaction:
 def on_uns(i: Broker, z: Interface, m: Uns, rules: Rules) -> Reaction:
     """Handle UNS(f, s, t, h): if fresh, remove the subscription and flood it (lines 7–12)."""
     f, s, t, h = m.filter, m.subscriber, m.t, m.h
+    # The paper runs this handler only for a fresh message, hence the early return.
     if not is_fresh(i, s, t, h, rules):  # l.7 | WN23 l.10
         return Reaction(i)
     i = i.with_stamp(s, t, h + 1)  # l.8 | WN23 l.11
@@ -65,11 +71,14 @@ def on_mig(i: Broker, z: Interface, m: Mig, rules: Rules) -> Reaction:
     """Handle MIG(s, b, t, h): if fresh, reroute s and replay its queue (lines 13–26).
 
     Readings: stale-mig (line 13), mig-stop (line 20), mig-next-hop (line 22) and replay (line 26).
-    WN23 line 19 prints MIG(f, s, …) although the body needs b (reading mig-argument).
+    WN23 line 19 misprints the previous broker b as f (reading mig-argument).
     """
     s, b, t, h = m.subscriber, m.previous, m.t, m.h
+    # The paper stops MIG at the broker that it names. `by_table` follows the old route to its end.
     by_table = rules.readings.mig_stop == "routing-table"
+    # A pure handler cannot send, so it collects its messages and returns them.
     sends = []
+    # The paper ignores a stale MIG. `answer_stale` can correct its sender instead.
     if not is_fresh(i, s, t, h, rules):  # l.13 | WN23 l.19
         return answer_stale(i, z, s, t, rules)
     i = i.with_stamp(s, t, h + 1)  # l.14 | WN23 l.20
@@ -81,6 +90,7 @@ def on_mig(i: Broker, z: Interface, m: Mig, rules: Rules) -> Reaction:
         if b_j is not None:  # l.21 | WN23 l.29
             sends.append(Send(b_j, Mig(s, b, t, h + 1, m.anew)))  # l.23 | WN23 l.31
     i = i.rerouted(s, z)  # l.24–25 | WN23 l.34–35
+    # A subscriber may decline the replay of missed events (PF12 §2.2), so drop its queue.
     if m.anew:
         i = i.with_queue(s, ())
     i, replayed = send_queued_messages(i, s, z, rules)  # l.26 | WN23 l.37

@@ -1,6 +1,9 @@
 """TR19 Algorithm 5: migration of broker b_i (lines 1–12); WN23 Algorithm 3 (lines 57–72).
 
-The tuples of R_i are (f, z, s).
+A broker that moves to a new parent sends it a BMIG message with two sets of subscribers. C has the
+subscribers in the broker's own subtree, and O has the others. Routing entries are (filter, next
+hop, subscriber), though line 4 prints another order. A reading is a named interpretation of an
+unclear passage.
 """
 
 from __future__ import annotations
@@ -20,12 +23,14 @@ NOT_MODELLED: dict[str, str] = {
 def migrate(  # l.1 | WN23 l.57
     i: Broker, b_o: BrokerId | None, b_n: BrokerId, rules: Rules
 ) -> Reaction:
-    """Migrate from parent b_o to b_n, whose link is up: send BMIG and replay the queues of O.
+    """Move broker i from parent b_o to b_n: send BMIG, and replay the events queued for O.
 
-    Readings: announce (line 4), old-set (line 5) and children (line 8).
+    The link to b_n is already up. Readings: announce (line 4), old-set (line 5), children (line 8).
     """
     C, O = set(), set()  # l.2–3 | WN23 l.58–59
+    # Classify the subscribers by the state from before line 7 reroutes any of them.
     before = i
+    # Lines 6 and 9 add the same triple, so `stamped` builds it once.
     for s, z in announced(i, rules):  # l.4 | WN23 l.60
         stamped = Stamped(s, *i.stamp(s))
         if is_old(before, s, z, b_o, b_n, rules):  # l.5 | WN23 l.61
@@ -41,13 +46,14 @@ def migrate(  # l.1 | WN23 l.57
 
 
 def announced(i: Broker, rules: Rules) -> list[tuple[SubscriberId, Interface | None]]:
-    """Return the (subscriber, next hop) pairs that line 4 iterates over.
+    """Return the distinct (subscriber, next hop) pairs of the routing table, for line 4.
 
     The reading announce = known adds (s, None) for subscribers with a timestamp but no entry.
     """
     pairs: list[tuple[SubscriberId, Interface | None]] = [
         (s, z) for s, z in dict.fromkeys((s, z) for _, z, s in i.routing)
     ]
+    # The paper omits a subscriber whose last filter is gone. This reading lists it too.
     if rules.readings.announce == "known":
         pairs += [(s, None) for s, _ in i.timestamps if not i.entries(s)]
     return pairs
@@ -62,8 +68,10 @@ def is_old(
     rules: Rules,
 ) -> bool:
     """Return whether s belongs in O, outside the migrating branch (line 5, reading old-set)."""
+    # A subscriber without a routing entry (reading announce) has no next hop into the subtree.
     if z is None:
         return True
+    # The paper tests only for the old parent. The other reading takes every dead next hop.
     if rules.readings.old_set == "parent":
         return z == b_o
     return not has_live_hop(i, s, z, b_n)
@@ -71,6 +79,7 @@ def is_old(
 
 def is_child(i: Broker, s: SubscriberId, z: Interface | None, b_n: BrokerId, rules: Rules) -> bool:
     """Return whether s, which is not in O, belongs in C (line 8, reading children)."""
+    # Line 8 is a plain `else`, the last case here. The other readings narrow it.
     match rules.readings.children:
         case "neither-old-nor-new":
             return z != b_n
@@ -81,5 +90,5 @@ def is_child(i: Broker, s: SubscriberId, z: Interface | None, b_n: BrokerId, rul
 
 
 def has_live_hop(i: Broker, s: SubscriberId, z: Interface, b_n: BrokerId) -> bool:
-    """Return whether z is s itself, attached or not, or a neighbour other than b_n."""
+    """Return whether next hop z is s itself (even if detached), or a neighbour other than b_n."""
     return z == s or (z in i.neighbours and z != b_n)

@@ -1,5 +1,10 @@
 """TR19 Algorithm 6: mobile brokers with timestamps (lines 13–47);
 WN23 Algorithm 4 (lines 73–115).
+
+A BMIG message says that a broker has moved. It lists the subscribers in that broker's subtree (the
+children, C_j) and the others (O_j), each with a sequence number t and a hop count. The receiver
+asks for newer filters (BQUERY), corrects the sender (BSUB), or routes a child through the sender. A
+reading is a named interpretation of an unclear passage.
 """
 
 from __future__ import annotations
@@ -32,10 +37,12 @@ def on_bmig(i: Broker, b_j: BrokerId, m: Bmig, rules: Rules) -> Reaction:  # l.1
     """
     C_j, O_j, h = m.children, m.others, m.h
     C_i: list[Stamped] = []  # l.14 | WN23 l.74
+    # A pure handler cannot send, so it collects its messages and returns them.
     sends: list[Send] = []
     for s, t, h_j in C_j:  # l.15 | WN23 l.75
         if t > i.stamp(s).t:  # l.16 | WN23 l.76
             sends.append(Send(b_j, Bquery(s, *i.stamp(s))))  # l.18 | WN23 l.77
+            # The paper reroutes s at once. The other reading waits for the reply to BQUERY.
             if rules.readings.newer_child == "reroute-now":
                 C_i.append(Stamped(s, i.stamp(s).t, h_j))  # l.19 | WN23 l.78
         elif t < i.stamp(s).t:  # l.20 | WN23 l.79
@@ -52,6 +59,7 @@ def on_bmig(i: Broker, b_j: BrokerId, m: Bmig, rules: Rules) -> Reaction:  # l.1
             sends += send_subscriptions(i, s, b_j, rules)  # l.35 | WN23 l.94
     if h == 0:  # l.36 | WN23 l.97
         named = {s for s, _, _ in C_j} | {s for s, _, _ in O_j}
+        # Line 37 is this loop with its condition: `named` is the union of both lists.
         for s in i.known():
             if s not in named:  # l.37 | WN23 l.98
                 sends += send_subscriptions(i, s, b_j, rules)  # l.38 | WN23 l.99
@@ -72,9 +80,12 @@ def is_closer(i: Broker, s: SubscriberId, h: int, h_j: int, rules: Rules) -> boo
         case "listed":
             # The prose of TR19 §6 and WN23 §5 compares the count in C_j, where line 24 has h.
             return h_j <= i.stamp(s).h
+        # This reading compares the whole distance through the sender, which line 27 stores.
         case "path":
             return h + h_j + 1 <= i.stamp(s).h
+        # This reading ignores hops: only a broker that routes directly to s refuses.
         case "home":
             return s not in i.next_hops(s)
+        # Line 24, as printed, compares the hops that BMIG has travelled.
         case _:
             return h <= i.stamp(s).h

@@ -1,5 +1,9 @@
 """TR19 Algorithm 7: messages to fix inconsistent routing tables (lines
 48–63); WN23 Algorithm 5 (lines 116–138).
+
+BQUERY asks a neighbouring broker for the filters of a subscriber s, and BSUB carries them. T_i(s)
+is broker i's timestamp for s. It is fresher if it has a higher sequence number, or the same number
+and fewer hops. A reading is a named interpretation of an unclear passage.
 """
 
 from __future__ import annotations
@@ -30,11 +34,12 @@ NOT_MODELLED: dict[str, str] = {
 
 
 def on_bsub(i: Broker, z: BrokerId, m: Bsub, rules: Rules) -> Reaction:
-    """Handle BSUB(s, S_j, T_j(s), h): if fresher, replace the entries of s (lines 48–56).
+    """Handle BSUB: if it is fresher, replace the routing entries of s and flood it (lines 48–56).
 
-    Line 48 is read as T_j(s) > T_i(s). The reading stale-mig covers the other case.
+    The condition of line 48 is read as T_j(s) > T_i(s).
     """
     s, S_j, T_j, h = m.subscriber, m.filters, m.stamp, m.h
+    # The paper ignores a stale BSUB. `answer_stale` can correct its sender instead.
     if not fresher(T_j, i.stamp(s)):  # l.48 | WN23 l.116
         return answer_stale(i, z, s, T_j.t, rules)
     i = i.without_entries(s)  # l.49–50 | WN23 l.117–118
@@ -48,6 +53,7 @@ def on_bsub(i: Broker, z: BrokerId, m: Bsub, rules: Rules) -> Reaction:
 
 def on_bquery(i: Broker, z: BrokerId, m: Bquery, rules: Rules) -> Reaction:
     """Handle BQUERY(s, t, h): reply with BSUB if the local timestamp is fresher (lines 57–58)."""
+    # The paper runs this handler only if the local timestamp is fresher, hence the early return.
     if not fresher(i.stamp(m.subscriber), Timestamp(m.t, m.h)):  # l.57 | WN23 l.129
         return Reaction(i)
     return Reaction(i, tuple(send_subscriptions(i, m.subscriber, z, rules)))  # l.58 | WN23 l.130
@@ -56,10 +62,11 @@ def on_bquery(i: Broker, z: BrokerId, m: Bquery, rules: Rules) -> Reaction:
 def send_subscriptions(  # l.59 | WN23 l.132
     i: Broker, s: SubscriberId, z: BrokerId, rules: Rules
 ) -> list[Send]:
-    """Function sendSubscriptions(s, z): send all filters of s to z in a BSUB (lines 59–63).
+    """Return a BSUB to z with all filters of s (the paper's sendSubscriptions, lines 59–63).
 
-    Under split-horizon = on, nothing is sent if z is the next hop for s.
+    With the reading split-horizon = on, nothing is sent if z is the next hop for s.
     """
+    # A BSUB to the next hop for s could make the two brokers route to each other.
     if rules.readings.split_horizon == "on" and z in i.next_hops(s):
         return []
     S_i = i.filters(s)  # l.60–62 | WN23 l.133–135
@@ -67,8 +74,10 @@ def send_subscriptions(  # l.59 | WN23 l.132
 
 
 def answer_stale(i: Broker, z: Interface, s: SubscriberId, t: int, rules: Rules) -> Reaction:
-    """Drop a stale MIG or BSUB; under stale-mig = answer, correct the neighbour with BSUB."""
+    """Drop a stale MIG or BSUB. With the reading stale-mig = answer, reply with a newer BSUB."""
+    # The paper never answers, which leaves the sender with its outdated route.
     if rules.readings.stale_mig == "answer" and t < i.stamp(s).t:
+        # Only a neighbouring broker can take a BSUB, and z may be a client.
         for b in i.neighbours:
             if b == z:
                 return Reaction(i, tuple(send_subscriptions(i, s, b, rules)))

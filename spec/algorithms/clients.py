@@ -1,7 +1,8 @@
 """Client behaviour, which the papers describe only in prose (TR19 §3.2 and §5).
 
-It is the same in the reports and the journal version. In protocols with timestamps, each message of
-a subscriber has the next sequence number t and hop count 0.
+Subscribers and publishers attach to one broker at a time. A subscriber sends SUB and UNS to change
+its filters, and MIG when it attaches again. All the papers agree on this. If the protocol has
+timestamps, each message has the subscriber's next sequence number t and hop count 0.
 """
 
 from __future__ import annotations
@@ -33,6 +34,7 @@ def attach(s: Subscriber, b: BrokerId, rules: Rules, anew: bool = False) -> Clie
     if previous is None:
         return subscriptions(s, s.wants, (), rules)
     s = count(s, rules)
+    # Only the properties read these lists: `owed` events must arrive, and `unwanted` ones must not.
     if anew:
         missed = [e for e in s.owed if e not in s.received]
         owed = tuple(e for e in s.owed if e not in missed)
@@ -45,11 +47,11 @@ def detach(s: Subscriber) -> Subscriber:
 
 
 def on_filters(s: Subscriber, m: Filters, rules: Rules) -> ClientReaction:
-    """Handle FILTERS: send SUB for each missing filter and UNS for each obsolete one.
+    """Correct the broker's list of filters: send SUB for missing ones, and UNS for obsolete ones.
 
-    In mft-pubsub-r, only SUB and UNS create routes to a subscriber. An empty FILTERS may mean that
-    there are none, while some broker still queues an event for a former filter. So a subscriber
-    with nothing else to say repeats an UNS. One that never had a filter has no such event.
+    In our repaired protocol, only SUB and UNS create routes to a subscriber. An empty list may mean
+    that no route exists, while a broker still queues an event for a former filter. So a subscriber
+    without filters repeats an old UNS, if it ever had a filter.
     """
     wanted, known = set(s.wants), set(m.filters)
     if rules.repeats_uns and not wanted and not known:
@@ -64,7 +66,7 @@ def subscribe(s: Subscriber, f: FilterId, rules: Rules) -> ClientReaction:
 
 
 def unsubscribe(s: Subscriber, f: FilterId, rules: Rules) -> ClientReaction:
-    """Remove filter f and the obligations that depend on it, and send UNS if attached."""
+    """Remove filter f, and send UNS if attached. Events that only f matches are no longer owed."""
     s = replace(s, wants=tuple(g for g in s.wants if g != f))
     s = replace(s, owed=tuple(e for e in s.owed if any(rules.matches(g, e) for g in s.wants)))
     return subscriptions(s, (), (f,), rules) if s.attached else ClientReaction(s)
@@ -74,6 +76,7 @@ def subscriptions(
     s: Subscriber, added: Iterable[FilterId], removed: Iterable[FilterId], rules: Rules
 ) -> ClientReaction:
     """Send SUB for each added filter, then UNS for each removed one, numbered consecutively."""
+    # In the protocol without mobility, SUB and UNS name no subscriber.
     name: SubscriberId = s.me if rules.names_subscribers else NOBODY
     sends: list[ClientMessage] = []
     for f in added:

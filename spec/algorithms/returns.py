@@ -1,8 +1,9 @@
 """Handling of an undelivered PUB or REP.
 
-TR19 §5 says only: "if an error occurs, the broker will store the message as undelivered". The
-reading return-to selects the affected subscribers, and on-return chooses between queueing and
-rerouting. The RP16 protocols have no queues and lose the event.
+PUB and REP messages carry an event, and return to the sending broker if their link fails. The 2019
+report (TR19 §5) says only: "if an error occurs, the broker will store the message as undelivered".
+So the option `readings.return_to` selects the affected subscribers, and `readings.on_return`
+chooses between queueing and rerouting. The protocols of 2016 have no queues and lose the event.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ def on_return(i: Broker, y: Interface, m: Message, rules: Rules) -> Reaction:
         return Reaction(i)
     sends: list[Send] = []
     for s in concerned(i, y, m, rules):
+        # The paper only stores the event, although s may have a new route by now.
         if rules.readings.on_return == "reroute":
             i, resent = on_rep(i, y, Rep(m.event, s), rules)
             sends += resent
@@ -32,6 +34,7 @@ def concerned(i: Broker, y: Interface, m: Pub | Rep, rules: Rules) -> tuple[Subs
     """Return the sorted, distinct subscribers that an undelivered message was meant for."""
     if isinstance(m, Rep):
         return (m.subscriber,)
+    # The routes through y may have changed since the PUB was sent.
     if rules.readings.return_to == "original":
         return m.sent_for
     return tuple(sorted({s for f, hop, s in i.routing if hop == y and rules.matches(f, m.event)}))

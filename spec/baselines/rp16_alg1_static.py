@@ -1,6 +1,7 @@
 """RP16 Algorithm 1: Simple Routing (lines 1–15).
 
-There is no mobility; entries are (f, z) and name no subscriber.
+These are a broker's publish/subscribe handlers from a 2016 paper (RP16), in which nothing moves. A
+routing entry pairs a filter f with the peer z that sent it, and names no subscriber.
 """
 
 from __future__ import annotations

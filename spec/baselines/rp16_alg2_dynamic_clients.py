@@ -1,6 +1,8 @@
 """RP16 Algorithm 2: Simple Routing with dynamic clients (lines 1–29).
 
-There are no queues: an undeliverable event is lost.
+These broker handlers follow a 2016 paper (RP16). MIG announces that a subscriber has moved. There
+are no queues, so an undeliverable event is lost. A reading is a named interpretation of an unclear
+passage.
 """
 
 from __future__ import annotations

@@ -1,6 +1,8 @@
 """RP16 Algorithm 3: Simple Routing with dynamic brokers (lines 30–52).
 
-C_i is the set of subscribers attached now; lines 45–48 compare (f, s), whatever the interface.
+In this 2016 paper, a broker that has moved announces its attached subscribers in a BMIG message.
+Its new parent replies with its routing table (BTAB), and the two tables are compared by (filter,
+subscriber). The broker then sends FMIG, which forces its other neighbours to send a BMIG too.
 """
 
 from __future__ import annotations
@@ -18,7 +20,10 @@ def migrate(i: Broker, b_o: BrokerId | None, b_n: BrokerId, rules: Rules) -> Rea
 
 
 def on_bmig(i: Broker, z: Interface, m: BmigModular, rules: Rules) -> Reaction:  # l.30
-    """Handle BMIG(C_j, b_j): reroute C_j, and send the table to an adjacent b_j (lines 30–39)."""
+    """Handle BMIG: route its subscribers through z, and notify their old next hops (lines 30–39).
+
+    If z itself has moved, reply with the routing table.
+    """
     X = set()  # l.31
     sends = []
     for s in m.attached:  # l.32
@@ -31,7 +36,7 @@ def on_bmig(i: Broker, z: Interface, m: BmigModular, rules: Rules) -> Reaction: 
 
 
 def on_btab(i: Broker, z: BrokerId, m: Btab, rules: Rules) -> Reaction:  # l.40
-    """Handle BTAB(R_j): reconcile the tables and force the branch to migrate (lines 40–50)."""
+    """Handle BTAB: merge z's routing table, and send FMIG to the other neighbours (lines 40–50)."""
     sends = []
     for s in i.known():
         if s not in i.subscribers:  # l.41

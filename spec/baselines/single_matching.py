@@ -1,8 +1,8 @@
 """Single matching (PF12 §4.2), selected by the reading matching = first-broker.
 
-Only the publisher's broker matches an event. Every PUB lists all matching subscribers, and the
-other brokers route by that list. The result differs from matching at every broker only while a SUB
-or UNS is in flight.
+With this option, only the publisher's broker tests an event against the filters. Every PUB message
+lists all matching subscribers, and the other brokers route by that list. The result differs from
+matching at every broker only while a change of subscription is in flight.
 """
 
 from __future__ import annotations
@@ -17,7 +17,10 @@ NOT_MODELLED: dict[str, str] = {}
 
 
 def on_pub(i: Broker, z: Interface, m: Pub, rules: Rules) -> Reaction:
-    """Handle PUB(e) or PUB(e, S) as in TR19 Alg. 1 lines 11–21, with s ∈ S in place of f(e)."""
+    """Forward an event towards its subscribers S, or queue it for those whose link is down.
+
+    The first broker computes S. Otherwise this follows TR19 Algorithm 1, lines 11–21.
+    """
     e, sends = m.event, []
     S = m.matched or matching(i, m, rules)
     for y in sorted({y for _, y, s in i.routing if s in S and y != z}):

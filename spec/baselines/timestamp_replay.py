@@ -1,14 +1,15 @@
 """Phoenix's original replay (TR19 §5), selected by the reading replay = since-timestamp.
 
-A migrating subscriber states "the timestamp of the last received message", and "the broker where it
-was connected previously [...] will resend all the messages that are newer". No broker learns
-whether a delivery failed. These functions run before and after the handlers of TR19 Algorithms 1–2.
+Phoenix is the papers' first protocol for mobile subscribers. A subscriber that has moved sends a
+MIG message with the timestamp of the last event that it received. Its previous broker then resends
+all newer events. No broker learns whether a delivery failed. These functions run before and after
+the handlers of TR19 Algorithms 1–2.
 
-The papers leave three points open, resolved so that a single hand-off replays no event twice
-and omits none:
+The papers leave three points open. We resolve them so that a single move neither repeats nor omits
+an event:
 
 * A subscriber's broker stamps each event as it sends it, with a Lamport clock that MIG advances.
-  Timestamps therefore increase in the order of reception. A queued event counts as newer than all.
+  Timestamps therefore increase in the order of reception. A queued event counts as the newest.
 * A broker sends no event to a returning subscriber before it has handled its MIG.
 * Sent events never expire.
 """
@@ -28,9 +29,10 @@ def await_mig(i: Broker, s: SubscriberId) -> Broker:
 
 
 def requeue_newer(i: Broker, z: Interface, m: Mig, rules: Rules) -> Broker:
-    """At the previous broker, queue the events sent after MIG's timestamp, for line 34 to replay.
+    """If i is the subscriber's previous broker, queue again the events sent after `m.since`.
 
-    Under mig-stop = routing-table, the broker where the old route ends also counts as previous.
+    The MIG handler then replays them. With the option mig-stop = routing-table, the broker where
+    the old route ends also counts as previous.
     """
     s = m.subscriber
     history = i.history(s)

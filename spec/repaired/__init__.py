@@ -1,15 +1,15 @@
-"""The repaired protocol mft-pubsub-r, cited as MFTR.
+"""Our repair of the papers' publish/subscribe protocol, named mft-pubsub-r and cited as MFTR.
 
-It maintains routes by path reversal, as in the arrow protocol: for each subscriber, exactly one end
-of every link points over it, or one reversal is in flight.
+When a subscriber moves, the next hops along the path to its old broker are reversed, as in the
+arrow protocol. So for each subscriber and link, exactly one end routes over the link, or one
+reversal is in flight.
 
     mftr_alg1_turns    next hops and their reversal
-    mftr_alg2_events   events with explicit targets
+    mftr_alg2_events   events that list their recipients
     mftr_alg3_filters  filter sets, versioned by the subscriber's sequence number
     mftr_alg4_links    the handshake over a new link
-    state, arrow       the state of a broker, and that invariant
+    state, arrow       the state of a broker, and the invariant above
     frames, custody    optional layers against silent loss, and against crashes
 
-The `mftr_` modules follow the conventions of `spec/algorithms/`: line tags, and source text that
-mutants quote.
+As in `spec/algorithms/`, tools parse the line tags of the `mftr_` modules and quote their code.
 """

@@ -1,9 +1,13 @@
-"""The arrow invariant (Raymond; Demmer and Herlihy), as it applies to mft-pubsub-r.
+"""Check the main routing invariant of our repaired protocol, mft-pubsub-r.
 
-For each link and each subscriber s whose filters both ends know, exactly one of these exists: a
-next hop of either end across the link, a TURN in flight, a BMIG that lists s in C, or a claim by
-the joiner. The host's claims do not count: a joiner that knows s ignores them, because its own
-claim or BMIG was sent earlier.
+Take a link, and a subscriber s whose filters both ends know. Exactly one end must route to s over
+the link, or else exactly one reversal must be in flight. This is the arrow invariant (Raymond;
+Demmer and Herlihy).
+
+A reversal is a message that makes its sender the next hop for s. It is a TURN, a BMIG with s among
+its children, or a claim: a filter update that also says "s is reached through me". Only claims by
+the joiner, the end that opened the link, count. A joiner that knows s ignores the other end's
+claims, because its own claim or BMIG was sent earlier.
 """
 
 from __future__ import annotations
@@ -69,9 +73,9 @@ def arrow(
 
 
 def reversal(m: Message, s: SubscriberId, from_joiner: bool) -> str | None:
-    """Name message m if it turns the receiver's next hop for s to the sender; else return None.
+    """Return a name such as "a TURN" if m makes its sender the next hop for s, or else None.
 
-    The receiver is assumed to know subscriber s. `from_joiner`: the sender opened the link.
+    The receiver is assumed to know s. `from_joiner` says whether the sender opened the link.
     """
     if s not in reversed_subscribers(m, from_joiner):
         return None
@@ -79,7 +83,7 @@ def reversal(m: Message, s: SubscriberId, from_joiner: bool) -> str | None:
 
 
 def reversed_subscribers(m: Message, from_joiner: bool) -> Sequence[SubscriberId]:
-    """Return the subscribers for which m is a `reversal`."""
+    """Return the subscribers whose next hop message m turns towards its sender."""
     if isinstance(m, Turn):
         return [s for s, _ in m.turned]
     if isinstance(m, BmigOnce):

@@ -1,9 +1,10 @@
-"""Custody: an optional layer of mft-pubsub-r that tolerates crashes with loss of state.
+"""An optional layer of our repaired protocol that keeps events safe from broker crashes.
 
-A broker records (e, s, from, to) for each event that it sends or queues, until s acknowledges it: s
-sends GOT(e) to its broker, and DONE(e, s) travels back hop by hop. If the link to `to` goes down,
-the event is routed again, and subscribers discard duplicates. An event held only by the publisher's
-broker is still lost when that broker crashes.
+A broker keeps a custody record (event, subscriber, from, to) of each event that it sends or queues.
+The subscriber acknowledges the event with GOT, and a DONE message then travels back hop by hop to
+release the records. If the link to `to` goes down first, the event is routed again, and subscribers
+discard duplicates. An event held only by the publisher's broker is still lost when that broker
+crashes.
 """
 
 from __future__ import annotations
@@ -49,9 +50,7 @@ def is_pending(i: ArrowBroker, e: EventId, s: SubscriberId, y: Interface) -> boo
 
 
 def release(i: ArrowBroker, e: EventId, s: SubscriberId) -> Reaction:
-    """Drop the records and queued copies of an event that s has received, and send DONE
-    upstream.
-    """
+    """Forget event e, which s has received, and send DONE to the brokers that it came from."""
     released = [record for record in i.custody if (record.event, record.subscriber) == (e, s)]
     i = replace(i, custody=tuple(record for record in i.custody if record not in released))
     i = i.with_queue(s, (other for other in i.queue(s) if other != e))

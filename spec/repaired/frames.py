@@ -1,9 +1,11 @@
-"""Acknowledged links: an optional go-back-N layer that protects mft-pubsub-r from silent loss.
+"""An optional go-back-N layer that protects our repaired protocol from silent message loss.
 
-Frames on every link, including client links, are numbered from 1 each time the link comes up. When
-it goes down, unacknowledged messages are returned even if they did arrive, so subscribers discard
-duplicates. The retransmission timer fires only when nothing is in flight on its link. That implies
-a loss, which `Line.due` records.
+Each message travels in a numbered frame, and is kept until it is acknowledged. Numbers start at 1
+whenever a link comes up, also on client links. When a link goes down, the sender gets its
+unacknowledged messages back, even if they did arrive. So subscribers discard duplicates.
+
+In the checker, the retransmission timer fires only when nothing is in flight on its link. A frame
+or its acknowledgement must then have been lost, which `Line.due` records.
 """
 
 from __future__ import annotations
@@ -22,9 +24,9 @@ from roamcheck.spec.state import Publisher, Subscriber
 class Line:
     """The go-back-N state of one end of a link."""
 
-    first: OutgoingFrameNumber = 1  # of the oldest message that is not acknowledged
+    first: OutgoingFrameNumber = 1  # the number of the oldest unacknowledged frame
     unacknowledged: tuple[Message, ...] = ()  # oldest first
-    expected: IncomingFrameNumber = 1  # of the next frame to accept
+    expected: IncomingFrameNumber = 1  # the number of the next frame to accept
     due: bool = False  # a frame or ACK was lost, so the timer will fire
 
     def frames(self) -> tuple[Frame, ...]:
@@ -67,7 +69,7 @@ def apply_ack(line: Line, ack: Ack) -> Line:
 @copied_often
 @dataclass(frozen=True, slots=True)
 class LayeredSubscriber(Subscriber):
-    """A subscriber with link-layer state and, in `has`, the events used to detect duplicates."""
+    """A subscriber with go-back-N state. It detects duplicates by the received events in `has`."""
 
     line: Line = FRESH
     has: EventRecord[EventId] = ()  # in order of arrival

@@ -1,6 +1,12 @@
 """MFTR Algorithm 1: next hops and their reversal (lines 1–20).  One end of each link points over
 it, or a TURN is in flight.
 
+MFTR is our repaired publish/subscribe protocol. When subscriber s moves, TURN messages reverse the
+next hops on the path to its old broker. P(s) is the next hop for s, T(s) the version of its
+filters, and Q(s) its queued events. A(s) is the sequence number with which s attached to this
+broker, its home. C_i holds the attached subscribers, and N the neighbours after the handshake. The
+joiner of a link opened it, and the host accepted it.
+
      1  turn(s, z, t):  -- s is reached through z from now on; it attached with message t
      2    if P(s) = z: flush(s); return
      3    if P(s) = s and s ∈ C_i and t ≤ A(s):        -- home: i knows of nothing newer
@@ -22,8 +28,7 @@ it, or a TURN is in flight.
     19    foreach s with P(s) = z:
     20        P(s) := lost
 
-N is the set of greeted neighbours, P(s) is `i.direction(s)`, T(s) is `i.number(s)`, A(s) is
-`i.arrival(s)`.  To a client PUB carries the event alone.
+In the code, P, T and A are `direction`, `number` and `arrival`. A PUB to a client lists no targets.
 
 A broker may detect late that s has left, so s can have two home brokers. Without t, each would
 bounce the other's TURN (line 3) until the old one detects the disconnect. With t, the old home
@@ -57,7 +62,10 @@ ArrowReaction = tuple[ArrowBroker, tuple[Send, ...]]
 
 
 def turn(i: ArrowBroker, s: SubscriberId, z: Interface, t: int) -> ArrowReaction:  # l.1
-    """Point the next hop for s at z and reverse the old path, unless s is at home (lines 1–7)."""
+    """Make z the next hop for s, and send TURN to the old next hop (lines 1–7).
+
+    If s is attached here with a sequence number of at least t, refuse and send TURN back to z.
+    """
     y = i.direction(s)
     if y == z:  # l.2
         return flush(i, s)
@@ -87,7 +95,10 @@ def pub(e: str, y: Interface, targets: Iterable[SubscriberId]) -> Message:
 
 
 def claim(i: ArrowBroker, s: SubscriberId, z: BrokerId) -> ArrowReaction:  # l.12
-    """Apply z's claim to be the next hop for s, unless it crossed the joiner's (lines 12–14)."""
+    """Accept z's claim to be the next hop for s (lines 12–14).
+
+    A broker that knows s and opened the link ignores the claim, because its own claim wins.
+    """
     if i.number(s) > 0 and i.role(z) == JOINER:  # l.13
         return i, ()
     return turn(i, s, z, 1)  # l.14

@@ -1,6 +1,9 @@
 """MFTR Algorithm 2: events with explicit targets (lines 21–32).  PUB is matched once, at the
 publisher's broker, and split at branches.
 
+MFTR is our repaired publish/subscribe protocol. A PUB message carries event e and the subscribers S
+that it is for. P(s) is the next hop for s, F(s) its filters, and Q(s) its queued events.
+
     21  route(e, S):                                   -- one PUB per next hop
     22    foreach s in S:
     23      if P(s) = lost: add e to Q(s)
@@ -34,7 +37,10 @@ NOT_MODELLED: dict[str, str] = {}
 def route(  # l.21
     i: ArrowBroker, e: EventId, S: Iterable[SubscriberId], z: Interface, rules: Rules
 ) -> Reaction:
-    """Send one PUB per next hop of the targets S; queue if it is lost or down (lines 21–26)."""
+    """Send event e towards the subscribers S, in one PUB per next hop (lines 21–26).
+
+    The event is queued for each subscriber whose next hop is lost or down.
+    """
     X: dict[Interface, list[SubscriberId]] = {}
     for s in S:  # l.22
         y = i.direction(s)
@@ -50,7 +56,7 @@ def route(  # l.21
 def retain(
     i: ArrowBroker, e: EventId, s: SubscriberId, z: Interface, y: Interface, rules: Rules
 ) -> ArrowBroker:
-    """Queue e if the next hop y is lost (line 23), and record it if custody is enabled."""
+    """Queue e if the next hop y is lost (line 23). With custody, also keep e until acknowledged."""
     if y == LOST and not (custody.is_enabled(rules) and e in i.queue(s)):
         i = i.enqueued(e, s)
     return custody.hold(i, e, s, z, y) if custody.is_enabled(rules) else i
@@ -84,7 +90,10 @@ def on_return(i: ArrowBroker, y: Interface, m: Message, rules: Rules) -> Reactio
 def resend_from_custody(
     i: ArrowBroker, e: EventId, S: Iterable[SubscriberId], y: Interface
 ) -> Reaction:
-    """Reroute the custody records that were sent to y, keeping their senders (lines 31–32)."""
+    """Route e again for the subscribers in S that have not acknowledged it (lines 31–32).
+
+    The link to y has failed. Each custody record keeps its original sender.
+    """
     sends = []
     for s in S:
         if not custody.is_pending(i, e, s, y):

@@ -1,5 +1,11 @@
 """MFTR Algorithm 3: filter sets, versioned by the subscriber's sequence number (lines 33–71).
 
+MFTR is our repaired publish/subscribe protocol. F(s) holds the filters of subscriber s, T(s) their
+version, and P(s) the next hop for s. A SUB or UNS between brokers names the version t0 that it
+changes. A broker with another version asks for all filters (BQUERY), and gets them in BSUB. `turn`
+sets a next hop, and a claim says that s is reached through the sender. N holds the neighbours, and
+the home of s is the broker that it is attached to.
+
 33  when receive MIG numbered t from s:
 34    send FILTERS(F(s)) to s
 35    turn(s, s, t)
@@ -68,7 +74,9 @@ NOT_MODELLED: dict[str, str] = {}
 
 
 def on_mig(i: ArrowBroker, s: SubscriberId, m: Mig, rules: Rules) -> Reaction:  # l.33
-    """Handle MIG from s: send FILTERS and become its home broker (lines 33–35)."""
+    """Handle the arrival of subscriber s: send it the known filters, and route to it (lines
+    33–35).
+    """
     sends = [Send(s, Filters(i.filters(s)))]  # l.34
     i, turns = turn(i, s, s, m.t)  # l.35
     return Reaction(i, (*sends, *turns))
@@ -92,7 +100,10 @@ def on_change_of_subscriber(  # l.36
 def on_change(  # l.42
     i: ArrowBroker, z: BrokerId, m: SubSince | UnsSince, rules: Rules
 ) -> Reaction:
-    """Handle a broker's SUB or UNS: apply it, or query if the base differs (lines 42–53)."""
+    """Apply and flood a broker's SUB or UNS, if it is newer than the local filters (lines 42–53).
+
+    If the change builds on another version than the local one, ask for all filters instead.
+    """
     s, sends = m.subscriber, list[Send]()
     if m.base == 0:  # l.43
         i, turns = claim(i, s, z)  # l.44

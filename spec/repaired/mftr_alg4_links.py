@@ -1,5 +1,10 @@
 """MFTR Algorithm 4: one BMIG handshake synchronizes the two ends of a new link (lines 72–96).
 
+MFTR is our repaired publish/subscribe protocol. The joiner opens a link and sends a BMIG message to
+the other end, the host. BMIG lists the subscribers that the joiner can reach (C) and cannot reach
+(O). P(s) is the next hop for subscriber s, and T(s) the version of its filters. A claim says that s
+is reached through the sender.
+
     72  when I have opened a link to b_n:
     73    foreach s with T(s) > 0:
     74      if P(s) = lost:
@@ -26,8 +31,7 @@
     95      if s is in neither:
     96          sendFilters(s, z, claim)
 
-The joiner opens the link and the host accepts it. Reversing the overlay's next hop over an existing
-link is not a migration and needs no message.
+No message is needed if the two ends of an existing link merely swap parent and child.
 """
 
 from __future__ import annotations
@@ -62,7 +66,10 @@ def migrate(i: ArrowBroker, b_o: BrokerId | None, b_n: BrokerId, rules: Rules) -
 
 
 def on_bmig(i: ArrowBroker, z: BrokerId, m: BmigOnce, rules: Rules) -> Reaction:  # l.83
-    """Handle BMIG(C, O): reroute C, compare versions, claim unlisted subscribers (lines 83–96)."""
+    """Handle the BMIG of joiner z, and bring both brokers' filters up to date (lines 83–96).
+
+    The subscribers in C are routed through z. For unlisted ones, this broker claims the route.
+    """
     sends = list[Send]()
     i = i.with_role(z, HOST)  # l.84
     for s, _ in m.children:  # l.85

@@ -1,4 +1,8 @@
-"""The broker state of mft-pubsub-r, which stores next hops separately from filters."""
+"""The state of a broker in our repaired protocol, mft-pubsub-r.
+
+Unlike the papers' broker, it keeps a subscriber's next hop even if that subscriber has no filters.
+The two ends of a new link shake hands: the joiner opens the link, and the host accepts it.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +33,10 @@ JOINER, HOST = "joiner", "host"
 
 
 class Kept(NamedTuple):
-    """A custody record (e, s, from, to). `to` is LOST while the event is queued."""
+    """A record of an event that a broker keeps until its subscriber acknowledges it.
+
+    `to` is the next hop that the event was sent to, or LOST while it is queued.
+    """
 
     event: EventId
     subscriber: SubscriberId
@@ -40,21 +47,21 @@ class Kept(NamedTuple):
 @copied_often
 @dataclass(frozen=True, slots=True)
 class ArrowBroker(Broker):
-    """The local state of broker b_i in mft-pubsub-r.
+    """The local state of a broker in mft-pubsub-r.
 
-    R_i always equals {(f, P_i(s), s) : f ∈ F_i(s)}, for next hops P_i and filters F_i. T_i(s) is a
-    version number, stored with a constant hop count of 1.
+    Every routing entry of a subscriber has the next hop given in `directions`. A subscriber's
+    timestamp is the version of its filters, and its hop count is always 1.
     """
 
     # P_i: the next hop (a neighbour, s or LOST) of each known subscriber s
     directions: tuple[tuple[SubscriberId, Interface], ...] = ()
-    # A_i, where P_i(s) = s: the sequence number with which s attached; omitted if it is 1
+    # A_i: the sequence number with which each directly routed subscriber attached, unless it is 1
     came: tuple[tuple[SubscriberId, SequenceNumber], ...] = field(
         default=(), metadata={"omit_if_empty": True}
     )
     # this broker's role on each link after the BMIG handshake: JOINER if it opened it, else HOST
     greeted: SortedSet[tuple[BrokerId, str]] = ()
-    # acknowledged-links: i's end of each link that is in use
+    # this broker's go-back-N state for each link in use, if links are acknowledged
     lines: SortedSet[tuple[Interface, Line]] = ()
     custody: SortedSet[Kept] = ()  # events sent or queued, and not yet acknowledged
 
@@ -67,7 +74,9 @@ class ArrowBroker(Broker):
         publishers: tuple[PublisherId, ...],
         parent: BrokerId | None,
     ) -> Self:
-        """Return an empty broker with all handshakes complete; the child is each link's joiner."""
+        """Return a broker without routes, as the joiner of its link to `parent` and host of the
+        rest.
+        """
         roles = tuple((n, JOINER if n == parent else HOST) for n in neighbours)
         return cls(me, neighbours, subscribers, publishers, greeted=roles)
 
@@ -113,7 +122,7 @@ class ArrowBroker(Broker):
         return replace(self, directions=without_row(self.directions, s))
 
     def is_home(self, s: SubscriberId) -> bool:
-        """Return whether s is attached here and routed directly: P_i(s) = s and s ∈ C_i."""
+        """Return whether subscriber s is attached to this broker and is its own next hop."""
         return self.direction(s) == s and s in self.subscribers
 
     # ---- F_i, T_i --------------------------------------------------------------------------------

@@ -1,5 +1,6 @@
-"""The TOML scenario format: topology, clients, moves, nondeterminism budgets and assumptions.
+"""Read and write scenarios: TOML files that describe a network on which to check a protocol.
 
+A scenario lists brokers, clients, their moves, limits on faults, and assumptions about links.
 `parse_scenario` reads TOML and `to_toml` writes it. `from_data` and `as_data` do the same for JSON
 data.
 """

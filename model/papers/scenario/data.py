@@ -1,4 +1,9 @@
-"""The immutable data classes of a scenario, and the allowed values of its settings."""
+"""The data classes of a scenario, a TOML file that describes a network to be checked.
+
+A move is an action of the environment, such as a crash. A scenario either lists a move, or gives a
+budget of free moves, which the search chooses. A reading is a named interpretation of an unclear
+passage in the papers.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +24,8 @@ from roamcheck.spec.readings import SINCE_TIMESTAMP
 JSON = None | bool | int | float | str | list["JSON"] | dict[str, "JSON"]
 
 FORMAT: Final = formats.SCENARIO_1
-# Wrappers are excluded: a frame is lost together with its payload.
+# The kinds of message that a scenario may lose. A wrapper is lost with its payload, so it is no
+# kind of its own.
 MESSAGE_KINDS: Final = tuple(
     dict.fromkeys(name for cls, name in KINDS.items() if cls not in (Frame, Earlier))
 )
@@ -36,7 +42,8 @@ MOVES: Final[Mapping[str, tuple[str, ...]]] = {
     "merge": ("broker", "to"),
     "crash": ("broker", "state"),
 }
-# A value of `notice` for migrated traces: `apart` between brokers, `together` on client links.
+# A value of `notice` for traces of older releases. The two ends of a link between brokers detect a
+# failure separately, and those of a client's link together.
 BROKERS_APART: Final = "brokers-apart"
 
 
@@ -86,16 +93,14 @@ class Expectation:
     hold.
     """
 
-    protocol: str | None = None  # None: the file's
-    readings: str | None = None  # a named set; None: the file's own
+    protocol: str | None = None  # None: the scenario's own protocol
+    readings: str | None = None  # a named set of readings; None: the scenario's own readings
     properties: tuple[Expected, ...] = ()  # sorted by name
 
 
 @dataclass(frozen=True, slots=True)
 class ScenarioMove:
-    """A scripted environment step, enabled once when its guard holds and its `after` moves are
-    done.
-    """
+    """A listed move. It can happen once, after all the moves named in `after`."""
 
     id: str
     do: str  # a key of MOVES
@@ -160,16 +165,16 @@ class Free:
 
 @dataclass(frozen=True, slots=True)
 class Assumptions:
-    """The `[assume]` table: link behaviour, with values from ASSUMPTIONS.
+    """The `[assume]` table: how links behave, with values from ASSUMPTIONS.
 
-    None leaves the choice to the world or the protocol.
+    A field that is None takes its default from the preset `world` or from the protocol.
     """
 
     in_flight: str | None = None
     bounce: str | None = None
     client_links: str = "queued"
     radio: str = "reliable"
-    lossy: tuple[str, ...] = ()  # of MESSAGE_KINDS, in that order; () = every kind
+    lossy: tuple[str, ...] = ()  # the MESSAGE_KINDS that may be lost, in order; () means all
     notice: str | None = None
     world: str | None = None
 
@@ -232,13 +237,13 @@ class Scenario:
     subscribers: tuple[ScenarioSubscriber, ...] = ()
     publishers: tuple[ScenarioPublisher, ...] = ()
     events: tuple[ScenarioEvent, ...] = ()
-    settled: bool = True  # all SUBs flooded at the start; or subscribing is part of the run
+    settled: bool = True  # whether the initial subscriptions have already reached all brokers
     moves: tuple[ScenarioMove, ...] = ()
     free: Free = Free()
     assume: Assumptions = Assumptions()
     readings: tuple[tuple[str, str], ...] = ()
     expect: tuple[Expectation, ...] = ()  # used by tests; never affects a verdict
-    # Whether it is one of a Hypothesis test's many examples. No file stores this.
+    # Whether Hypothesis generated this scenario as one of many examples. No file stores this.
     is_drawn: bool = field(default=False, compare=False, repr=False)
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
@@ -251,7 +256,10 @@ class Scenario:
         return tuple(s.name for s in self.subscribers if s.name in sources)
 
     def late_subscribers(self) -> tuple[str, ...]:
-        """Return the subscribers that a free `join` may attach: those that nothing else does."""
+        """Return the subscribers that a free `join` may attach.
+
+        They start detached, and no listed move attaches them.
+        """
         if not self.free.join:
             return ()
         listed = {move.subscriber for move in self.moves if move.do == "attach"}
@@ -264,10 +272,10 @@ class Scenario:
         return self.late_subscribers()
 
     def usable_budgets(self) -> Free:
-        """Return `free` without the moves of clients that no execution has room for.
+        """Return the budgets in `free`, with those of clients lowered to what can really be used.
 
         An execution ends only once its budgets are spent. With `unsubscribe = 2` and only one
-        filter to drop, none would end, and liveness could not be decided.
+        filter to drop, no execution would end, and liveness could not be decided.
         """
         free = self.free
         published = {move.event for move in self.moves}
@@ -277,7 +285,7 @@ class Scenario:
         held = sum(len({*s.filters}) for s in self.subscribers)
         held += sum(move.do == "subscribe" for move in self.moves)
         held -= sum(move.do == "unsubscribe" for move in self.moves)
-        # Each of the two kinds makes room for the other.
+        # Each unsubscribe allows one more subscribe, and vice versa.
         can_add = max(0, pairs - held + free.unsubscribe) if pairs else 0
         can_drop = max(0, held + free.subscribe) if pairs else 0
         return replace(
@@ -291,8 +299,8 @@ class Scenario:
     def required_format(self) -> str:
         """Return the oldest file format that can express the scenario.
 
-        Version 2 is needed for a subscriber that also publishes, and for the replay of missed
-        events by timestamp. `FORMAT` is version 1.
+        Version 4 adds expected verdicts for a user's protocol, and 3 adds free subscribes,
+        unsubscribes and joins. Version 2 adds subscribers that publish, and replay by timestamp.
         """
         if any(is_variant(each.protocol) for each in self.expect):
             return formats.SCENARIO

@@ -1,4 +1,7 @@
-"""The expected verdicts in a scenario file. They never affect the actual verdicts.
+"""Read and write the `[expect]` section of a scenario file: which properties should hold or fail.
+
+Tests compare these expectations with the actual verdicts, which they never affect. A variant is a
+user's changed protocol, and readings are interpretations of the papers. For example:
 
 [expect]                                   # under the file's own protocol and readings
 no-duplicate = "violated"

@@ -1,4 +1,7 @@
-"""Turns the key path of a validation error into a message with a file name and line."""
+"""Find where in a scenario's TOML file a validation error lies, and word the error message.
+
+A validator reports only a key path, such as ("moves", 2, "to"). This module adds the file and line.
+"""
 
 from __future__ import annotations
 
@@ -58,7 +61,7 @@ def _find_line(text: str, path: KeyPath) -> int | None:
     """
     # The first line on which each path appears.
     lines: dict[KeyPath, int] = {}
-    seen: Counter[KeyPath] = Counter()  # [[headers]]
+    seen: Counter[KeyPath] = Counter()  # how often each [[header]] has occurred
     header: KeyPath = ()
     quotes: str | None = None  # the delimiter of the open multi-line string
     for number, line in enumerate(map(str.strip, text.split("\n")), 1):

@@ -1,4 +1,8 @@
-"""Validates a scenario's leaders and its heartbeat overlay."""
+"""Validate how a scenario file arranges its brokers into trees, called the overlay.
+
+Each tree needs one leader. If heartbeats maintain the trees, the links must also fit the radio
+ranges.
+"""
 
 from __future__ import annotations
 
@@ -51,11 +55,9 @@ def check_leaders(scenario: Scenario, component: Mapping[str, list[str]]) -> Non
 def check_overlay(scenario: Scenario, component: Mapping[str, list[str]]) -> None:
     """Raise FieldError if moves, budgets, links or leaders do not fit the kind of overlay.
 
-    A heartbeat overlay migrates and merges by itself, and its links must span each radio component.
-
-    The overlay is the forest of links between brokers. Without heartbeats (`scenario.overlay` is
-    None), only the scenario's moves change it. `component` maps each broker to the brokers that
-    links connect it with.
+    With heartbeats, brokers migrate and merge by themselves, and links must connect all brokers
+    that radio connects. Without heartbeats (`scenario.overlay` is None), only moves change the
+    links. `component` maps each broker to the brokers of its tree.
     """
     has_heartbeats = scenario.overlay is not None
     for number, move in enumerate(scenario.moves):

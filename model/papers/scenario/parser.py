@@ -1,6 +1,7 @@
-"""Parses and validates the scenario format, `roamcheck-scenario/1` to `/4`.
+"""Parse and validate a scenario, the TOML file that describes a network to be checked.
 
-A ScenarioError gives the location, the offending value and the fix in one line.
+It reads the formats `roamcheck-scenario/1` to `/4`. A ScenarioError gives the location, the
+offending value and the fix in one line.
 """
 
 from __future__ import annotations
@@ -54,7 +55,7 @@ from .tables import (
 from .validation import validate_scenario
 
 _MAX_BYTES: Final = 1 << 20
-_MAX_DOTS: Final = 1000  # on one line: tomllib's time grows with the square of a dotted key
+_MAX_DOTS: Final = 1000  # per line, since tomllib needs quadratic time for a dotted key
 _KEYS: Final = {  # allowed keys by section; "" is the top level
     "": (
         "format",
@@ -250,7 +251,7 @@ _RADIO_HINT = (
 
 
 def _read_overlay(data: object) -> Heartbeats | None:
-    """Parse `[overlay]`. Return None for the abstract overlay, which has no settings."""
+    """Return the heartbeat settings in `[overlay]`, or None if the scenario uses no heartbeats."""
     table = Table(("overlay",), data, _KEYS["overlay"])
     if table.data:
         table.require("kind", 'add kind = "heartbeat" for an overlay maintained by heartbeats')

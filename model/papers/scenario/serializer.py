@@ -1,4 +1,4 @@
-"""Serializes scenarios to canonical JSON data or TOML."""
+"""Write a scenario, the description of a network to be checked, as TOML or as JSON data."""
 
 from __future__ import annotations
 

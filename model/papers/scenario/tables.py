@@ -1,4 +1,7 @@
-"""Typed access to parsed TOML tables, with errors that carry the key path."""
+"""Read values from a scenario's parsed TOML tables, and check their types.
+
+A bad value raises a `FieldError` with the keys that lead to it, such as ("network", "links").
+"""
 
 from __future__ import annotations
 
@@ -220,5 +223,6 @@ def require_name(path: KeyPath, raw: object) -> str:
 def is_text_character(character: str) -> bool:
     """Return whether a character may be in a line of prose, which has spaces of any width."""
     is_space = unicodedata.category(character) == "Zs"
-    # The soft hyphen, and the joiners that Persian and emoji need. Direction controls stay out.
+    # Also allow the soft hyphen, and the joiners that Persian and emoji need, but no direction
+    # controls.
     return character.isprintable() or is_space or character in "\u00ad\u200c\u200d"

@@ -1,4 +1,8 @@
-"""Semantic validation of a parsed scenario, and warnings about likely mistakes."""
+"""Check that the parts of a parsed scenario file fit together, and warn of likely mistakes.
+
+For example, every name must be declared. A free move is an action that the search chooses, up to a
+budget in the table `[free]`.
+"""
 
 from __future__ import annotations
 
@@ -429,12 +433,13 @@ def _size_warnings(scenario: Scenario) -> Iterator[CodedWarning]:
 def log10_interleavings(scenario: Scenario) -> float:
     """Estimate log10 of the number of orders and choices that the moves and budgets allow.
 
-    Orders are counted with the hook length formula for forests, which is exact if no move depends
-    on two others. That is multiplied by the placements of the free steps and their choices.
+    Orders of listed moves are counted with the hook length formula for forests, which is exact if
+    no move depends on two others. That count is multiplied by the ways to place and choose the free
+    moves.
     """
     ordered, _ = _topological_order(scenario.moves)
     bit = {move.id: 1 << number for number, move in enumerate(ordered)}
-    for move in reversed(ordered):  # bit[m] becomes the set of m and all that wait for it
+    for move in reversed(ordered):  # bit[m] becomes the set of m and all moves that wait for m
         for other in move.after:
             bit[other] |= bit[move.id]
     brokers = len(scenario.brokers)

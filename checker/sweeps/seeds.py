@@ -1,4 +1,4 @@
-"""Seeds as ranges, so that a hundred million take no more of the driver's memory than three."""
+"""Validates random seeds and keeps them as ranges, so that even 100 million take little memory."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from roamcheck.nodes.errors import UsageError
 
 Seeds = range | tuple[int, ...]
 MAX_SEEDS = 100_000_000
-MAX_LISTED_SEEDS = 1_000_000  # any but a range with step 1 cost the driver memory for each seed
+MAX_LISTED_SEEDS = 1_000_000  # seeds that are not one consecutive range each take driver memory
 
 
 def is_consecutive(seeds: Seeds) -> bool:
@@ -68,5 +68,5 @@ class RangeSet:
 
 
 def in_gap(number: int, position: int) -> list[int]:
-    """Return the number, unless its `position` among a set's bounds is inside a range."""
+    """Return [number] if its `position` in `RangeSet.bounds` is outside all ranges, or else []."""
     return [] if position % 2 else [number]

@@ -1,8 +1,9 @@
-"""Which jobs a store has rows for, without an entry for each seed.
+"""Tracks which jobs of a sweep have stored results, without keeping an entry for each seed.
 
-A task runs the seeds of a configuration in order, so a file's rows form a few *spans*: adjacent
-rows with consecutive seeds. Finding them reads every row, which Spark does for a large sweep. The
-driver sees only the spans. From them it tells what remains to do, and which rows are superseded.
+A job is an exhaustive check (an *exploration*), or a random search with one seed. A task runs seeds
+in order, so a file's rows form a few *spans*: adjacent rows with consecutive seeds. Finding the
+spans reads every row, which Spark does for a large sweep. The driver sees only the spans. They show
+which jobs remain, and which rows a retry has superseded.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from .seeds import RangeSet
 
 SPAN_COLUMNS = (*BOOKKEEPING.names, "complete")
 ONE_JOB = range(1)  # stands in for the seeds of a job that is not a random search
-Owner = int | str  # the number of a configuration for its random searches, and else a job's key
+Owner = int | str  # a random search's configuration number, or any other job's key
 
 
 class Span(NamedTuple):
@@ -51,7 +52,8 @@ class Span(NamedTuple):
 def find_spans(tables: Iterable[pa.Table], has_searches: bool) -> list[Span]:
     """Return the spans of tables with SPAN_COLUMNS.
 
-    `has_searches` says that a row with a seed is a random search. An evaluation's is not.
+    If `has_searches` is false, as for `roamcheck evaluate`, rows with seeds are ordinary jobs, each
+    with its own span.
     """
     spans = []
     for table in tables:
@@ -98,11 +100,11 @@ def span_starts(table: pa.Table) -> Iterator[int]:
 
 
 class StoredJobs:
-    """The jobs that have a row. If one has several, `schema.PRECEDENCE_SQL` picks one."""
+    """An index of the jobs that have a row. If a job has several, `PRECEDENCE_SQL` picks one."""
 
     def __init__(self, spans: Iterable[Span]) -> None:
         self.seeds: dict[Owner, RangeSet] = {}
-        self.firsts: dict[Owner, Span] = {}  # one span of each owner, that counts
+        self.firsts: dict[Owner, Span] = {}  # each owner's span with the highest precedence
         self.failed: dict[Owner, list[tuple[range, int]]] = {}  # seeds, and their last attempt
         self.superseded: list[tuple[Span, range]] = []  # seeds whose rows in a span do not count
         self.searches = 0
@@ -110,7 +112,7 @@ class StoredJobs:
             self.add(span)
 
     def add(self, span: Span) -> None:
-        """Add a span that takes precedence over none of the earlier ones."""
+        """Add a span. Spans must be added in order of precedence, the highest first."""
         self.firsts.setdefault(span.owner, span)
         known = self.seeds.setdefault(span.owner, RangeSet())
         new = known.missing(span.seeds)
@@ -126,7 +128,7 @@ class StoredJobs:
         return sum(not span.is_search for span in self.firsts.values())
 
     def missing_searches(self, planned: int) -> int:
-        """Return how many lack a row, if each incomplete exploration has `planned` of them."""
+        """Return how many searches lack a row, if each incomplete exploration needs `planned`."""
         explorations = (span for span in self.firsts.values() if not span.is_search)
         searched = sum(not span.is_complete and not span.has_failed for span in explorations)
         return max(0, planned * searched - self.searches)

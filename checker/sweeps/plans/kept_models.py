@@ -1,4 +1,8 @@
-"""Keeps every model of a network that a search has asked for, so that later ones compile none."""
+"""Caches the compiled models of a user's network, so that later random searches compile nothing.
+
+A search has the network compiled again whenever it learns something new about the nodes. So one
+network has several models.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class Build(NamedTuple):
-    """A model, and the builder's state while it is the latest."""
+    """A compiled model, with the builder's attributes that belong to it."""
 
     model: Model
     system: BuildableNetwork
@@ -28,15 +32,15 @@ class Build(NamedTuple):
 
 
 class KeepingBuilder(NetworkBuilder):
-    """Starts each use on the first model. Only where `Sampling.can_keep_models`.
+    """A builder that caches its models, and starts each search on the first model.
 
-    The tables store no step that asks for a rebuild, so each search asks for the same models as it
-    would of a new builder.
+    Use it only if `Sampling.can_keep_models` is true. A step that asks for a rebuild is never
+    memoized, so each search goes through the same models as with a new builder.
     """
 
     def __init__(self, system: BuildableNetwork) -> None:
         super().__init__(system)
-        # By the compiler that is extended, if any, and by what has been learned.
+        # The key is (the compiler being extended or None, what the search has learned).
         self.builds: dict[Hashable, Build] = {}
 
     def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:

@@ -1,4 +1,8 @@
-"""Plans the sweep of Python models: one job for each combination of model, parameters and world."""
+"""Plans a sweep (a set of independent checks) of models that users write in Python.
+
+There is one job for each model, *point* (a combination of parameter values) and *world* ("real" or
+"ideal" links).
+"""
 
 from __future__ import annotations
 
@@ -55,8 +59,9 @@ class NetworkSearch(WarmSearch):
     def search(self, options: SamplingOptions) -> Result | None:
         result = super().search(options)
         executors = self.memory.executors or {}
-        # The search gives up live objects that need much repetition, and earlier seeds change how
-        # much they need. They need none if all their states are known.
+        # A search stops using live node objects if it must replay too many inputs to rebuild them.
+        # That count depends on earlier seeds, unless all node states are cached. So if any may be
+        # uncached, search again with new executors.
         objects = (executor.objects for executor in executors.values())
         if any(each.repeated_inputs or len(each.states) >= GRACE_STATES for each in objects):
             self.memory.executors = None
@@ -78,7 +83,7 @@ class NetworkChecker(JobChecker):
     models: Sequence[SweptModel]
     properties: tuple[str, ...]
     libraries: dict[str, str] = field(default_factory=dict)
-    late_start_note: str = ""  # as in `Sampling`
+    late_start_note: str = ""  # warns that sampling may start only after hours
     reduce: ClassVar[bool] = False  # so that the state counts of a grid are comparable
 
     def identify(self, job: Job) -> JobRow:
@@ -94,7 +99,7 @@ class NetworkChecker(JobChecker):
         row = super().__call__(job)
         if len(self.models) == 1 or row["outcome"] == "error":
             return row
-        for trace in row["traces"]:  # the models' functions may have one name
+        for trace in row["traces"]:  # two models' functions may have the same name
             trace["cause"] = signature(row["network"], trace["cause"])
         if job.seed is not None:
             return row
@@ -150,11 +155,10 @@ def plan_network(
     worlds: Sequence[str] = (),
     properties: Sequence[str] = (),
 ) -> SweepPlan:
-    """Return the plan for a snapshot of the models. Raises UsageError and ModelError.
+    """Return the plan of a sweep over the models' present code. Raises UsageError and ModelError.
 
-    Each of `points` maps the parameter names to one combination of values. The plan has a job for
-    each point in each of `worlds` ("real" or "ideal"; empty: the model's own). `properties` names
-    those to check; empty means all.
+    The plan has a job for each of `points` in each of `worlds` (empty: the model's own world).
+    `properties` names the properties to check, and empty means all.
     """
     limits.validate()
     titles = titles_of(targets)
@@ -200,7 +204,7 @@ def plan_network(
 def ship_point(
     target: Target, point: Point, worlds: Sequence[str], properties: Sequence[str]
 ) -> tuple[Callable[[], System], dict[str, object]]:
-    """Return what loads one configuration in any process, and the inputs that identify it."""
+    """Return a function that loads one configuration in any process, and the identifying inputs."""
     world = worlds[0] if worlds else None
     shipped = ship(target, [point])
     system = load_sample(shipped, [point], world).select(properties)
@@ -229,9 +233,9 @@ def model_inputs(
         builder.with_model(lambda _: None)  # reports a misspelt property before any work
     # Only a network with class nodes (blueprints) records the libraries that it uses.
     elif isinstance(system, NetworkSystem) and system.network.blueprints():
-        with suppress(ModelError):  # the job of this point reports it
+        with suppress(ModelError):  # the point's job will report the error
             builder.with_model(lambda _: None)  # finds the libraries
-    # `--resume` compares these with the stored ones.
+    # `--resume` compares these inputs with the stored inputs.
     inputs: dict[str, object] = {
         "network": system.name,
         SOURCES: system.sources(),
@@ -244,10 +248,10 @@ def model_inputs(
 
 
 def load_sample(target: ShippedTarget, points: Sequence[Point], world: str | None) -> System:
-    """Load the first, middle or last point. If all three fail, the model itself is at fault.
+    """Return the model loaded with the first, middle or last point, whichever loads first.
 
-    A point is one combination of parameter values. The first of the three that loads is returned.
-    One that would kill this process is left to its job, and another point takes its place.
+    If all three fail, the model itself is at fault, and the first error is raised. A point that
+    kills a forked trial process is skipped, and another point is tried.
     """
 
     def load(index: int) -> System:
@@ -280,10 +284,10 @@ def load_sample(target: ShippedTarget, points: Sequence[Point], world: str | Non
 def grid_jobs(
     digest: str, points: Sequence[Point], worlds: Sequence[str | None], models: int
 ) -> Iterator[Job]:
-    """Yield a job for each distinct point, world and model. `digest` covers all else.
+    """Yield a job for each distinct point, world and model.
 
-    A point is one combination of parameter values. A world of None is the model's own. `digest` is
-    a hash of the model and the sweep's options, and is part of each job's key.
+    A world of None is the model's own. `digest` is a hash of the models and the sweep's options,
+    and is part of each job's key.
     """
     keys: set[str] = set()
     for point, world, index in product(points, worlds or [None], range(models)):

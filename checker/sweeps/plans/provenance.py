@@ -1,9 +1,11 @@
-"""Verifies that a folder's rows are those of the sweep that its manifest describes.
+"""Verifies that the result rows in a sweep's folder belong to the sweep in its manifest.
 
 A restored cache or a careless copy can put the passing rows of one sweep beside the manifest of
-another. A job's key is a hash of all that its row depends on, so the manifest lists the planned
-keys. Those of seeds and findings derive from them. Of a span only the ends are tested, since rows
-are copied by the file, and a hash for each of millions of seeds would outlast the report.
+another. So the manifest lists the keys of the planned jobs. A key is a hash of all that the job's
+row depends on. The key of a job that runs or shrinks a seed is derived from a listed key.
+
+In a *span* (adjacent rows with consecutive seeds), only the first and last rows are tested. Rows
+are copied as whole files, and hashing millions of seeds would take longer than the report.
 """
 
 from __future__ import annotations
@@ -29,13 +31,16 @@ FINDING_COLUMNS = "number", "shrunk_seed", "failed_property"
 class PlannedJobs(TypedDict, total=False):
     """The manifest's entry `planned`. It is empty for a search that lists no jobs in advance."""
 
-    keys: list[str]  # of the explorations, or of a hunt's configurations
-    settings: list[object]  # see `Batch`
-    seed_stop: int  # no run of this sweep has asked for this seed, or a higher one
+    keys: list[str]  # of the exhaustive checks, or of a hunt's configurations
+    settings: list[object]  # the options that are hashed into each seed's key
+    seed_stop: int  # all seeds that this sweep has ever requested are lower
 
 
 def planned_jobs(manifest: Mapping[str, Any]) -> PlannedJobs | None:
-    """Release 0.10 has recorded only the keys of hunts and scopes. Older rows never pass a gate."""
+    """Return the planned jobs that the manifest records, or None if it is too old to have them.
+
+    Release 0.10 recorded keys only for hunts and scopes. Older rows never pass a gate.
+    """
     if PLANNED in manifest:
         planned: PlannedJobs = manifest[PLANNED]
         return planned
@@ -54,7 +59,8 @@ def require_own_rows(store: Store, manifest: Mapping[str, Any]) -> None:
     if planned is None:
         return
     if manifest["kind"] == DEVIATIONS:
-        # Its other rows are looked up by keys that depend on the inputs, so no foreign one is read.
+        # Test only the conclusion. Other rows are looked up by keys that depend on the inputs, so
+        # another sweep's rows are never read.
         text = stored_conclusion(store)
         if text is not None and json.loads(text).get(INPUTS) != store.inputs_checksum:
             raise foreign_rows_error(store, None)
@@ -72,7 +78,8 @@ def foreign_to_checks(store: Store, planned: PlannedJobs) -> Iterator[Span]:
     spans = store.spans()
     explored = {span.number: span.job for span in spans if not span.is_search}
     yield from (span for span in spans if not span.is_search and span.job not in keys)
-    # A damaged file may have taken a search's exploration with it. Such a sweep is unfinished.
+    # Skip a random search whose exhaustive check was lost in a damaged file. The sweep then counts
+    # as unfinished.
     searches = (span for span in spans if span.is_search and span.number in explored)
     for span in searches:
         if not derives_from(span, explored[span.number], *planned["settings"]):
@@ -88,7 +95,7 @@ def foreign_to_hunt(store: Store, planned: PlannedJobs, first_seed: int) -> Iter
         is_asked = first_seed <= span.seeds.start and span.seeds.stop <= stop
         if span.is_search and not (is_asked and derives_from(span, keys.get(span.number))):
             yield span
-    # An error does not name its property, and is no verdict.
+    # Skip error rows, which name no property and give no verdict.
     findings = [span for span in spans if not span.is_search and not span.has_failed]
     if findings:
         own = {

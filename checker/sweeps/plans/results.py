@@ -1,7 +1,9 @@
-"""What a sweep says when it ends: the JSON result of each configuration, and the totals.
+"""Builds the final output of a sweep of checks: each configuration's JSON result, and the totals.
 
-A small sweep lists every random search. A large one would need gigabytes for that, so it counts
-them, and lists only the notable ones. `jobs/` and `violations/` have them all either way.
+A configuration has one exhaustive check (its *exploration*), and a random search for each seed. A
+small sweep lists every random search. That would take gigabytes in a large sweep, which counts them
+and lists only the *notable* ones: first errors and shortest traces, for example. The folders
+`jobs/` and `violations/` are complete either way.
 """
 
 from __future__ import annotations
@@ -24,13 +26,13 @@ from roamcheck.checker.verdicts.exit_code import ExitCode, worst
 # A sweep is large if it has more random searches than both of these.
 MAX_LISTED = 5_000
 MAX_LISTED_PER_CONFIGURATION = 10
-MAX_ERRORS_PER_CONFIGURATION = 10  # of a large sweep
+MAX_ERRORS_PER_CONFIGURATION = 10  # the most errors that a large sweep lists
 MAX_UNMERGED_TABLES = 64
-# With the parameters and the world, these name a job of probabilities that has no result.
+# With the parameters and the world, these columns name a probability job that has no result.
 UNSOLVED_NAMES: Final = ("place", "protocol", "readings", "radio", "loss")
 WARNING_COLUMNS: Final = ("warnings", "warning_codes", "warning_subjects")
-# By list column: the field that tells its items apart. The shortest of each kind is notable. A
-# verdict has a length without a trace if it is that of a goal which was reached.
+# For each list column, the field that groups its items. The shortest item of each group is notable.
+# `verdicts` is included because a reached goal has a length, but no item in `traces`.
 KINDS = {"traces": "cause", "verdicts": "property"}
 
 
@@ -79,10 +81,11 @@ def count_searches(table: pa.Table) -> Counter[Outcome]:
 
 
 def notable_rows(table: pa.Table) -> pa.Table:
-    """Return the explorations, and the notable random searches of each configuration.
+    """Return the rows of all exhaustive checks, and of each configuration's notable searches.
 
-    Those are its first errors, the first with each exit code, and the shortest of each of KINDS.
-    A tie goes to the lowest seed, so the choice does not depend on how the rows are split.
+    Notable are the first errors, the first search with each exit code, and the shortest of each
+    group in KINDS. A tie goes to the lowest seed, so the choice does not depend on how the rows are
+    split.
     """
     import pyarrow.compute as pc
 
@@ -90,7 +93,7 @@ def notable_rows(table: pa.Table) -> pa.Table:
         table[name].to_pylist() for name in ("number", "seed", "exit_code", "error")
     )
     chosen = {position for position, seed in enumerate(seeds) if seed is None}
-    # By configuration and reason to list a search: the (length, seed, position) of each candidate.
+    # Maps (configuration, reason to list a search) to the candidates' (length, seed, position).
     candidates: dict[tuple[object, ...], list[tuple[int, int, int]]] = defaultdict(list)
     for position, seed in enumerate(seeds):
         if seed is not None:
@@ -122,11 +125,9 @@ def json_results(
 ) -> Iterator[Row]:
     """Yield the JSON result of each of `jobs` (default: all) in order, with its "searches".
 
-    The results are sorted through a temporary file, so that only their offsets are in memory.
-
-    A configuration has one exhaustive check (its exploration), whose row has no seed, and a random
-    search for each seed. All of them have the same "number". The exit code is the worst of them.
-    `judge` returns the keys that a gate changes.
+    A result's exit code is the worst among the configuration's exhaustive check and random
+    searches. `judge(number)` returns the entries that the user's pass criteria override. The
+    results are sorted through a temporary file, so that only their offsets are in memory.
     """
     columns = [
         *("job", "number", "seed", "params", "world", "result", "error", "exit_code", "seconds"),
@@ -199,9 +200,9 @@ class Outcomes:
 
 
 def count_outcomes(store: Store, passing: Container[int] = ()) -> Outcomes:
-    """Count the stored jobs by outcome, and collect their errors. See `as_judged`.
+    """Count the stored jobs by outcome, and collect their errors.
 
-    A row without a seed is an exhaustive check, and one with a seed is a random search.
+    The configurations whose numbers are in `passing` count as passing strict mode.
     """
     counts = Outcomes()
     columns = ["number", "outcome", "exit_code", "seed", "error", "place", "job", "passes_strict"]

@@ -1,4 +1,8 @@
-"""Checks or searches one configuration of a sweep, and converts its `Result` to a row."""
+"""Runs one job of a sweep (many independent checks), and converts its `Result` to a table row.
+
+A job is an exhaustive check (an *exploration*) of one configuration, or a random search with one
+seed. A *warm* search reuses the models and memo tables of earlier seeds.
+"""
 
 from __future__ import annotations
 
@@ -90,8 +94,8 @@ class Kept:
     """What a process keeps between the seeds of one configuration."""
 
     def __init__(self) -> None:
-        # Entering a model's imports and guards takes longer than a short search. A process that
-        # does nothing else stays inside them.
+        # If true, the process runs only these jobs, and stays inside the model's `imports()`
+        # context, since entering it takes longer than a short search.
         self.owns_process = False
         self.imports = ExitStack()
         self.limit = MemoryLimit()
@@ -99,22 +103,22 @@ class Kept:
 
     def clear(self) -> None:
         self.leave_imports()
-        self.number: int | None = None  # of the configuration
+        self.number: int | None = None  # the number of the cached configuration
         self.blank_row: JobRow = {}
         self.search: WarmSearch | None = None  # None if each seed starts from scratch
-        self.descriptions: dict[int, Row] = {}  # by the address of a system of `search`
+        self.descriptions: dict[int, Row] = {}  # caches `system_json()` by `id(system)`
 
     def leave_imports(self) -> None:
-        # Each search reports its own refusals. This one is of a finalizer, and belongs to no job.
+        # A ModelError here comes from a finalizer, so it belongs to no job.
         with suppress(ModelError):
             self.imports.close()
 
 
 @dataclass(frozen=True)
 class JobChecker(ReportsDeaths, KeepsModels):
-    """The job function of a sweep: exhaustive without a seed, a random search with one.
+    """Runs a sweep's job: an exhaustive check if it has no seed, or else a random search.
 
-    A job with a loss computes probabilities instead.
+    A job with a `loss` computes probabilities instead.
     """
 
     limits: JobLimits
@@ -129,7 +133,7 @@ class JobChecker(ReportsDeaths, KeepsModels):
 
     @abstractmethod
     def warm_search(self, system: System) -> WarmSearch | None:
-        """Return what searches a loaded system with many seeds; None if nothing can be kept."""
+        """Return a search that many seeds can reuse, or None if each must start from scratch."""
 
     @cached_property
     def kept(self) -> Kept:
@@ -143,7 +147,7 @@ class JobChecker(ReportsDeaths, KeepsModels):
 
     def columns(self, result: Result) -> JobRow:
         """Return the columns that hold the result."""
-        # A warm search keeps its systems alive, and its warnings are always the same.
+        # Only a warm search can cache these: its systems stay alive, and its warnings never vary.
         descriptions = {} if self.kept.search is None else self.kept.descriptions
         if id(result.system) not in descriptions:
             descriptions[id(result.system)] = result.system_json()
@@ -197,7 +201,7 @@ class JobChecker(ReportsDeaths, KeepsModels):
         return worth_storing(result)
 
     def search(self, job: Job, options: SamplingOptions) -> Result:
-        """Search with the tables of the configuration's earlier seeds, if they can be used."""
+        """Run a random search, reusing the memo tables of earlier seeds if possible."""
         kept = self.kept
         if kept.number is None:
             system = self.load(job)
@@ -207,7 +211,7 @@ class JobChecker(ReportsDeaths, KeepsModels):
             if kept.search is not None and kept.owns_process:
                 kept.imports.enter_context(system.imports())
             kept.number = job.number
-        # Whatever ends the search early may leave the tables in any state.
+        # Keep the search only if it finishes, since an early end may leave its tables corrupt.
         search, kept.search = kept.search, None
         if search is not None and (result := search.search(options)) is not None:
             kept.search = None if result.stats.interrupted else search
@@ -227,10 +231,10 @@ def exception_columns(error: Exception) -> JobRow:
 
 
 class GateFacts(NamedTuple):
-    """The column `gate_facts` of a check. With the warnings, it answers any `Gate`."""
+    """What a check stores besides its warnings, so that any pass criteria can be applied later."""
 
-    doubts: Sequence[str] = ()  # the labels of `Result.doubts`
-    unlisted: Sequence[tuple[str, str]] = ()  # label and text of the notices that are no warnings
+    doubts: Sequence[str] = ()  # the labels of the warnings that fail strict mode
+    unlisted: Sequence[tuple[str, str]] = ()  # (label, text) of `notices` that are not `warnings`
     tested: Sequence[str] = ()  # the properties that hold, and not vacuously
 
     def to_text(self) -> str:
@@ -238,7 +242,10 @@ class GateFacts(NamedTuple):
 
 
 def warning_columns(warnings: Sequence[CodedWarning], notes: Sequence[str] = ()) -> JobRow:
-    """Return the three parallel lists. Releases have stored some `notes` among the warnings."""
+    """Return the warnings' texts, codes and subjects as three parallel columns.
+
+    `notes` are appended without a code, because earlier releases stored them among the warnings.
+    """
     return {
         "warnings": [*map(str, warnings), *notes],
         "warning_codes": [str(each.code) for each in warnings] + [""] * len(notes),
@@ -258,9 +265,9 @@ def gate_columns(result: Result) -> JobRow:
 
 
 def worth_storing(result: R) -> R:
-    """Raise the Ctrl-C that an engine has caught, unless the result has a violation to keep.
+    """Return the result, or raise KeyboardInterrupt if it was interrupted without a violation.
 
-    Its row is then provisional, so `--resume` repeats the job.
+    The row of an interrupted violation is marked provisional, so `--resume` repeats the job.
     """
     if result.stats.interrupted:
         result = replace(result, stats=replace(result.stats, interrupted=False))

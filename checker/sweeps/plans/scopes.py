@@ -1,7 +1,8 @@
-"""Plans a job for each scope and configuration, and turns the search of a scope into a row.
+"""Plans and runs a sweep that checks a protocol on all small networks.
 
-`check` lets a failure in one scope shorten the search of the next. Here they share nothing, so a
-row is what `check` says of its scope alone, wherever and in whatever order it was computed.
+A *scope* is all networks of one size. Each job searches one scope in one configuration, and returns
+a table row. The `check` command lets a failure in one scope shorten the search of the next. These
+jobs share nothing, so a row does not depend on where or in what order its job ran.
 """
 
 from __future__ import annotations
@@ -113,14 +114,14 @@ def scope_columns(result: ListsScopes, saves_traces: bool = True) -> JobRow:
         if finding := result.finding(entry["property"]):
             entry["cause"] = finding.cause.key
     record = json.loads(row["result"] or "")
-    del record["scopes"][0]["seconds"]  # only the column of that name depends on the machine
+    del record["scopes"][0]["seconds"]  # only the `seconds` column may depend on the machine
     _title, _counts, *notes = result.scopes[0].lines()
     record["notes"] = [note.strip() for note in notes]
     return row | {"result": json.dumps(record)}
 
 
 def parse_scope_radio(text: str) -> Radio:
-    """Raises UsageError."""
+    """Parse `--radio` for a scope, which takes no count of losses. Raises UsageError."""
     if text not in ASSUMPTIONS["radio"]:
         raise UsageError(
             f"--radio {text!r}: expected reliable, detected or silent, since a loss is a move here"
@@ -151,7 +152,8 @@ def plan_scopes(
     hunts = [system.hunt for system in systems.values()]
     review_mutants(hunts)
     scopes = system.scopes  # the same in every configuration
-    # The last entry would be enough for `--resume`, but a refusal names the first that differs.
+    # `--resume` needs only "configurations". The earlier entries give a clearer error, which names
+    # the first entry that differs.
     asked = {
         "scopes": [scope.label() for scope in scopes],
         "labels": [row["label"] for row in names],
@@ -211,7 +213,10 @@ def file_stem(row: JobRow, name: str) -> str:
 
 
 def finding_files(row: JobRow) -> dict[str, str]:
-    """Return a row's scenarios and traces by file name. A suspect or mutant has no trace."""
+    """Return the texts of a row's counterexample scenarios and traces, by file name.
+
+    No trace is stored for a mutant, or for a failure that is only suspected.
+    """
     findings = [each for each in record_of(row).get("findings", ()) if "toml" in each]
     files = {f"{file_stem(row, each['property'])}.toml": each["toml"] for each in findings}
     for entry in row["traces"]:

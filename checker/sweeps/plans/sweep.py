@@ -1,4 +1,8 @@
-"""The two phases of a sweep: exploration, and random search."""
+"""Runs a sweep, which checks many configurations and stores a result row for each job.
+
+First each configuration gets an exhaustive check, called its *exploration*. If that ends
+incomplete, as at the state limit, a random search follows for each seed.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,7 @@ from .results import json_results
 from .rows import JobLimits
 
 NETWORK, SCENARIOS, PROBABILITY = "network", "scenarios", "probability"
-# The estimate for a random search, until some have been timed.
+# These estimate a random search's duration, until some searches have been timed.
 SECONDS_PER_SEARCH, SECONDS_PER_STEP = 0.01, 1e-5
 
 
@@ -35,7 +39,7 @@ class SweepPlan:
     """Everything that is needed to run a sweep."""
 
     kind: str  # NETWORK, SCENARIOS, PROBABILITY, HUNT, DELIVERY or SCOPES
-    asked: Mapping[str, Any] = field(repr=False)  # what `--resume` compares
+    asked: Mapping[str, Any] = field(repr=False)  # the inputs that `--resume` must match
     jobs: JobList[Job]  # one exploration for each configuration
     limits: JobLimits
     execute: JobFunction
@@ -63,7 +67,7 @@ class SweepPlan:
         if self.kind != HUNT:
             explored = {span.job for span in spans if not span.is_search}
             planned["keys"] = [*planned["keys"], *sorted(explored.difference(planned["keys"]))]
-        # Should this run be killed, only these numbers tell `report` that jobs are missing.
+        # Update the counts first. If this run is killed, `report` needs them to see missing jobs.
         counts = {"questions": len(planned["keys"]), SEEDS: record.get(SEEDS, 0), PLANNED: planned}
         if any(manifest.get(name, 0) != value for name, value in counts.items()):
             store.amend(counts)
@@ -124,7 +128,7 @@ class SweepPlan:
 
 
 def epoch_time(deadline: float) -> float:
-    """Convert a time of `monotonic`, which means nothing on another machine."""
+    """Convert a `monotonic()` time to seconds since the epoch, which other machines can use."""
     return time() + deadline - monotonic()
 
 
@@ -144,7 +148,7 @@ def run_sweep(
 def run_phases(
     plan: SweepPlan, store: Store, on_progress: ProgressCallback, seconds: float | None = None
 ) -> bool:
-    """Do what `SweepPlan.run` does. The derived files are updated even if the sweep ends early."""
+    """Run the plan, and return whether it finished. Export its files even if it ends early."""
     try:
         is_complete = plan.run(store, on_progress, monotonic() + (seconds or inf))
     except BaseException as cause:
@@ -163,13 +167,13 @@ def run_phases(
 def explorations(plan: SweepPlan, store: Store) -> Iterator[Job]:
     """Yield the plan's exhaustive checks, each with the number of its configuration.
 
-    A job that has a row in `store` keeps that row's number. The others get the lowest unused
-    numbers, since an earlier run with other parameters may have taken their own.
+    A job that has a row in `store` keeps that row's number. New jobs get the lowest unused numbers,
+    since an earlier run with other parameters may have taken the planned numbers.
     """
     spans = store.stored().firsts.values()
     numbers = {span.job: span.number for span in spans}
     explored = {span.number for span in spans if not span.is_search}
-    # A damaged file may have taken an exploration with it. The key of a search then identifies it.
+    # If an exploration's row was lost in a damaged file, its random searches still have its number.
     seeds = {span.seeds.start for span in spans if span.number not in explored}
     taken = set(numbers.values())
     unused = (number for number in count() if number not in taken)

@@ -1,14 +1,14 @@
-"""Searches one configuration with seed after seed, and keeps its models and tables between them.
+"""Speeds up random searches of one configuration by reusing models and memo tables between seeds.
 
-A seed of a few runs spends nearly all its time on building the model and filling its tables. But
-its row must not depend on the seeds that the process has run before. Steps are pure, so the tables
-do no harm. Three other things would:
+A short search spends nearly all its time on building the model and memoizing its steps. But a
+seed's result must not depend on the seeds that the process ran before. Steps are pure, so the memo
+tables are safe to share. Three other things are not:
 
-* The visited states are counted, so each seed starts without any.
-* A search rebuilds a network's model when it meets something new, and a seed means other runs in
-  another model. So each seed starts on the first model, and goes through its own rebuilds.
-* Some warnings tell what the user's code was seen to do, by any seed. Once such a warning or an
-  error appears, that seed and all later ones are searched from scratch.
+* Visited states are counted in the result, so each seed starts with none.
+* A search rebuilds the model when it meets something new, and the same seed gives different runs in
+  a rebuilt model. So each seed starts on the first model, and goes through its own rebuilds.
+* Some warnings report what the user's code did under any seed so far. Once such a warning or an
+  error appears, that seed and all later seeds are searched from scratch.
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ SECONDS_BETWEEN_COUNTS = 0.1
 
 
 class WarmSearch:
-    """The random searches of one system. `builder` must give the same models every time.
+    """Runs random searches of one system. `builder` must give the same models every time.
 
-    Raises what a search raises if the model cannot be built.
+    The constructor builds the model, so it raises the model's errors.
     """
 
     def __init__(self, builder: ModelBuilder) -> None:
@@ -43,11 +43,12 @@ class WarmSearch:
         self.graphs: dict[int, LazyGraph] = {}  # by the address of the model
         self.memory = Memory(executors={})
         builder.prepare(Uses(widening=True))
-        # Before any run. They only grow, so a seed that ends with these has them in any process.
+        # The warnings before any run. Warnings only accumulate, so a seed that adds none would have
+        # exactly these in any process.
         self.warnings = builder.with_model(lambda model: (*builder.review().warnings(model, None),))
 
     def search(self, options: SamplingOptions) -> Result | None:
-        """Return what `search_system` would; None if earlier seeds may have affected that."""
+        """Return one seed's result, or None if earlier seeds may have affected the result."""
         self.memory = replace(self.memory, layout=None, lengths={})
         try:
             result = search_with(self.builder, options, self.memory, self.graph_of)
@@ -68,9 +69,9 @@ class WarmSearch:
 
 
 class MemoryLimit:
-    """Tells when what a process keeps has outgrown its share of the memory.
+    """Detects when a process's caches have grown too large.
 
-    It counts the process's objects, which covers every cache, also those of nodes and guards.
+    It counts all allocated objects, which covers every cache, including those of nodes and guards.
     """
 
     def __init__(self) -> None:
@@ -86,7 +87,7 @@ class MemoryLimit:
         self.next_count = monotonic() + SECONDS_BETWEEN_COUNTS
         if self.new_objects() <= MAX_NEW_OBJECTS:
             return False
-        gc.collect()  # a command collects rarely, so these may be the states of earlier seeds
+        gc.collect()  # the CLI collects rarely, so the objects may be garbage of earlier seeds
         return self.new_objects() > MAX_NEW_OBJECTS // 2
 
     def new_objects(self) -> int:

@@ -1,1 +1,4 @@
-"""Summaries of stored sweeps. Spark or, without Java, Arrow tallies the rows for SQLite."""
+"""Summarizes the stored results of a sweep (many independent checks or random runs).
+
+Spark aggregates the rows, or Arrow does if Java is missing. SQLite then queries the aggregates.
+"""

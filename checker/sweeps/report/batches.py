@@ -1,4 +1,7 @@
-"""Reads the jobs of a local folder as Arrow tables of bounded size, each job once."""
+"""Reads a sweep's result rows from a local folder, as Arrow tables of bounded size.
+
+If a job was repeated, its superseded rows are skipped.
+"""
 
 from __future__ import annotations
 
@@ -16,13 +19,16 @@ from roamcheck.checker.sweeps.stores.local_store import LocalStore, without
 from roamcheck.checker.sweeps.stores.parquet import reporting_damage
 
 BATCH_ROWS = 4096
-# By column: the fields to read of the structs in its list, or none to read the whole column.
+# Maps a column's name to the struct fields to read from its lists. Empty means the whole column.
 Columns = Mapping[str, Sequence[str]]
 Filter = Callable[[pa.Table], Any]  # returns a mask
 
 
 class JobBatches:
-    """Unlike `LocalStore.tables`, this can read a few fields of a list, and skip the traces."""
+    """A reader of a local store's rows.
+
+    Unlike `LocalStore.tables`, it can read just some fields of a list column, and so skip traces.
+    """
 
     def __init__(self, store: LocalStore) -> None:
         self.files = store.files()
@@ -57,7 +63,7 @@ def schema_of(columns: Columns) -> pa.Schema:
 
 
 def read_file(path: Path, columns: Columns) -> Iterator[tuple[int, pa.Table]]:
-    """Yield a file's rows in batches, each with its position. A column that it lacks is null."""
+    """Yield (index of the first row, table) for each batch of a file. Missing columns are null."""
     schema = schema_of(columns)
     with reporting_damage(path), path.open("rb") as file:
         parquet = pq.ParquetFile(file, pre_buffer=False, buffer_size=1 << 16)
@@ -75,7 +81,7 @@ def read_file(path: Path, columns: Columns) -> Iterator[tuple[int, pa.Table]]:
 
 
 def conform(rows: pa.Table | pa.RecordBatch, schema: pa.Schema) -> pa.Table:
-    """Return the rows with exactly these columns. One that they lack is null."""
+    """Return the rows with exactly the columns of `schema`. Missing columns are null."""
     present = set(rows.schema.names)
     arrays = [rows[name] if name in present else pa.nulls(len(rows)) for name in schema.names]
     return pa.table(arrays, schema.names).cast(schema)

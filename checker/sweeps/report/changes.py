@@ -1,7 +1,8 @@
-"""The lists of configurations in which two protocols differ, shared by the terminal and the page.
+"""Lists the configurations that one protocol fixes or breaks, compared with another protocol.
 
-The result of a sweep is judged by the required properties, so the lists are too. Otherwise their
-counts would contradict it. What concerns only other properties is listed apart.
+The terminal report and the HTML page both show these lists. Only *required* properties decide a
+sweep's verdict. So changes in other properties are listed apart, or the counts would contradict the
+verdict.
 """
 
 from __future__ import annotations
@@ -18,8 +19,8 @@ from .kinds import CheckSummary
 from .overview import Row
 from .tables import TraceKey
 
-MAX_EXPLAINED = 500  # configurations that are broken, and again that are fixed
-# By kind of change, the most urgent first.
+MAX_EXPLAINED = 500  # traces for at most this many broken configurations, and as many fixed
+# The title of each kind of change, the most urgent first.
 TITLES = {
     "broken": "broken by {second}",
     "fixed": "fixed by {second}",
@@ -33,10 +34,10 @@ VIOLATORS = {"broken": "second", "fixed": "first"}
 
 
 class Entry(NamedTuple):
-    """A configuration in one list."""
+    """A configuration in a `ChangeList`."""
 
     name: str  # the scenario, and the settings that the sweep varied
-    rows: list[Row]  # of the comparison, one for each property
+    rows: list[Row]  # its rows in the comparison, one for each property
 
     @property
     def key(self) -> tuple[str, ...]:
@@ -55,7 +56,7 @@ class ChangeList(NamedTuple):
 
 
 def change_lists(summary: CheckSummary) -> Iterator[ChangeList]:
-    """Yield each list, even if it is empty. Those of the required properties come first."""
+    """Yield a list for each kind of change, even if empty. Required properties come first."""
     comparison = summary.comparison
     assert comparison is not None
     varied = overview.varied_settings(summary)
@@ -87,7 +88,7 @@ def entry_name(row: Row, varied: list[str]) -> str:
 
 
 def overlap_sentence(comparison: Row) -> str:
-    """Say why the lists add up to more than the result, if they do."""
+    """Return a note on the "violated by both" entries that are also broken or fixed, or ""."""
     both = overview.required_configurations(comparison, "both_violate")
     counts = {
         change: len(both & overview.required_configurations(comparison, change))
@@ -103,9 +104,9 @@ def overlap_sentence(comparison: Row) -> str:
 def choose_traces(
     summary: CheckSummary, keys: Mapping[tuple[str, ...], TraceKey]
 ) -> list[dict[str, Any]]:
-    """Return the shortest violation of each broken or fixed configuration, a required one if any.
+    """Return the shortest violation of each broken or fixed configuration.
 
-    `keys` has the trace by configuration and property.
+    Required properties are preferred. `keys` locates the trace of each configuration and property.
     """
     assert summary.comparison is not None
     chosen: dict[str, list[dict[str, Any]]] = {change: [] for change in VIOLATORS}
@@ -121,7 +122,7 @@ def choose_traces(
 
 
 def description(trace: str) -> str | None:
-    """Word the scenario that a trace contains. A row has only its name."""
+    """Describe in words the scenario inside a trace, since a row has only the scenario's name."""
     try:
         return describe_scenario(trace_format.loads(trace, "the trace").header.scenario)
     except RoamcheckError:
@@ -129,6 +130,6 @@ def description(trace: str) -> str | None:
 
 
 def explanations(summary: CheckSummary, change: str) -> dict[tuple[str, ...], Row]:
-    """Return the explained ones of the configurations with this change, by their key."""
+    """Return the rows of `summary.changes` with this kind of change, by configuration key."""
     rows = (row for row in summary.changes if row["change"] == change)
     return {overview.configuration_key(row): row for row in rows}

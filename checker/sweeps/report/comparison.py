@@ -1,4 +1,7 @@
-"""What the second of two protocols fixed and broke, in configurations that are otherwise equal."""
+"""Compares two protocols in a sweep's results: which properties did the second fix or break?
+
+A *pair* is two configurations that differ only in the protocol.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ from .overview import configuration_key, is_required
 from .sql import select
 from .tables import TraceKey
 
-# By the status under the first and under the second protocol.
+# The kind of change, by a property's status under the first and the second protocol.
 CHANGES = {
     ("violated", "holds"): "fixed",
     ("holds", "violated"): "broken",
@@ -28,9 +31,10 @@ ALIKE_COLUMNS = queries.ALIKE.split(", ")
 def compare_protocols(
     database: Connection, asked: Row
 ) -> tuple[Row | None, dict[tuple[str, ...], TraceKey]]:
-    """Return the violations of either protocol by kind of change, or None if nothing is alike.
+    """Return both protocols' violations by kind of change, and the keys of their traces.
 
-    The second result has the trace of each violation, by configuration and property.
+    The keys are indexed by configuration and property. Return (None, {}) if no two protocols pair
+    up.
     """
     sides = select(database, queries.SIDES)
     if len(sides) != 2:

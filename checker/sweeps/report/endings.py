@@ -1,4 +1,8 @@
-"""The closing block of a stored sweep, which `sweep`, `report` and Python share."""
+"""Builds the *closing block* of a sweep: the last lines of output, which say PASSED or FAILED.
+
+A sweep is many checks or random runs (a *hunt*) with stored results. The commands `sweep` and
+`report` and the Python API all show this block.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,7 @@ from .verdict import OLD_ROWS, Configuration, Failure, SweepVerdict
 if TYPE_CHECKING:
     from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
 
-MAX_ASSUMPTION_GROUPS = 6  # with more, the block does not say which configuration has which
+MAX_ASSUMPTION_GROUPS = 6  # with more, the block omits which configuration assumes what
 OUTCOMES = {
     "violated": "a violation in",
     "error": "an error in",
@@ -36,7 +40,10 @@ OUTCOMES = {
 def sweep_ending(
     verdict: SweepVerdict | HuntsVerdict, summary: Summary | None = None, is_command: bool = True
 ) -> Ending:
-    """Return the block without its next step. A hunt takes its causes from the `summary`."""
+    """Return the closing block, without the suggested next command.
+
+    `summary` supplies the causes of a hunt's failures.
+    """
     gate = verdict.gate
     if isinstance(verdict, SweepVerdict):
         ending = checks_ending(verdict)
@@ -54,11 +61,11 @@ def sweep_ending(
         ending = ending.adding(
             Fact("partial", f"{verdict.unfinished}; repeat the sweep with {resume}")
         )
-    # A warning about a property that is not required is no doubt, so it must get no advice.
+    # Drop warnings about properties that are not required, since they cannot fail the sweep.
     excused = {each.label for each in gate.objections(verdict.notices)}
     excused -= {each.label for each in objections}
     warnings = [each for each in verdict.notices if each.label not in excused]
-    # No advice would help old rows.
+    # Give no advice for rows of an old release, since no option can make them pass.
     facts = gate.facts(warnings, has_passed and OLD_ROWS not in objections, is_command=is_command)
     return ending.adding(*facts)._replace(exit_code=verdict.exit_code)
 
@@ -83,7 +90,7 @@ def checks_ending(verdict: SweepVerdict) -> Ending:
 
 
 def required_failures(verdict: SweepVerdict) -> list[Failure]:
-    """Return what has failed the sweep: the shortest trace first, and goals last."""
+    """Return the failures of required properties, shortest trace first and unreached goals last."""
     failures = (
         each._replace(name=shown_name(each.name, verdict.asked))
         for each in verdict.failures
@@ -102,7 +109,7 @@ def cause_of(verdict: SweepVerdict) -> str:
 
 
 def title_of(configuration: Configuration) -> str:
-    """Return its name, with the settings in which it may differ from another of that name."""
+    """Return a configuration's name, with its protocol and any non-default radio, world or loss."""
     row = configuration.exploration
     parts = [configuration.name]
     if row.get("scenario") and not row.get("label"):
@@ -129,7 +136,7 @@ def outcome_facts(verdict: SweepVerdict) -> Iterator[Fact]:
         else:
             yield Fact("explored", f"all {sum(row['states'] for row in explorations):,} states")
     bounded = sum(bool(row.get("bounded")) for row in explorations)
-    if bounded and verdict.kind != SCOPES:  # which lists its bounds
+    if bounded and verdict.kind != SCOPES:  # a sweep of scopes lists its bounds separately
         yield Fact("bounded", f"{plural(bounded, 'configuration')} only within the model's bounds")
     if selected := verdict.asked.get("--property") or verdict.asked.get("properties"):
         yield Fact("checks", f"only {', '.join(selected)}")

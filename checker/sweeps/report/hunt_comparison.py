@@ -1,7 +1,8 @@
-"""How often a variant fails, against its base in the same hunt.
+"""Compares the failure rates of a modified protocol (a *variant*) and its unchanged *base*.
 
-A seed gives the two protocols different runs, so only their rates are compared. A difference counts
-if its 95% interval excludes zero. Both use the same networks, which makes that test cautious.
+The rates come from random runs. One seed gives the two protocols different runs, so single runs
+cannot be compared. A difference counts if its 95% interval excludes zero. The test assumes
+independent samples, but both protocols run on the same networks, so it is conservative.
 """
 
 from __future__ import annotations
@@ -14,7 +15,10 @@ from .overview import Row, with_rate
 
 
 def compare_failures(variant: Row, base: Row) -> dict[str, Any] | None:
-    """Return the failing seeds of both, in all and by property. None if either has run no seed."""
+    """Return the variant's and the base's counts of failing seeds, in total and by property.
+
+    Return None if either has no seed that ran without an error.
+    """
     seeds = {
         "base": base["seeds"] - base["errors"],
         "variant": variant["seeds"] - variant["errors"],
@@ -44,7 +48,10 @@ def seeds_by_property(hunt: Row) -> Counter[str]:
 
 
 def trend(before: int, seeds_before: int, after: int, seeds_after: int) -> str:
-    """Return "fewer", "more" or "unclear". Newcombe's interval combines the two of Wilson."""
+    """Return whether `after` is "fewer" or "more" failures per seed than `before`, or "unclear".
+
+    The test is Newcombe's interval, which combines the two rates' Wilson intervals.
+    """
     old = with_rate({"violated": before, "searches": seeds_before})
     new = with_rate({"violated": after, "searches": seeds_after})
     lower, higher = sorted((old, new), key=lambda row: row["rate"])

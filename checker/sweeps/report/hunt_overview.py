@@ -1,4 +1,10 @@
-"""A hunt's summary in words and cells, shared by the terminal, the figures and the page."""
+"""Turns the summary of a hunt (many random runs, one for each seed) into sentences and tables.
+
+The terminal report, the charts and the HTML page share them. A few failed runs are *shrunk* to
+small examples, which are grouped by *cause*. A *variant* is a user's modification of a *base*
+protocol. A cause's *blame* is "own" if only the variant fails, and "inherited" if the base fails
+too.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +41,7 @@ SHRUNK_NOTE = (
     " were only counted. So a rare cause can hide behind a common one of its kind. Fix the common"
     " one and hunt again, or run many more seeds."
 )
-# By `BaseOutcome`: why an example is not filed as inherited.
+# For each `BaseOutcome`, why the failure does not count as inherited from the base.
 BASE_EVIDENCE = {
     "holds": "satisfies this property in every schedule of that scenario",
     "lacks": "has no such property",
@@ -45,11 +51,11 @@ BASE_EVIDENCE = {
 
 
 class Outcome(str):
-    """A sentence of the result that is about one configuration, and compares it with no other."""
+    """A result sentence about a single configuration, as opposed to a comparison."""
 
 
 class WarningOutcome(Outcome):
-    """One that gives a warning, which the terminal prints in another place."""
+    """A result sentence that gives a warning. The terminal prints warnings separately."""
 
 
 class CauseGroup(NamedTuple):
@@ -68,11 +74,11 @@ class Table(NamedTuple):
 
 
 class Curve(NamedTuple):
-    found: list[int]  # how many seeds it took to find each thing, in ascending order
+    found: list[int]  # the seeds run until each new cause or kind of failure, ascending
     seeds: int
 
     def corners(self) -> list[tuple[int, int]]:
-        """Return the corners of a staircase, as (seeds, number found)."""
+        """Return the points of the curve's step plot, as (seeds run, number found)."""
         corners = [(1, 0)]
         for earlier, seeds in enumerate(self.found):
             corners += [(seeds, earlier), (seeds, earlier + 1)]
@@ -80,10 +86,10 @@ class Curve(NamedTuple):
 
 
 class Discoveries(NamedTuple):
-    """When one configuration showed each cause, and each kind of failure."""
+    """How many seeds one configuration took to show each cause, and each kind of failure."""
 
     label: str
-    causes: Curve  # it ends at the last shrunk seed, since later ones could not have raised it
+    causes: Curve  # ends at the last shrunk seed, since only shrinking reveals a cause
     kinds: Curve
 
 
@@ -234,7 +240,10 @@ def shrunk(causes: list[Row]) -> int:
 
 
 def bounds(summary: HuntSummary) -> list[str]:
-    """Return what the seeds drew and assumed. A line names its configurations unless it has all."""
+    """Return lines that state the runs' sizes, assumptions and checked properties.
+
+    A line that applies to only some configurations names them.
+    """
     entries = summary.asked["configurations"]
     owners: dict[str, list[str]] = {}
     for entry, hunt in zip(entries, summary.hunts, strict=True):
@@ -248,12 +257,12 @@ def bounds(summary: HuntSummary) -> list[str]:
 
 
 def completed_bounds(stored: Iterable[str], asked: Row, entry: Row, hunt: Row | None) -> list[str]:
-    """Add a configuration's settings and the sizes that ran to its `stored` lines or facts."""
+    """Return the `stored` lines on a hunt's bounds, with its assumptions and actual sizes."""
     lines = [*stored]
-    # The manifest has only the sizes that were asked for.
+    # If the model refused some graphs, show the sizes that ran, and not the requested sizes.
     if hunt is not None and refused_note() in hunt["notes"]:
         lines[0] = drawn_bounds([row["nodes"] for row in hunt["sizes"]], asked["max_steps"])
-    if "network" not in entry:  # whose bounds have its assumptions
+    if "network" not in entry:  # a network's stored lines already have its assumptions
         lines.append(
             listing("assumes", *map(display_heading, assumptions(entry, asked["reading"])))
         )
@@ -264,7 +273,7 @@ def completed_bounds(stored: Iterable[str], asked: Row, entry: Row, hunt: Row | 
 
 
 def cause_groups(hunt: Row, causes: list[Row]) -> Iterator[CauseGroup]:
-    """Yield a variant's own causes, the undecided and the inherited ones; or else all together."""
+    """Yield the causes grouped by blame. Without a base protocol, all are in one group."""
     titles: dict[str | None, tuple[str, str]] = {
         "own": ("cause", f"regressions in {hunt['label']}"),
         "undecided": ("cause", f"possible regressions in {hunt['label']}"),
@@ -286,10 +295,10 @@ def cause_title(cause: Row) -> str:
 def cause_extent(cause: Row) -> str:
     """Return how often a cause was seen, and the size of its example."""
     seen = plural(cause["shrunk"], "shrunk seed")
-    if cause["readings"]:  # any other cause is named after its property
+    if cause["readings"]:  # otherwise the cause's title already names the property
         seen += f", violating {', '.join(cause['properties'])}"
     nouns = ["node", "broker", "subscriber", "move", "step"]
-    if cause.get("own_network"):  # shrinking keeps all its nodes
+    if cause.get("own_network"):  # the model fixes the network, so shrinking removes no node
         nouns.remove("node")
     size = ", ".join(plural(cause[f"{noun}s"], noun) for noun in nouns if f"{noun}s" in cause)
     text = f"{seen}. Seed {cause['seed']} shrinks to {size}."
@@ -318,7 +327,8 @@ def functions_sentence(cause: Row) -> str:
 def cause_command(cause: Row) -> str:
     """Return the command that shows a cause's example, whose files must have been saved.
 
-    A suspected cause in a model's own network has nothing to show, so its command is empty.
+    Return "" if the example has no trace and the model fixes its own network: there is nothing to
+    show.
     """
     if cause["trace"]:
         return replay_command(cause)
@@ -353,9 +363,9 @@ def discoveries(summary: HuntSummary) -> list[Discoveries]:
 
 
 def stopping_sentences(summary: HuntSummary) -> Iterator[str]:
-    """Yield the evidence on whether more seeds would find more."""
+    """Yield advice on whether more seeds are likely to find new failures."""
     for label, causes, kinds in discoveries(summary):
-        # As Good and Turing observed, what was seen once estimates what was never seen.
+        # Causes seen only once suggest that others are still unseen (the Good-Turing estimate).
         once = sum(c["label"] == label and c["shrunk"] == 1 for c in summary.causes)
         # A rule of thumb: go on until doubling the seeds has shown nothing new.
         is_recent = 2 * max(kinds.found + causes.found) > kinds.seeds
@@ -437,7 +447,10 @@ def comparison_table(summary: HuntSummary, max_properties: int | None) -> Table:
 
 
 def size_table(summary: HuntSummary) -> Table:
-    """Return the seeds in bands of 1–2, 3–4, 5–8 brokers and so on. The largest size is apart."""
+    """Return the table of failing seeds by network size: 1–2, 3–4, 5–8 and so on.
+
+    The largest size has its own row.
+    """
     hunts = summary.hunts
     unit = size_column(summary.asked)
     sizes = sorted({row[unit] for hunt in hunts for row in hunt["sizes"]})

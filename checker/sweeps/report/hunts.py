@@ -1,7 +1,8 @@
-"""Assembles the report of a hunt: its seeds by size and by failure, and the causes of its findings.
+"""Builds the report of a hunt (many random runs, one for each seed) from its stored rows.
 
-The counts cover every seed. The causes cover only the findings, which are the few seeds that were
-shrunk. A report must keep the two apart, since a cause can hide among the seeds that were counted.
+The report counts all seeds, by network size and by failure. Only a few failing seeds are shrunk to
+small counterexamples, called *findings*, and only those are grouped by *cause*. The report must
+keep counts and causes apart, since the seeds that were not shrunk may have other causes.
 """
 
 from __future__ import annotations
@@ -47,7 +48,11 @@ def summarize_hunt(
     on_progress: Callable[[str], None],
     is_brief: bool,
 ) -> HuntSummary:
-    """Return the sections of the report. A brief one has no coverage, and checks no base."""
+    """Return the hunt's summary.
+
+    `is_brief` skips line coverage, and does not check whether the base protocol fails too in old
+    findings.
+    """
     unit = size_column(asked)
     with temporary_database() as database:
         load(database, tables)
@@ -83,7 +88,7 @@ def summarize_hunt(
         hunt["cut_short"] = hunt["violated"] + hunt["suspected"]
         failed = {row["property"] for row in hunt["failures"]}
         failed.update(each["property"] for row in own for each in row["traces"])
-        # A row of 0.5.0 names one failure of its run, and so clears no other property.
+        # Release 0.5.0 stored only one failure per run, so other properties may have failed too.
         is_known = not failed or rows_of(with_verdicts, number)
         never = hunt["never_judged"] = sorted(counts.totals[number].never_judged())
         hunt |= warnings_json(counts.warnings(number, entry))
@@ -166,7 +171,7 @@ def check_base(finding: JobRow) -> BaseOutcome:
 
 
 def group_by_cause(findings: Sequence[JobRow]) -> list[Row]:
-    """Return the causes of one configuration: its own first, and among those the most frequent."""
+    """Return one configuration's causes in BLAME_ORDER, then confirmed and frequent ones first."""
     groups: dict[tuple[str | None, ...], list[JobRow]] = {}
     for finding in findings:
         key = finding["cause_key"], finding["outcome"], finding["blame"]
@@ -178,11 +183,14 @@ def group_by_cause(findings: Sequence[JobRow]) -> list[Row]:
 
 
 def cause_row(findings: Sequence[JobRow]) -> Row:
-    """Return a cause with its smallest finding, if possible one in which the base holds."""
+    """Return the summary of a cause, with the smallest of its findings as the example.
+
+    Findings in which the base protocol holds are preferred.
+    """
     outcomes = Counter(row["base_outcome"] for row in findings)
     broken = [row for row in findings if row["base_outcome"] == "holds"]
     example = min(broken or findings, key=example_order)
-    violation = next(iter(example["traces"]), None)  # a suspect has none
+    violation = next(iter(example["traces"]), None)  # a suspected failure has no trace
     violated = {entry["property"] for row in findings for entry in row["traces"]}
     return {
         "cause": example["cause_key"],
@@ -213,7 +221,7 @@ def cause_row(findings: Sequence[JobRow]) -> Row:
 
 
 def suspicion(finding: JobRow) -> str | None:
-    """Return why a finding is suspected. It has no trace that could say so."""
+    """Return why an unconfirmed finding is suspected to be a failure."""
     properties = json.loads(finding.get("result") or "{}").get("properties", {})
     return cast(str | None, properties.get(finding["failed_property"], {}).get("why"))
 

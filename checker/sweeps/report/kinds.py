@@ -1,7 +1,7 @@
-"""The summary of each kind of sweep.
+"""Defines a summary class for each kind of sweep (a set of stored checks or random runs).
 
-A summary is the record of `report --json` and, for a measurement, what Python returns, so it is a
-dictionary with released keys. Each class declares its keys as attributes. Use those, since mypy
+A summary is a dictionary with public keys: `report --json` prints it, and the Python API returns it
+for a measurement. Each class also declares its keys as attributes. Use the attributes, since mypy
 checks them. A `TypedDict` would not do: the report tells the kinds apart with `isinstance`.
 """
 
@@ -16,14 +16,14 @@ if TYPE_CHECKING:  # a command must load without pyarrow, to print its install h
 class Summary(dict[str, Any]):
     kind: str
     asked: Row
-    errors: list[Row]  # a sweep of deviations has neither this nor the next three
-    missing_seeds: int | None  # a sweep of scopes lacks it
-    causes: list[Row]  # a measurement of delivery lacks this and `result`
+    errors: list[Row]  # DeviationSummary lacks this key and the next three
+    missing_seeds: int | None  # ScopeSummary lacks this key
+    causes: list[Row]  # DeliverySummary lacks this key and `result`
     result: list[str]
-    figures: list[str]  # `report` adds this and `html`: the files that it has written
+    figures: list[str]  # the files that `report` wrote; it adds this key and `html`
     html: str | None
 
-    if not TYPE_CHECKING:  # or mypy would accept any name
+    if not TYPE_CHECKING:  # hidden from mypy, which would otherwise accept any attribute
 
         def __getattr__(self, key):
             if key not in self:
@@ -42,17 +42,17 @@ class Summary(dict[str, Any]):
 
 
 class CheckSummary(Summary):
-    """Of a sweep that explores each configuration."""
+    """The summary of a sweep that checks each configuration exhaustively."""
 
     questions: int  # how many configurations were planned
     explored: int
-    outcomes: list[Row]  # a sweep of probabilities lacks this and `verdicts`
+    outcomes: list[Row]  # ProbabilitySummary lacks this key and `verdicts`
     verdicts: list[Row]
     totals: list[Row]
     rates: list[Row]
     slowest: list[Row]
     changes: list[Row]
-    comparison: Row | None  # of two protocols
+    comparison: Row | None  # None unless two protocols are compared
 
     @property
     def examples(self) -> list[Row]:
@@ -68,7 +68,7 @@ class ScenarioSummary(CheckSummary):
 
 
 class GridSummary(CheckSummary):
-    """Of a Python model."""
+    """The summary of a Python model's checks over a grid of parameters."""
 
     combinations: list[Row]
     parameters: list[Row]
@@ -101,7 +101,7 @@ class DeliverySummary(Summary):
 
 
 class MatrixSummary(Summary):
-    """Of several models, in a grid or a hunt."""
+    """A summary with a table that compares several models."""
 
     table: Row
 
@@ -111,8 +111,8 @@ class MatrixSummary(Summary):
 
 
 class GridMatrixSummary(MatrixSummary, GridSummary):
-    """Of several models that are explored."""
+    """A comparison of several models by exhaustive checks."""
 
 
 class HuntMatrixSummary(MatrixSummary, HuntSummary):
-    """Of several models that are hunted."""
+    """A comparison of several models by random runs."""

@@ -1,4 +1,7 @@
-"""The bounds and assumptions of a sweep's configurations, as rows of its closing block."""
+"""Words the bounds and assumptions that limit a sweep's verdict, for the end of its report.
+
+A sweep checks many configurations. Each line is a `Fact`: a label and a text.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from roamcheck.model.worlds import WORLDS
 from roamcheck.spec.readings import REPAIRED
 
 MAX_NAMED = 3
-BETWEEN_PHRASES = re.compile(r"; (?![^()]*\))")  # but not within brackets
+BETWEEN_PHRASES = re.compile(r"; (?![^()]*\))")  # a semicolon outside parentheses
 READINGS = {"amended": "with amended readings", "file": "as each scenario reads it"}
 
 
@@ -25,7 +28,7 @@ def some_of(names: Sequence[str]) -> str:
 
 
 def merged(configurations: Sequence[tuple[str, Iterable[Fact]]]) -> Iterator[Fact]:
-    """Yield each fact once. Unless all have it, the names of its configurations precede it."""
+    """Yield each distinct fact once. If only some configurations have it, prefix their names."""
     owners: dict[tuple[str, str], list[str]] = {}
     for name, facts in configurations:
         keys = ((fact.label, text) for fact in facts for text in fact.phrases or [fact.text])
@@ -61,21 +64,21 @@ def parse_old_heading(lines: Iterable[str], default: str) -> Iterator[Fact]:
         else:
             label = default
             text = line
-        # Configurations often differ in just one phrase of what they assume.
+        # Split assumptions into phrases, since configurations often differ in just one.
         for phrase in BETWEEN_PHRASES.split(text) if label == "assumes" else [text]:
             if phrase.strip():
                 yield Fact(label, phrase.strip())
 
 
 def assumptions(entry: Mapping[str, Any], readings: Mapping[str, str]) -> Iterator[str]:
-    """Yield a configuration's settings in the words of `check`. A sweep stores only their names."""
+    """Yield a configuration's stored settings as the phrases that the `check` command prints."""
     preset = READINGS.get(entry["readings"], "as printed")
     code = f"the pseudocode {preset}"
     if entry["readings"] not in READINGS and entry.get("protocol", "").startswith(REPAIRED):
-        code = "the default readings"  # no paper has printed the repair
+        code = "the default readings"  # the repaired protocol is in no paper
     changed = ", ".join(f"{name}={value}" for name, value in readings.items())
     yield f"{code}{changed and f', except for {changed}'}"
-    world = entry["world"]  # one with overrides names them itself
+    world = entry["world"]  # either a preset's name, or a text that lists its overrides
     yield f"world {world}" + (f" ({NOTICES[WORLDS[world]['notice']]})" if world in WORLDS else "")
     when = "at once" if entry["bounce"] == "atomic" else "later"
     yield IN_FLIGHT.get(entry["in_flight"], "").format(when=when) or entry["in_flight"]

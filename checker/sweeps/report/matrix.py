@@ -1,7 +1,8 @@
-"""The table of a sweep of several models: a row for each, and a column for each set of assumptions.
+"""Builds a table that compares models: a row for each, and a column for each set of assumptions.
 
-A reader takes an empty cell for a promise. So a cell clears a property only on evidence, says how
-strong that is, and names the properties for which it has none.
+A cell lists the properties that fail. Readers would assume that all other properties hold. So a
+cell also says which properties passed, whether by exhaustive check or by sampling, and which were
+never tested.
 """
 
 from __future__ import annotations
@@ -44,18 +45,19 @@ COST_NOTE = (
 
 @dataclass
 class ConfigurationTotals:
-    """What the jobs of one configuration show, whatever their order."""
+    """The combined results of one configuration's jobs, independent of their order."""
 
     names: JobRow = field(default_factory=lambda: JobRow())
     rubric: Row | None = None
     verdicts: set[tuple[str, str]] = field(default_factory=set)  # (property, verdict)
-    proof: str | None = None  # how the exploration has ended, if it is complete
+    proof: str | None = None  # the method's label, if the exhaustive check was complete
     has_error: bool = False
     runs: int = 0
-    whole_runs: int = 0  # of a hunt: those that no failure has cut short
-    unjudged: Counter[str] = field(default_factory=Counter)  # among those
+    whole_runs: int = 0  # the random runs of a hunt that ended without a failure
+    # Whole runs that left a property untested.
+    unjudged: Counter[str] = field(default_factory=Counter)
     traces: dict[str, tuple[tuple[int, ...], ViolationEntry]] = field(default_factory=dict)
-    warnings: set[CodedWarning] = field(default_factory=set)  # unless it is a hunt
+    warnings: set[CodedWarning] = field(default_factory=set)  # empty for a hunt
 
     def add(self, row: JobRow) -> None:
         self.names = row
@@ -131,7 +133,7 @@ def gather(tables: Iterable[pa.Table]) -> dict[int, ConfigurationTotals]:
 
 
 def summarize_matrix(store: Store, asked: Row) -> Row:
-    """Return the table. Each of its "traces" has what a cause needs to be saved and drawn."""
+    """Return the table of models. Its "traces" have the keys needed to save and draw them."""
     found: dict[int, ConfigurationTotals] = defaultdict(ConfigurationTotals)
     for part in store.summarize(gather, COLUMNS):
         for number, totals in part.items():
@@ -195,7 +197,7 @@ def cell_of(totals: ConfigurationTotals) -> dict[str, object]:
 
 
 def rows_of(matrix: Row) -> Iterator[tuple[str, list[Row | None]]]:
-    """Yield each model with its cells. An interrupted sweep lacks some."""
+    """Yield each model with its cells. A cell is None if the sweep has no result for it."""
     cells = {(cell["network"], cell["column"]): cell for cell in matrix["cells"]}
     for model in matrix["models"]:
         yield model, [cells.get((model, column)) for column in matrix["columns"]]
@@ -219,7 +221,7 @@ def failures(cell: Row) -> dict[str, str]:
 
 
 def remarks(cell: Row) -> Iterator[str]:
-    """Yield what a cell clears, what it leaves open, and its method."""
+    """Yield a cell's passed properties, its untested properties, and how it was checked."""
     properties = cell["properties"].items()
     cleared = [
         f"{DENIALS[each['status']]} {shown_word(each)}" if each["word"] else f"passes {name}"
@@ -263,13 +265,13 @@ def notes(matrix: Row) -> Iterator[str]:
 
 class CostPlot(NamedTuple):
     title: str
-    unit: str  # of the sizes
+    unit: str  # what a network's size counts
     columns: list[str]
     curves: dict[str, dict[int, float]]  # by model, then by size
 
 
 def cost_plots(matrix: Row) -> list[CostPlot]:
-    """Return a plot for each column that has costs. Columns with equal ones share it."""
+    """Return a plot of message costs for each column. Columns with equal costs share a plot."""
     plots: dict[str, CostPlot] = {}
     for column in matrix["columns"]:
         cells = (cell for cell in matrix["cells"] if cell["column"] == column and cell["cost"])

@@ -1,7 +1,10 @@
-"""Opens the sweep folder of any release. An old one is converted to a temporary current one.
+"""Opens a folder of stored check results (a *sweep*), even if an old release wrote it.
 
-The format roamcheck-sweep/1 kept traces in a separate table. In it, release e5db5db wrote `bounce`
-but no `world`, and c5a61bd `world` but no `bounce`. Sweeps of networks had only `grid.jsonl`.
+An old folder is converted to a temporary folder in the current format. There are two old formats:
+
+* roamcheck-sweep/1 kept traces in a separate table. Commit e5db5db wrote the column `bounce` but
+  not `world`, and c5a61bd did the reverse.
+* Sweeps of Python networks had only the file `grid.jsonl`.
 """
 
 from __future__ import annotations
@@ -102,7 +105,7 @@ def sweep_manifest(store: Store) -> Manifest:
 
 
 def _require_configurations(asked: Row, asked_types: dict[str, type]) -> None:
-    """Raise KeyError or TypeError unless the inputs have what the report reads."""
+    """Raise KeyError or TypeError if the manifest's `asked` lacks what the report needs."""
     settings: Iterable[str] = ("network",)
     if "nodes" not in asked:
         settings = SETTINGS
@@ -112,7 +115,7 @@ def _require_configurations(asked: Row, asked_types: dict[str, type]) -> None:
     expected: list[tuple[Row, dict[str, type]]] = [(asked, asked_types)]
     expected += [(entry, entry_types) for entry in asked["configurations"]]
     for row, types in expected:
-        dict(row.get("facts", ()))  # raises unless they are pairs
+        dict(row.get("facts", ()))  # raises unless the facts are pairs
         for name, kind in types.items():
             if not isinstance(row[name], kind):
                 raise TypeError(f"{name!r} is invalid")
@@ -135,10 +138,10 @@ def reporting_damage(place: str) -> Iterator[None]:
 
 def _convert_chunks(store: Store, manifest: Manifest) -> Iterator[list[JobRow]]:
     """Yield batches of job rows with their traces. Violations of unfinished jobs are dropped."""
-    # The numbers of the jobs that assume `notice = apart`. They are needed only to derive the
-    # column `world`, which a release that records "worlds" has already written.
+    # `apart` has the numbers of the jobs that assume `notice = apart`. It serves only to derive the
+    # column `world`, which already exists if the manifest has "worlds".
     apart = set() if "worlds" in manifest["asked"] else _jobs_with_separate_notices(store)
-    # Local tables are read in pairs of files of the same name. At a URI, "" reads a whole table.
+    # Locally, read jobs/NAME with violations/NAME. At a URI, the name "" reads the whole table.
     names = [path.name for path in store.files()] if isinstance(store, LocalStore) else [""]
     keys: set[str] = set()
     for name in names:
@@ -181,7 +184,10 @@ def _derive_assumptions(row: JobRow, is_apart: bool) -> JobRow:
 
 
 def _jobs_with_separate_notices(store: Store) -> set[int]:
-    """Return the numbers of the jobs with `notice = apart`. In e5db5db, only the plan has it."""
+    """Return the numbers of the jobs that assume `notice = apart`.
+
+    Commit e5db5db stored that assumption only in the folder `plan/`.
+    """
     return {
         row["number"]
         for row in _read_table(store, "plan/explore.parquet", PLAN)
@@ -194,7 +200,7 @@ def _jobs_with_separate_notices(store: Store) -> set[int]:
 
 
 def read_grid_lines(folder: Path) -> Iterator[tuple[str, Row]]:
-    """Yield the place and record of each line of `grid.jsonl`. A kill may have truncated some."""
+    """Yield ("file:line", record) for each line of `grid.jsonl`, skipping truncated lines."""
     for number, line in content_lines(read_text(str(folder / LINES), MAX_GRID_BYTES)):
         place = f"{folder / LINES}:{number}"
         if (record := parse_object(line)) is None:

@@ -1,4 +1,8 @@
-"""Reads a sweep in a local folder for its report, without Java."""
+"""Aggregates a sweep's result rows for its report, with Arrow, so that no Java is needed.
+
+Each row is a job: an exhaustive check, or a random search with a seed. A *tally* is a GROUP BY over
+the rows. The report gets the tallies and a few single rows.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +32,7 @@ from .tables import (
     TraceKey,
 )
 
-MAX_TALLY_ROWS = 500_000  # in memory; a larger tally continues in the database
+MAX_TALLY_ROWS = 500_000  # rows in memory; a larger tally is passed to SQLite in parts
 
 
 @dataclass
@@ -75,22 +79,23 @@ class ArrowReader:
         return found
 
 
-@cache  # a store knows a query by the identity of its function
+@cache  # a store identifies a query by its function object
 def hunt_query(is_brief: bool) -> Query:
-    """Return the query by which a store keeps the tables of a hunt's report as running totals."""
+    """Return the query that lets a store keep running totals for a hunt's report."""
     layout = BRIEF_HUNT_LAYOUT if is_brief else HUNT_LAYOUT
     return Query(partial(bounded_tables, layout), tuple(layout.inputs()))
 
 
 def bounded_tables(layout: Layout, tables: Iterable[pa.Table]) -> list[tuple[str, bytes]]:
-    """Return parts of each table of a report. `convergence` grows with the seeds, so it is empty.
+    """Return (table name, pickled Arrow table) for the report's aggregates of these rows.
 
-    They are serialized, since a small Arrow table takes far more memory than its rows.
+    `convergence` is left empty, since it grows with the number of seeds. The tables are pickled
+    because a small Arrow table takes far more memory than its rows.
     """
     schema = schema_of(layout.inputs())
     parts = []
     for table in tables:
-        # A cast would decode the lines; see `LINE_NAMES`.
+        # Keep the stored type of "lines", since a cast would undo its dictionary encoding.
         stored = {field.name: field for field in table.schema if field.name == "lines"}
         own = [stored.get(field.name, field) for field in schema]
         jobs = conform(table, pa.schema(own))
@@ -105,7 +110,10 @@ def bounded_tables(layout: Layout, tables: Iterable[pa.Table]) -> list[tuple[str
 def hunt_tables(
     store: LocalStore, is_brief: bool, is_timed: bool
 ) -> Iterator[tuple[str, pa.Table]]:
-    """Yield what `ArrowReader.tables` would. Only times of convergence are read from the files."""
+    """Yield the named tables of a hunt's report from the store's running totals.
+
+    Only the convergence times are read from the files, and only if `is_timed`.
+    """
     query = hunt_query(is_brief)
     empty = query.summary([JOBS.empty_table()])  # the tables must exist even without rows
     for name, part in chain(empty, *store.summarize(*query)):
@@ -119,7 +127,7 @@ def hunt_tables(
 
 
 def notable(jobs: pa.Table) -> pa.Table:
-    """Return the explorations, and the searches that may be among the slowest or first errors."""
+    """Return the exhaustive checks, the slowest searches, and the first searches with errors."""
     searches = jobs.filter(jobs["seed"].is_valid())
     failed = searches.filter(searches["error"].is_valid())
     slowest = pc.sort_indices(searches, [("seconds", "descending"), ("job", "ascending")])
@@ -151,7 +159,7 @@ def expanded(jobs: pa.Table, tally: Tally) -> pa.Table:
     lists = jobs[tally.items].combine_chunks()
     items = lists.flatten()
     if not tally.fields and all(len(rows[key].unique()) == 1 for key in tally.keys):
-        # Each seed lists about 60 lines, and a report asks only which ones occur.
+        # Each seed lists about 60 pseudocode lines, but a report needs only the distinct lines.
         items = items.unique().cast(pa.string())
         return rows.take(pa.repeat(0, len(items))).append_column("item", items)
     rows = rows.take(lists.value_parent_indices())

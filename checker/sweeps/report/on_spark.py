@@ -1,4 +1,8 @@
-"""Reads a sweep for its report on Spark. Only tallies and chosen rows reach the driver."""
+"""Aggregates a sweep's result rows for its report, on Spark.
+
+Each row is a job: an exhaustive check, or a random search with a seed. Only *tallies* (GROUP BY
+results) and a few single rows reach the driver.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +33,7 @@ WANTED = pa.schema([("of_number", pa.int64()), ("of_seed", pa.int64()), ("of", p
 
 @dataclass
 class SparkReader:
-    """It leaves no view or cached table in the session."""
+    """A reader of a report's tables and traces. It leaves no view or cache in the Spark session."""
 
     session: SparkSession
     jobs: DataFrame
@@ -51,8 +55,8 @@ class SparkReader:
             keys = broadcast(self.session.createDataFrame(table))
             is_job = expr("number = of_number AND seed <=> of_seed")
             jobs = self.jobs
-            # Only a filter on "job" passes the removal of duplicates, which would otherwise
-            # shuffle every trace of the sweep.
+            # Filter on "job" first. Spark pushes no other filter below the removal of duplicate
+            # rows, which would then shuffle every trace of the sweep.
             chosen = jobs.join(keys, is_job, "semi").select("job")
             violations = jobs.join(broadcast(chosen), "job", "semi").selectExpr(
                 "job", "number", "seed", "inline(traces)"
@@ -76,7 +80,7 @@ class SparkReader:
 
 
 def notable(jobs: DataFrame, columns: Collection[str]) -> DataFrame:
-    """Return the explorations, and the slowest searches and those that failed first."""
+    """Return the exhaustive checks, the slowest searches, and the first searches with errors."""
     from pyspark.sql.functions import desc
 
     jobs = jobs.select(*columns)
@@ -87,7 +91,10 @@ def notable(jobs: DataFrame, columns: Collection[str]) -> DataFrame:
 
 
 def tallied(jobs: DataFrame, tally: Tally) -> DataFrame:
-    """Group the jobs by their whole lists, which often agree, and only then expand those."""
+    """Return the jobs grouped and counted as `tally` specifies.
+
+    A list column is exploded only after grouping by whole lists, since many lists are equal.
+    """
     from pyspark.sql.functions import expr
 
     keys = [*tally.keys]

@@ -1,7 +1,8 @@
-"""A sweep's summary in words and cells, shared by the terminal, the figures and the page.
+"""Turns the summary of a sweep (checks of many configurations) into sentences and table cells.
 
-A configuration is violated if any of its jobs found a violation. It holds only if its exploration
-says so. Everything else is named for what it is: undecided, or an error.
+The terminal report, the charts and the HTML page share them. A configuration is violated if any of
+its jobs found a violation. It holds only if its exhaustive check says so. Otherwise it is
+undecided, or an error. A *combination* is one set of parameter values for a user's Python network.
 """
 
 from __future__ import annotations
@@ -64,7 +65,7 @@ class Counts:
 
     @property
     def share(self) -> float:
-        """The fraction that is violated."""
+        """The fraction of configurations that violate the property."""
         return self.violated / max(self.total, 1)
 
     @property
@@ -183,7 +184,7 @@ def configuration_key(row: Row) -> tuple[str, ...]:
 
 
 def is_required(asked: Row, name: str) -> bool:
-    """Return whether a scenario's property decides its outcome. One that was asked for does."""
+    """Return whether a property affects a scenario's outcome. An explicitly selected one does."""
     is_selected = name in (asked.get("properties") or ())
     return is_selected or name not in PROPERTIES or PROPERTIES[name].required
 
@@ -213,7 +214,10 @@ def heat_map(summary: CheckSummary) -> HeatMap:
 def tally(
     properties: Sequence[str], rows: Iterable[Row], ran: int, errors: int
 ) -> dict[str, Counts]:
-    """Sum one group's `rows`. `ran` of its configurations have verdicts, and `errors` have none."""
+    """Return each property's verdict counts in one group of configurations, summed over `rows`.
+
+    `ran` counts the configurations with verdicts, and `errors` those without.
+    """
     cells = {name: Counts(errors=errors) for name in properties}
     for row in rows:
         cells[row["property"]].add(row)
@@ -223,7 +227,7 @@ def tally(
 
 
 def ordered_properties(rows: Iterable[Row]) -> list[str]:
-    """Return the properties that `rows` name, those of the papers in their usual order."""
+    """Return the properties in `rows`: the papers' in their usual order, then the rest sorted."""
     names = {row["property"] for row in rows}
     return [name for name in PROPERTIES if name in names] + sorted(names - PROPERTIES.keys())
 
@@ -341,9 +345,9 @@ def network_cells(
 def combination_table(
     summary: GridSummary, room: int
 ) -> tuple[list[str], list[tuple[Row, list[str]]]]:
-    """Return the properties, and each combination with its states and verdicts in words.
+    """Return the property names, and a table row of state count and verdicts per combination.
 
-    If there is `room` for only some rows, the failing ones come first, and those that hold last.
+    If there are more than `room` rows, failing combinations come first, and those that hold last.
     """
     verdicts = verdicts_by_combination(summary)
     combinations: Sequence[Row] = summary.combinations
@@ -403,7 +407,10 @@ def with_rate(row: Row) -> dict[str, Any]:
 
 
 def violation_rates(summary: CheckSummary) -> list[dict[str, Any]]:
-    """Return the rates above zero by "group" and property, the highest and surest first."""
+    """Return the nonzero violation rates of random searches, by "group" and property.
+
+    The highest rate comes first. Ties go to the higher lower bound.
+    """
     is_network = isinstance(summary, GridSummary)
     names = [] if is_network else varied_settings(summary)
     sums: dict[tuple[str, str], Counter[str]] = {}
@@ -434,7 +441,7 @@ def replay_command(cause: Row) -> str:
     """Return the command that replays the saved trace of a cause."""
     command = ["roamcheck", "replay", cause["trace"]]
     if "network" in cause:
-        # "place" is where the model is defined. For one from a notebook, it is just its name.
+        # "place" is the model's file, or just its name if it was defined in a notebook.
         file = cause.get("local_file", cause["place"])
         command += ["--model", "FILE.py" if file == cause["network"] else file]
     else:
@@ -443,14 +450,18 @@ def replay_command(cause: Row) -> str:
 
 
 def variant_options(cause: Row) -> list[str]:
-    """Return the option that loads a cause's variant, which by default is named after its file."""
+    """Return the `--protocol` option that loads the user's variant of a protocol, or [] if none.
+
+    If no file is recorded, assume NAME.py, since a variant is named after its file by default.
+    """
     _, _, name = cause["protocol"].partition("+")
     return ["--protocol", cause.get("local_file", cause["variant"]) or f"{name}.py"] if name else []
 
 
 def search_command(row: Row, params: Mapping[str, str], asked: Row) -> str:
-    """Return the command that repeats a random search with a suspicion, and saves its traces."""
-    # `search` gives half of its runs to deviations. In a sweep, only seed 0 does.
+    """Return the command that repeats a random search, to get a suspected failure's trace."""
+    # The `search` command spends half its runs on deviations from the default schedule. A sweep
+    # does that only for seed 0, so other seeds need twice the runs.
     examples = asked["--examples"] if row["seed"] == 0 else 2 * asked["--examples"]
     options = [
         *(("--set", f"{name}={value}") for name, value in sorted(params.items())),

@@ -1,6 +1,6 @@
-"""Name a sweep's source files so that a printed command finds them from the current folder.
+"""Adjusts the source paths in a report, so that its printed commands work from the current folder.
 
-Rows have the paths as the user typed them, which is relative to where the sweep ran.
+Stored results have the paths as the user typed them, relative to the folder where the checks ran.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from .kinds import GridSummary, Summary
 
 
 def with_local_paths(summary: Summary, store: Store) -> Summary:
-    """Give each example whose file has another path from here a "local_file". Return the report."""
+    """Return `summary`, with "local_file" added to each example whose path is wrong from here."""
     folders = source_folders(store)
     suspicions = summary.suspicions if isinstance(summary, GridSummary) else ()
     for row in (*summary.examples, *suspicions):
@@ -27,7 +27,8 @@ def with_local_paths(summary: Summary, store: Store) -> Summary:
 
 def source_folders(store: Store) -> list[str]:
     recorded = (store.manifest() or {}).get(DIRECTORY)
-    # An older sweep has no record, and a copied one a wrong one. Most lie beside their model.
+    # Old sweeps record no folder, and copied sweeps a wrong one. Most sweeps lie beside their
+    # model, so also try the sweep's parent folder.
     return [str(recorded or "."), ".", os.path.join(store.location, os.pardir)]
 
 

@@ -1,4 +1,8 @@
-"""A sweep of probabilities in words and cells, shared by the terminal and the page."""
+"""Formats each property's probability of being violated under random message loss.
+
+The input has a stored row for each configuration and loss rate. The terminal report and the HTML
+page share these sentences and tables.
+"""
 
 from __future__ import annotations
 

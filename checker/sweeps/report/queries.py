@@ -1,6 +1,9 @@
-"""The queries of a report; see `tables` for what they read.
+"""The SQL queries that summarize a sweep's stored results for its report.
 
-Each has a total order and sums only integers, so that its result does not depend on the reader.
+`tables.py` describes their input. A configuration (`number`) has an exhaustive check, called its
+*exploration*, and random searches. A hunt has random runs instead, and *findings*: shrunk failures.
+
+Each query has a total order and sums only integers, so Spark and Arrow lead to the same result.
 """
 
 from .tables import CONFIGURATION, MAX_ERRORS, MAX_SLOWEST_JOBS
@@ -26,11 +29,12 @@ TOTALS = """
            sum(coalesce(states, 0)) AS states, sum(coalesce(runs, 0)) AS runs,
            sum(microseconds) / 1e6 AS seconds
     FROM work GROUP BY searched, outcome ORDER BY searched, outcome"""
-# Joined with a tally, this adds the names of its configurations.
+# `JOIN {NAMED}` adds the columns that name each row's configuration.
 NAMED = f"(SELECT DISTINCT {', '.join(CONFIGURATION)} FROM work) AS named USING (number)"
 
 # One row for each configuration and property: the violation with the shortest trace that any job
-# found, or else the exploration's verdict. Of a job that failed, only a violation is believed.
+# found, or else the exploration's verdict. If a job ended in an error, only its violations are
+# trusted.
 BEST_VERDICTS = f"""
     SELECT number, label, {SCENARIO_GROUPS}, property, length, why, seed,
            CASE WHEN outcome = 'error' AND verdict IN ('holds', 'never') THEN 'unknown'
@@ -44,7 +48,10 @@ BEST_VERDICTS = f"""
 
 
 def outcomes(groups: str) -> str:
-    """Count the configurations by their worst job. "no_verdicts" counts those that never ran."""
+    """Return SQL that counts the configurations by their worst job's outcome.
+
+    "no_verdicts" counts the configurations that ended in an error before any search.
+    """
     return f"""
         SELECT {groups}, count(*) AS configurations,
                count(*) FILTER (WHERE worst = 4) AS violated,
@@ -90,8 +97,8 @@ SIDES = f"""
                                OR second_ending IN ('incomplete', 'error')) AS incomplete
     FROM ({PAIRED}) AS sides
     GROUP BY side, side_protocol ORDER BY side, side_protocol"""
-# Both verdicts, for each pair and each property that at least one of the two violates. If only
-# one does, "number" and "seed" name the job with its shortest trace.
+# The two protocols' verdicts on each property that either violates, for each pair in PAIRED. If
+# only one violates it, "number" and "seed" name the job with the shortest trace.
 PAIRED_VIOLATIONS = f"""
     SELECT {ALIKE}, property, first_ending, second_ending,
            max(CASE WHEN side = 1 THEN verdict END) AS first_verdict,
@@ -112,14 +119,15 @@ COMBINATIONS = f"""
 NETWORK_VERDICTS = f"""
     SELECT {NETWORK_GROUPS}, property, verdict, length, why, seed
     FROM ({BEST_VERDICTS}) AS best ORDER BY number, property"""
-# Only a suspicion is undecided and has a trace.
+# A suspected failure is recognized by an undecided verdict that has a trace.
 SUSPICIONS = f"""
     SELECT {NETWORK_GROUPS}, place, params, property, why, seed
     FROM (SELECT number, property, why, seed FROM ({BEST_VERDICTS}) AS best
           WHERE verdict = 'unknown' AND length IS NOT NULL) AS suspected
     JOIN (SELECT {NETWORK_GROUPS}, place, params FROM explorations) AS named USING (number)
     ORDER BY number, property"""
-# The denominators of these count jobs, because `no_exception` is listed only where it is violated.
+# BY_PARAMETER and NETWORK_RATES count jobs, not verdicts, for their denominators, because
+# `no_exception` has a verdict only where it is violated.
 BY_PARAMETER = f"""
     SELECT parameter, value, property, combinations, {VERDICT_COUNTS}
     FROM ({BEST_VERDICTS}) AS best
@@ -184,9 +192,9 @@ HUNT_SIZES = """
            sum(CASE WHEN blame = 'inherited' THEN jobs ELSE 0 END) AS inherited,
            sum(coalesce(steps, 0)) AS steps
     FROM work WHERE searched GROUP BY number, {size} ORDER BY number, {size}"""
-# A finding has no seed of its own, and the kind of the failure that it has shrunk. A seed's leading
-# failure comes from `work`, since the rows of 0.5.0 have no verdicts.
-# A seed that `--regressions` has set aside is not to be shrunk, so it does not count as leading.
+# Counts the seeds and findings for each kind of failure. A finding's `seed` is null. A seed's first
+# ("leading") failure comes from `work`, since rows of release 0.5.0 have no verdicts. An inherited
+# failure is never shrunk, so it does not count as leading.
 HUNT_FAILURES = """
     SELECT number, property, conjunct, suspected,
            sum(jobs) FILTER (WHERE searched) AS seeds, min(seed) AS first_seed,
@@ -204,7 +212,7 @@ HUNTS_WITH_VERDICTS = "SELECT DISTINCT number FROM verdicts WHERE searched"
 HUNT_FINDINGS = """
     SELECT * FROM jobs WHERE seed IS NULL AND error IS NULL ORDER BY number, shrunk_seed, job"""
 HUNT_PAIRS = "SELECT number, pair FROM pairs WHERE pair IS NOT NULL ORDER BY number, seed"
-# The median is the lower one. Of equally slow seeds, the lowest is named.
+# Convergence times by network size: the lower median, and the slowest with its lowest seed.
 HUNT_CONVERGENCE = """
     SELECT number, nodes, seeds, min(convergence) FILTER (WHERE 2 * so_far >= seeds) AS median,
            slowest, min(seed) FILTER (WHERE convergence = slowest) AS seed
@@ -214,7 +222,7 @@ HUNT_CONVERGENCE = """
           WINDOW size AS (PARTITION BY number, nodes)) AS times
     GROUP BY number, nodes, seeds, slowest ORDER BY number, nodes"""
 HUNT_LINES = "SELECT DISTINCT number, item AS line FROM passed ORDER BY number, line"
-# A refused variant has the same error in every seed.
+# Equal errors are merged, since an invalid variant repeats its error in every seed.
 HUNT_ERRORS = f"""
     SELECT label, min(seed) AS seed, error
     FROM (SELECT number, label, coalesce(seed, shrunk_seed) AS seed, error

@@ -1,7 +1,8 @@
-"""The report of a sweep of scopes, and its words and cells for the terminal and the page.
+"""Summarizes and words the stored results of checking a protocol on all small networks.
 
-Such a sweep has few rows, so they are read whole. The manifest says which there should be: a scope
-without a row is listed as not run, and no verdict covers it.
+A *scope* is all networks of one size. There is just one row for each scope and configuration, so
+all rows are read into memory. A scope that the manifest plans but that has no row is listed as not
+run, and no verdict covers it.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ GRAPH_LEGEND = (
 )
 HOLDS = "holds (bounded)"
 SHOWN_STATUSES = {"closed": "fully explored", "not closed": "not fully explored"}
-# Both in the order of a report, the worst first.
+# STATUSES and VERDICTS are in the report's order, the worst first.
 STATUSES = {
     "violated": "violates a property in",
     "error": "ends in an error in",
@@ -65,7 +66,7 @@ VERDICTS = (
 
 
 def summarize_scopes(store: Store, asked: Row, passing: Container[int] = ()) -> ScopeSummary:
-    """Return the sections of the report. A cause holds the text of its trace."""
+    """Return the summary of a sweep of scopes. Each cause of failure includes its trace's text."""
     rows = {row["number"]: as_judged(row, passing) for row in store.rows()}
     numbered = [*enumerate(product(asked["configurations"], asked["scopes"]))]
     scopes = [scope_entry(n, entry, scope, rows.get(n)) for n, (entry, scope) in numbered]
@@ -122,7 +123,7 @@ def scope_entry(number: int, configuration: Row, scope: str, stored: JobRow | No
 
 
 def verdict_text(prop: Row, is_trusted: bool) -> str:
-    """Return one of VERDICTS. Of a job that ended in an error, only a violation is believed."""
+    """Return one of VERDICTS. Unless `is_trusted` (the job had no error), "holds" is undecided."""
     if prop["verdict"] in ("violated", "comes-about", "never"):
         return display_status(prop["verdict"])
     if prop["verdict"] == "holds" and is_trusted:
@@ -222,7 +223,7 @@ def cells(scope: Row) -> list[str]:
 
 
 def remarks(scopes: Sequence[Row]) -> Iterator[str]:
-    """Yield why a scope is open and what limits its verdicts, each once with its scopes."""
+    """Yield each distinct note or warning, prefixed with the scopes that have it."""
     places: dict[str, list[str]] = {}
     for row in scopes:
         texts = [*row["notes"], *(f"warning: {text}" for text in shown_warnings(row))]
@@ -234,7 +235,7 @@ def remarks(scopes: Sequence[Row]) -> Iterator[str]:
 
 
 def verdict_groups(scopes: Sequence[Row]) -> Iterator[tuple[str, str, str]]:
-    """Yield a verdict, some scopes, and the properties that have it in exactly those."""
+    """Yield (verdict, scopes, properties): the properties have the verdict in just those scopes."""
     names = dict.fromkeys(name for row in scopes for name in row["verdicts"])
     for verdict in VERDICTS:
         groups: dict[str, list[str]] = {}

@@ -1,4 +1,7 @@
-"""Runs the queries of a report in SQLite, on the tables that `tables` describes."""
+"""Loads a sweep's aggregated results into SQLite, and runs the report's queries on them.
+
+`tables.py` describes the tables.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,7 @@ def temporary_database() -> Iterator[sqlite3.Connection]:
 
 
 def load(database: sqlite3.Connection, parts: Iterable[tuple[str, pa.Table]]) -> None:
-    """Add each part to the table of its name, and define the views."""
+    """Insert each (name, rows) part into the SQLite table of that name, and define the views."""
     for name, part in parts:
         database.execute(f"CREATE TABLE IF NOT EXISTS {name} ({', '.join(part.schema.names)})")
         insert = f"INSERT INTO {name} VALUES ({', '.join('?' * part.num_columns)})"

@@ -1,17 +1,17 @@
-"""The tables that a report queries, which do not grow with the number of seeds.
+"""Defines the small tables into which a sweep's result rows are aggregated for its report.
 
-A million seeds have some ten million verdicts, but few distinct ones. So a reader first tallies
-them: equal rows become one, with the number of "jobs" that it stands for and their lowest "seed".
-A tally may still have several rows with the same keys, so a query adds them up.
+A million seeds have some ten million verdicts, but few distinct ones. So a `Reader` first builds
+*tallies*: equal rows are merged into one, with their count in "jobs" and their lowest "seed". A
+tally may still have several rows with the same keys, so a query must add them up.
 
-Besides the tallies, there are:
+An *exploration* is a configuration's exhaustive check. Besides the tallies, there are:
 
-    jobs           the explorations, and at least the slowest searches and those that failed first
+    jobs           the explorations, the slowest random searches, and the first with errors
     explorations   one row per job without a seed
     parameters     one row per exploration and parameter
 
-A hunt has no explorations. Its jobs without a seed are its findings. Its times of convergence are
-the one tally that may grow, by a few numbers for each seed, since a median needs them all.
+A hunt (random runs only) has no explorations: its jobs without a seed are shrunk failures. Only its
+tally of convergence times grows with the seeds, since a median needs every value.
 """
 
 from __future__ import annotations
@@ -40,13 +40,13 @@ TRACE_FIELDS = ("cause", "conjunct", "cause_lines", "trace")
 
 
 class Tally(NamedTuple):
-    """A count of jobs, or of the items in one of their lists."""
+    """A GROUP BY that counts jobs, or the items in one of their list columns."""
 
-    keys: tuple[str, ...]  # columns of a job; "searched" says that it has a seed
+    keys: tuple[str, ...]  # the columns to group by; "searched" means that the job has a seed
     items: str | None = None  # the column with the list
     fields: tuple[
         str, ...
-    ] = ()  # the keys in an item; none for plain values, which are not counted
+    ] = ()  # the item fields to group by; empty for plain values, which are listed but not counted
     sums: tuple[str, ...] = ()  # columns that are added up; null if no job has a value
 
 
@@ -71,7 +71,7 @@ TALLIES = {
 class Layout(NamedTuple):
     """What a reader extracts from one kind of sweep."""
 
-    columns: tuple[str, ...]  # of the table `jobs`; they include those that the tallies need
+    columns: tuple[str, ...]  # the columns of the table `jobs`, including all that tallies need
     tallies: Mapping[str, Tally]
 
     def inputs(self) -> dict[str, tuple[str, ...]]:
@@ -82,7 +82,7 @@ class Layout(NamedTuple):
 
 SWEEP_LAYOUT = Layout(JOB_COLUMNS, TALLIES)
 _KIND = ("failed_property", "failed_conjunct", "suspected")
-# Only the findings of a hunt have traces, and they are few, so `jobs` holds them whole.
+# In a hunt, only the few shrunk failures have traces, so `jobs` can include the traces.
 BRIEF_HUNT_LAYOUT = Layout(
     (
         *("job", "number", "label", "seed", "outcome", "runs", "error", "seconds", *_KIND),
@@ -101,7 +101,7 @@ BRIEF_HUNT_LAYOUT = Layout(
             fields=("property", "why"),
         ),
         "convergence": Tally(("number", "nodes", "convergence")),
-        "pairs": Tally(("number", "pair")),  # only the first seeds have one
+        "pairs": Tally(("number", "pair")),  # only the first seeds compare costs
     },
 )
 HUNT_LAYOUT = Layout(

@@ -1,4 +1,4 @@
-"""The code of a variant that no scenario or scope of a sweep has run."""
+"""Finds the code in a user's modified protocol (a *variant*) that no check of a sweep has run."""
 
 from __future__ import annotations
 
@@ -17,9 +17,12 @@ from .migration import reporting_damage
 
 
 def unreached_code(store: Store, protocols: Collection[str]) -> dict[str, list[Unreached]]:
-    """Return what every exhaustive job of a protocol lists. An unfinished job lists nothing."""
+    """Return, by protocol, the code that all its exhaustive jobs report as unreached.
+
+    An unfinished job reports none, so its protocol is omitted.
+    """
     common: dict[str, list[Unreached]] = {}
-    if all("+" not in name for name in protocols):  # only a variant has one; spare the scan
+    if all("+" not in name for name in protocols):  # only a variant's name has a "+"
         return common
     with reporting_damage(store.location):
         for part in store.summarize(distinct_lists, ("protocol", "seed", "outcome", "result")):

@@ -1,7 +1,8 @@
-"""`judge_sweep`: whether a stored sweep passes. `sweep`, `report` and Python show its answer.
+"""Decides from its stored rows whether a sweep (checks of many configurations) passes.
 
-Jobs run without a gate, and store what any gate needs. So `report` and `--resume` may be stricter
-than the sweep was, or accept other warnings.
+The user's criteria are a `Gate`: strict mode, in which warnings fail, and the warnings to accept.
+Jobs run without a gate, and store what any gate needs. So a later `report` or `--resume` may be
+stricter than the original sweep, or accept other warnings.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ COLUMNS = (
     *("seed", "place", "protocol", "loss", *SETTINGS),
     *("fault_model", "complete", "bounded", "states", "verdicts"),
 )
-# The random searches of a configuration count as one if they agree in these.
+# Random searches that agree in these columns are judged only once.
 SEARCH_KEYS = ("number", "outcome", "exit_code", "gate_facts", "warnings", "warning_codes")
 EXIT_CODES = {outcome: code for code, outcome in OUTCOMES.items()}
 OLD_ROWS = CodedWarning(
@@ -67,14 +68,14 @@ class Configuration:
     name: str = ""
     code: ExitCode = ExitCode.HOLDS  # without strict mode
     has_error: bool = False
-    has_violation: bool = False  # the code of an error can hide it
+    has_violation: bool = False  # `code` may be an error's, which outranks a violation
     exploration: JobRow = field(default_factory=JobRow)
     notices: list[CodedWarning] = field(default_factory=list)
-    doubted: set[str] = field(default_factory=set)  # see `GateFacts`
+    doubted: set[str] = field(default_factory=set)  # labels of the warnings that fail strict mode
     tested: set[str] = field(default_factory=set)
 
     def add(self, row: JobRow) -> None:
-        # Some labels begin with the model's name.
+        # Drop repeated words, since some labels begin with the model's name.
         words = f"{row.get('network') or ''} {row.get('label') or ''} {row.get('scenario') or ''}"
         self.name = " ".join(dict.fromkeys(words.split()))
         code = row.get("exit_code")
@@ -94,7 +95,7 @@ class Configuration:
 
     @property
     def outcome(self) -> str:
-        """That of its worst job."""
+        """The outcome of the configuration's worst job."""
         if self.has_violation:
             return "violated"
         if self.has_error:
@@ -110,13 +111,13 @@ class Configuration:
 
 @dataclass(frozen=True)
 class SweepVerdict:
-    """The answer for a sweep of checks. That for a hunt, `HuntsVerdict`, is used alike."""
+    """The verdict on a sweep of checks. `HuntsVerdict` plays the same role for random runs."""
 
     gate: Gate
     configurations: Mapping[int, Configuration]  # by number
     missing: int = 0  # the jobs without a row
     has_ended_early: bool = False
-    # The closing block needs these too. The first two are from the manifest.
+    # The remaining fields serve the printed summary. `kind` and `asked` are from the manifest.
     kind: str = NETWORK
     asked: Row = field(default_factory=dict)
     failures: Sequence[Failure] = ()
@@ -152,7 +153,7 @@ class SweepVerdict:
 
     @cached_property
     def notices(self) -> list[CodedWarning]:
-        """Each distinct warning, after the name of the first configuration that has it."""
+        """Each distinct warning, prefixed with the name of the first configuration that has it."""
         owners: dict[tuple[CodedWarning, str], list[str]] = defaultdict(list)
         for each in self.configurations.values():
             for warning in each.notices:
@@ -165,7 +166,7 @@ class SweepVerdict:
 
     @cached_property
     def reasons(self) -> list[str]:
-        """Why it does not pass in strict mode."""
+        """Why the sweep does not pass in strict mode."""
         nouns = {ExitCode.VIOLATED: "a violation", ExitCode.HOLDS: "a warning"}
         counts = Counter(
             nouns.get(each.code, "a failed job" if each.has_error else "an undecided search")
@@ -219,7 +220,8 @@ def judge_sweep(
 ) -> SweepVerdict | HuntsVerdict:
     """Return the verdict on a sweep of any kind. Raises FileError and SparkJobError.
 
-    A resumed grid keeps the rows of other values. Given the `plan`, only its own count.
+    A resumed sweep may still have rows for earlier parameter values. If `plan` is given, only the
+    rows of its jobs count.
     """
     manifest = sweep_manifest(store)
     kind = manifest["kind"]
@@ -276,7 +278,7 @@ def judge_conclusion(store: Store, gate: Gate) -> SweepVerdict:
 
 
 def json_failures(result: Row) -> list[Failure]:
-    """Return those of a sweep that has only this one result."""
+    """Return the failed required properties of a JSON result, as those of configuration 0."""
     return [
         Failure(0, name, each["length"])
         for name, each in result["properties"].items()
@@ -285,20 +287,23 @@ def json_failures(result: Row) -> list[Failure]:
 
 
 def distinct_rows(tables: Iterable[pa.Table]) -> tuple[set[str], set[Failure]]:
-    """Return the rows as JSON, and their failures. The seeds of a configuration hardly differ."""
+    """Return the distinct rows as JSON texts, and the properties that failed.
+
+    The texts are few, since the rows of one configuration's seeds hardly differ.
+    """
     texts = set[str]()
     failures = set[Failure]()
     for table in tables:
         failures.update(shortest_failures(table))
         for row in table_rows(without_repeats(table.drop_columns("verdicts"))):
             if row["seed"] is not None:
-                row |= {"seed": 0, "states": 0}  # or else each table would add a row
+                row |= {"seed": 0, "states": 0}  # so that searches in different tables match
             texts.add(json.dumps(row))
     return texts, failures
 
 
 def without_repeats(table: pa.Table) -> pa.Table:
-    """Keep one of all searches that are alike, since Python would take long to read millions."""
+    """Drop the rows that repeat another's SEARCH_KEYS, since Python reads millions too slowly."""
     import pyarrow.compute as pc
 
     keys = {"is_search": table["seed"].is_valid()}
@@ -331,9 +336,10 @@ def by_number(rows: Iterable[JobRow]) -> dict[int, Configuration]:
 
 
 def drop_refuted(scopes: Sequence[Configuration]) -> None:
-    """Drop each warning that something never happens, if it does in another of these scopes.
+    """Drop each warning that something never happens, if it happens in another passing scope.
 
-    `check` gives them one verdict, so it does not mind that the smallest has no use for a move.
+    A scope is all networks of one size. The `check` command likewise judges all scopes together, so
+    it does not warn of a move that only the smallest networks never use.
     """
     closed = [each for each in scopes if each.code is ExitCode.HOLDS]
 
@@ -348,7 +354,10 @@ def drop_refuted(scopes: Sequence[Configuration]) -> None:
 
 
 def look_for_violation(store: Store) -> bool:
-    """Return whether a violation is known to be stored. Spark may have died."""
+    """Return whether the store is known to hold a violation.
+
+    Read errors are ignored, and a local folder is read without Spark, since Spark may have died.
+    """
     reader = LocalStore(store.path) if isinstance(store, LocalStore) else store
     if not store.has_violation:
         with suppress(RoamcheckError, OSError, MemoryError):

@@ -1,1 +1,4 @@
-"""Run jobs, on Spark or in this process. Begin with `run_batches` in `pipeline.py`."""
+"""Runs a sweep's independent jobs, on Spark or in this process.
+
+Begin with `run_batches` in `pipeline.py`.
+"""

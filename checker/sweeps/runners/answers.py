@@ -1,8 +1,8 @@
-"""Jobs for a search that learns only as it goes which ones it needs.
+"""Runs and stores jobs for a search that cannot list its jobs in advance.
 
-Other sweeps list their jobs in advance. Such a search instead asks for a *round* of jobs, reads
-their *answers*, and asks for more. To resume, it simply starts again: the store has the answers to
-its earlier rounds, so those cost nothing.
+Such a search asks for a *round* of jobs, reads their results (*answers*), and asks for more. To
+resume, it simply starts again: the store has the answers to its earlier rounds, so those cost
+nothing.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from roamcheck.checker.sweeps.stores.store import Store
 
 from .pipeline import ProgressCallback, run_jobs
 
-ANSWERS = BOOKKEEPING.append(JOBS.field("result"))  # the columns of such a store
+ANSWERS = BOOKKEEPING.append(JOBS.field("result"))  # the schema of a store of answers
 CONCLUSION = "conclusion"  # the key of the row that says what the whole search has found
 INPUTS = "inputs"  # in a conclusion, the store's `inputs_checksum`
 
@@ -32,11 +32,11 @@ class Answer(NamedTuple):
 
 
 class SweptSearch(ABC):
-    """A search in this process, which has parts of its work done as the jobs of a sweep."""
+    """A search that runs in this process, but hands parts of its work to stored jobs."""
 
-    supplied = 0  # the answers that it could use
+    supplied = 0  # the number of answers that the search could use
     declined = 0
-    has_failed = False  # whether a job has, so that `--resume` may help
+    has_failed = False  # whether a job has failed, so that `--resume` may help
 
     @abstractmethod
     def procedure(self, check: Check) -> Procedure: ...
@@ -67,7 +67,10 @@ def select_answers(
 
 
 def store_conclusion(store: Store, text: str) -> None:
-    """Keep the search's result for `report`. Only a job can write to every kind of store."""
+    """Store the search's final result for `report`.
+
+    It is written through a job, since only jobs can write to every kind of store.
+    """
     run_jobs(store, [Job(CONCLUSION, number=0, payload=text)], repeat_payload)
 
 

@@ -1,9 +1,9 @@
-"""Runs jobs on Spark, as a stream of small Spark jobs that overlap.
+"""Runs a sweep's jobs (checks or random runs) on Spark, as many small, overlapping Spark jobs.
 
-One large Spark job would fix the size of every task before any time is known, and would deliver
+One large Spark job would fix the size of every task before any duration is known, and would deliver
 nothing until its slowest task had ended. So the driver submits a few tasks at a time, called a
-*wave*, and a new wave whenever the queue at the cluster runs short. Each task returns a receipt:
-how many jobs it has run, and how long they took.
+*wave*, and a new wave whenever the cluster's queue runs short. Each task returns a *receipt*: how
+many jobs it has run, and how long they took.
 """
 
 from __future__ import annotations
@@ -42,9 +42,10 @@ from .tasks import TASKS_PER_SLOT, Task, TaskQueue, Timings, run_task
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame
 
-WAVES_PER_CLUSTER = 16  # fill its slots; more and smaller ones would keep the driver busy
-MAX_WAVES = 256  # at a time; each has a thread
-BACKLOG = 1.5  # tasks per slot: one waits when a slot is free, or makes Spark add an executor
+WAVES_PER_CLUSTER = 16  # the number of waves that fill all slots; more would keep the driver busy
+MAX_WAVES = 256  # the most waves in flight; each takes a thread
+# Submitted tasks per slot. The surplus fills a freed slot at once, or makes Spark add an executor.
+BACKLOG = 1.5
 POLL_SECONDS = 0.5
 RECEIPT = pa.field("receipt", pa.string())  # one item of `Receipts`, as JSON
 # By a task's index in its wave: its timings, its executor's version of Hypothesis, whether it has
@@ -54,7 +55,7 @@ FILE = pa.schema([("file", pa.binary())])
 
 
 def require_picklable(execute: JobFunction) -> None:
-    """Raise the ShippingError of a model that cannot travel, which PySpark would garble."""
+    """Raise ShippingError if `execute` cannot be pickled. PySpark would garble that error."""
     from pyspark import cloudpickle
 
     cloudpickle.dumps(execute)  # type: ignore[no-untyped-call]
@@ -68,8 +69,9 @@ def run_on_spark(
     deadline: float = inf,
 ) -> None:
     """Add the rows of the batches' jobs to the store, as their tasks end."""
-    # Spark computes a lost part of its cache again, so a task must always yield the same rows.
-    # Nothing there survives a kill, and each wave lengthens the plan of the resulting DataFrame.
+    # If rows live only in Spark's cache, tasks must not stop early, since Spark must be able to
+    # recompute them. Waves are large then: no row survives a kill anyway, and each wave lengthens
+    # the DataFrame's query plan.
     is_cached = isinstance(store, CachedStore)
     queue = TaskQueue(batches, may_stop_early=not is_cached)
     waves: dict[Action[Receipts], list[Task]] = {}
@@ -89,9 +91,9 @@ def run_on_spark(
                 on_progress(f"{done:,} of {total:,} jobs, {running:,} running{retried}")
                 known = sum(tasks.total for tasks in progress.values())
                 store.watch.poll(TaskProgress(done=done, total=known, running=running))
-                # Executors may have joined. The next stage begins with their number, since Spark
-                # keeps only those that it has tasks for. It takes two polls to tell: one counts a
-                # slot twice if that moves on to a later wave meanwhile.
+                # Raise the slot count if executors have joined. The next stage starts with it,
+                # since Spark releases executors that have no task. Take the minimum of two polls,
+                # since one poll counts a slot twice if the slot moves to a later wave meanwhile.
                 slots = store.slots = max(slots, min(running, running_before))
                 running_before = running
                 size = slots * TASKS_PER_SLOT if is_cached else ceil(slots / WAVES_PER_CLUSTER)
@@ -164,7 +166,7 @@ def prepare_wave(
 
 
 def write_or_send(rows: pa.Table, folder: Path, mark: FolderMark) -> pa.Table:
-    """Write a task's file if this executor sees the driver's folder, and otherwise return it.
+    """Write a task's rows to the driver's folder if it is visible here, or else return the bytes.
 
     Spark's writer would not do: it publishes no file before the whole Spark job has ended, and two
     Spark jobs cannot write to one folder at once.

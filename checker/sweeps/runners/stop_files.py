@@ -1,10 +1,11 @@
-"""Passes the driver's Ctrl-C on to the Spark tasks that have a violation to lose.
+"""Passes the driver's Ctrl-C on to Spark tasks, so that they can store a violation before they end.
 
-Spark can only kill a task, so this goes through the sweep's folder. A task creates a *marker* when
-one of its jobs begins to shrink, and removes it once its rows are stored. A stopped driver creates
-the *stop file*, and waits for the markers to go. Only a task with a marker polls for that file.
+Spark can only kill a task, so the signal goes through files in the results folder. A task creates a
+*marker* file when one of its jobs begins to shrink a counterexample, and removes it once its rows
+are stored. On Ctrl-C, the driver creates the *stop file*, and waits for the markers to disappear.
+Only a task with a marker polls for the stop file.
 
-`StopRelay` does the same without Spark. If a file cannot be written, the task is simply killed.
+If a file cannot be written, the task is simply killed. Without Spark, `StopRelay` does this job.
 """
 
 from __future__ import annotations
@@ -33,7 +34,10 @@ class StopFiles(PolledLimit):
         self.next_poll = 0.0
 
     def stop_tasks(self) -> None:
-        """In the driver, wait for the tasks with a marker. A second signal ends the wait."""
+        """Create the stop file, and wait for the tasks that have a marker.
+
+        The driver calls this on Ctrl-C. A second Ctrl-C ends the wait.
+        """
         deadline = monotonic() + MAX_WAIT_SECONDS
         with suppress(OSError):  # there is no folder unless a job has begun to shrink
             self.stop_file.touch()
@@ -50,7 +54,7 @@ class StopFiles(PolledLimit):
     def in_child(self) -> Iterator[None]:
         """Let the stop file interrupt the block's jobs, once their task has a marker."""
 
-        def is_hurried() -> bool:  # only a shrinker asks
+        def is_hurried() -> bool:  # called only during shrinking
             if THREAD.time_limit is None:
                 THREAD.time_limit = self
                 with uncontained(), suppress(OSError):
@@ -58,7 +62,8 @@ class StopFiles(PolledLimit):
                     self.marker.touch()
             return self.poll()
 
-        # The violation of an earlier job is not stored before this one ends.
+        # An existing marker means that an earlier job's violation is not stored yet, so poll at
+        # once.
         THREAD.time_limit = self if os.path.exists(self.marker) else None
         try:
             check_interrupt()

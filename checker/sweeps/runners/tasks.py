@@ -1,9 +1,11 @@
-"""Cuts the jobs of a sweep into tasks of a few seconds, and runs a task.
+"""Groups a sweep's jobs (checks or random runs) into Spark tasks of a few seconds, and runs a task.
 
-A long task wastes little on Spark's overhead and writes a file of many rows. But a kill loses it,
-and at the end the other slots wait for it. Nothing tells in advance how long a job takes, so there
-are two corrections. The times of finished tasks size the next ones. And a task that overruns stops
-after its current job, and the jobs that it has not begun return to the queue.
+A long task wastes little on Spark's overhead, and writes a file of many rows. But a kill loses its
+work, and at the end the other slots wait for it. A job's duration is not known in advance, so there
+are two corrections:
+
+* The times of finished tasks determine the size of the next tasks.
+* A task that overruns stops after its current job. Its other jobs return to the queue.
 """
 
 from __future__ import annotations
@@ -23,14 +25,14 @@ from roamcheck.checker.sweeps.stores.parquet import to_table
 from .isolation import JobProcess
 
 MIN_TASK_SECONDS, MAX_TASK_SECONDS = 1.0, 10.0  # but see `longest_seconds`
-FILES_PER_SECOND = 10  # from a whole cluster; the driver spends milliseconds on each
-MAX_LOST_SHARE = 0.05  # of the queue's work, which the running tasks may hold at a kill
+FILES_PER_SECOND = 10  # the target for a whole cluster; a file costs the driver milliseconds
+MAX_LOST_SHARE = 0.05  # the fraction of all work that a kill may lose in running tasks
 OVERRUN = 1.5  # a task stops after this multiple of its planned time
 MAX_TASK_BATCHES = 1024
 MAX_TASK_BYTES = 32 << 20  # of rows, which stay in memory until their file is written
-TASKS_PER_SLOT = 3  # of the remaining work
-DECAY = 0.8  # of the weight of earlier times, with each finished task
-SORTED_BATCHES = 4096  # at a time, to bound the driver's memory
+TASKS_PER_SLOT = 3  # the remaining work is divided into this many tasks per slot
+DECAY = 0.8  # each finished task multiplies the weight of earlier timings by this
+SORTED_BATCHES = 4096  # batches sorted at a time, to bound the driver's memory
 ROWS_PER_TABLE = 256
 GOLDEN_RATIO = (1 + 5**0.5) / 2
 Timings = Sequence[tuple[int, float]]  # for each batch that a task began: jobs done, and seconds
@@ -39,7 +41,7 @@ Timings = Sequence[tuple[int, float]]  # for each batch that a task began: jobs 
 @dataclass(frozen=True, slots=True)
 class Task:
     batches: Sequence[Batch]
-    seconds: float  # after which it begins no further job; infinite if it must run them all
+    seconds: float  # no job begins after this time; infinite if all jobs must run
 
 
 class TaskQueue:
@@ -47,7 +49,8 @@ class TaskQueue:
 
     def __init__(self, batches: JobList[Batch], may_stop_early: bool = True) -> None:
         self.may_stop_early = may_stop_early
-        # Until a deadline. The runner sets it, so that it cannot pass between `peek` and `take`.
+        # The time until the deadline. Only the runner updates it, so that it cannot run out between
+        # `peek` and `take`.
         self.seconds_left = inf
         self.upcoming = (
             batch for part in batched(batches, SORTED_BATCHES) for batch in longest_first(part)
@@ -95,16 +98,18 @@ class TaskQueue:
         others = (self.remaining_cost - first.cost) * self.slowdown()
         remaining = len(first) * self.seconds_per_job(first) + others
         remaining = min(remaining, self.seconds_left * slots)
-        # Explorations differ too much in time to leave slots idle because they look short.
+        # Spread exhaustive checks over all slots even if they look short, as their times vary
+        # widely.
         even_share = inf if first.seeds else self.total_cost * self.slowdown() / shares
         # Tasks shrink with the remaining work (guided self-scheduling), so the slots end together.
         seconds = max(remaining / shares, min(MIN_TASK_SECONDS, even_share))
         return min(seconds, self.longest_seconds(slots))
 
     def longest_seconds(self, slots: int) -> float:
-        """Return MAX_TASK_SECONDS, or more if many slots would write files for a long time.
+        """Return the longest time to plan for a task.
 
-        The shortest tasks do not grow likewise, since a short sweep would then leave slots idle.
+        That is MAX_TASK_SECONDS, or more in a long sweep on many slots, which would write too many
+        files. MIN_TASK_SECONDS does not grow, since a short sweep would then leave slots idle.
         """
         duration = self.total_cost * self.slowdown() / slots
         return max(MAX_TASK_SECONDS, min(slots / FILES_PER_SECOND, MAX_LOST_SHARE * duration))
@@ -131,24 +136,24 @@ class TaskQueue:
 
     def seconds_per_job(self, batch: Batch) -> float:
         count, seconds = self.searched.get(batch.job.number, (0, 0.0))
-        if seconds and batch.seeds:  # a finding has the same number, but takes far longer
+        if seconds and batch.seeds:  # not for shrinking jobs, which take far longer
             return seconds / count
         return batch.job.cost * self.slowdown()
 
 
 def longest_first(batches: Iterable[Batch]) -> list[Batch]:
-    """Sort jobs by cost, and scatter those whose cost says nothing about their configuration.
+    """Return the batches by falling cost. Jobs without a cost estimate of their own are scattered.
 
-    Neighbours in a grid take similar times, so the slow ones would end up in one task. Taking every
-    n-th job only moves the problem to a parameter with n values. The fractional parts of the
-    multiples of the golden ratio have no period, and spread any run of neighbours evenly.
+    Neighbours in a parameter grid take similar times, so the slow ones would end up in one task.
+    Taking every n-th job fails for a parameter with n values. So the order is by the fractional
+    part of index * GOLDEN_RATIO, which has no period and spreads neighbours evenly.
     """
 
     def rank(entry: tuple[int, Batch]) -> tuple[float, float]:
         index, batch = entry
         job = batch.job
-        # These stay together to share caches: the searches of a configuration, and the
-        # explorations of a scenario, which have estimates.
+        # Keep related jobs together, to share caches: a configuration's random searches, and a
+        # scenario's exhaustive checks (which have estimates).
         keeps_place = batch.seeds or (job.cost != DEFAULT_COST and job.seed is None)
         return -job.cost, index if keeps_place else index * GOLDEN_RATIO % 1
 
@@ -196,7 +201,7 @@ def run_task(task: Task, process: JobProcess, schema: pa.Schema) -> tuple[pa.Tab
                     break
         except KeyboardInterrupt:
             if process.stop_files and process.stop_files.poll():
-                break  # the stopped driver waits for the rows so far, and reads no timings
+                break  # after Ctrl-C, the driver needs the rows so far, but no timings
             raise
         timings.append((count, monotonic() - start_time))
         if rows.is_due():

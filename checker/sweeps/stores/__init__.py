@@ -1,1 +1,4 @@
-"""Keep rows: in a folder, at a URI or in the cache of Spark. Begin with `Store` in `store.py`."""
+"""Stores the result rows of a sweep's jobs: in a local folder, at a URI, or in Spark's cache.
+
+Begin with `Store` in `store.py`.
+"""

@@ -1,6 +1,7 @@
-"""Stores that only Spark can reach: a URI of the cluster's file system, and the executors' cache.
+"""Stores a sweep's result rows where only Spark can reach them: at a URI, or in Spark's cache.
 
-They use nothing but the DataFrame API, because a Spark Connect client has no other access.
+Rows arrive in *waves*: DataFrames that each run a few tasks. The stores use only the DataFrame API,
+because a Spark Connect client has no other access.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ class ClusterStore(Store):
     session: SparkSession
 
     def __post_init__(self) -> None:
-        self.waves: list[DataFrame] = []  # those in Spark's cache, in the order of their jobs
+        self.waves: list[DataFrame] = []  # the cached waves, in the order of their jobs
 
     def rows(self, columns: Sequence[str] | None = None) -> Iterator[JobRow]:
         with self.translating_errors():
@@ -49,7 +50,7 @@ class ClusterStore(Store):
             return self.scan_frame(self.frame(), summary, columns)
 
     def hold(self, wave: DataFrame) -> None:
-        """Have Spark cache a wave of tasks when it runs. It has a store's columns, and others."""
+        """Have Spark cache a wave when it runs. The wave may have more columns than the store."""
         self.waves.append(wave.persist())
 
     @abstractmethod
@@ -103,7 +104,7 @@ class RemoteStore(ClusterStore):
         self.append_text(AMENDMENTS, json.dumps([position, counts]))
 
     def read_texts(self, name: str) -> set[str]:
-        """Return the distinct contents of a folder's files. A repeated task leaves equal ones."""
+        """Return the distinct contents of a folder's files, since a retried task writes twice."""
         if (frame := self.open_text(name)) is None:
             return set()
         with self.translating_errors():
@@ -171,7 +172,7 @@ class RemoteStore(ClusterStore):
         return self.writes
 
     def keep(self, wave: DataFrame) -> None:
-        """Write a wave with the cluster's own committer, together with any others that wait."""
+        """Write this wave and any other waiting waves to `jobs/`, with Spark's own writer."""
         self.unwritten.append(wave)
         # Two Spark jobs that write to one folder would delete each other's temporary files.
         with self.lock:
@@ -187,7 +188,7 @@ class RemoteStore(ClusterStore):
             self.release()
 
     def export_violations(self) -> None:
-        """Append a row to the table `violations` for each trace of a job that it lacks."""
+        """Append to the table `violations` each stored trace that the table lacks."""
         with self.translating_errors():
             violations = self.frame().selectExpr(*IDENTITY.names, "inline(traces)")
             exported = self.table("violations", VIOLATIONS)
@@ -239,6 +240,6 @@ class CachedStore(ClusterStore):
         """Return all rows as one cached DataFrame, which outlasts `release`."""
         with self.translating_errors():
             merged = self.frame().persist()
-            self.waves.append(merged)  # to be released if it is not completed
+            self.waves.append(merged)  # so that `release` drops it if counting fails
             self.run(merged.count)  # `persist` is lazy
         return self.waves.pop()

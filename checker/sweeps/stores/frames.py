@@ -1,4 +1,7 @@
-"""DataFrame operations of the stores. They work alike on classic Spark and on Spark Connect."""
+"""Spark DataFrame helpers for reading, writing and summarizing a sweep's result rows.
+
+They work on both classic Spark and Spark Connect.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 Summary = Callable[[Iterable[pa.Table]], T]
-# These apply to one write, so the session's configuration is untouched.
+# Options passed to each write, so that the session's configuration is untouched.
 WRITE_OPTIONS = {
     "mapreduce.fileoutputcommitter.marksuccessfuljobs": "false",
     "compression": "zstd",
@@ -58,7 +61,7 @@ def deduplicate(frame: DataFrame) -> DataFrame:
 
 
 def union(parts: Sequence[DataFrame]) -> DataFrame:
-    """Return the rows of all parts. The plan is balanced, since Spark Connect limits its depth."""
+    """Return the union of all parts, as a balanced tree: Spark Connect limits a plan's depth."""
     half = len(parts) // 2
     return union(parts[:half]).union(union(parts[half:])) if half else parts[0]
 

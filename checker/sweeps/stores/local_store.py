@@ -1,8 +1,10 @@
-"""`LocalStore`: results in a folder of this machine, whether or not the executors can see it.
+"""Stores the result rows of a sweep's jobs (checks or random runs) in a local folder.
 
-Executors that see the folder write their files into it. The others send them to the driver. Either
-way new rows go to new files, so a job may have several rows: readers skip the superseded ones, and
-`tidy` removes them.
+Spark executors that see the folder write their Parquet files into it. Other executors send their
+files to the driver. New rows always go to new files, so a retried job has several rows. Readers
+skip the superseded rows, and `tidy` removes them.
+
+A *manifest* file records the sweep's inputs. A *span* is adjacent rows with consecutive seeds.
 """
 
 from __future__ import annotations
@@ -68,9 +70,12 @@ if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
 
 T = TypeVar("T")
-MAX_DRIVER_ROWS = 20_000  # this process reads so many in less time than a Spark job takes to start
-READING_SLOTS = 32  # with fewer, this process reads a file sooner than Spark lists and reads it
-MAX_MANIFEST_BYTES = 1 << 30  # it has a key for each configuration
+# Up to this many rows, reading them here is faster than starting a Spark job.
+MAX_DRIVER_ROWS = 20_000
+# With fewer task slots than this, reading files here is faster than having Spark list and read
+# them.
+READING_SLOTS = 32
+MAX_MANIFEST_BYTES = 1 << 30  # large, since a manifest lists a key for each configuration
 LINES = "grid.jsonl"
 FINDINGS = "findings"
 LEGACY_MANIFEST = "grid.json"
@@ -94,7 +99,7 @@ class LocalStore(Store):
         self.path = self.path.absolute()
         self.location = str(self.path)
         self.row_counts: dict[Path, int] = {}  # of the files that this process has opened
-        self.traceless: set[str] = set()  # the names of files in which it has seen no trace
+        self.traceless: set[str] = set()  # the names of files known to have no trace
 
     def locked(self) -> AbstractContextManager[None]:
         return exclusive(self.path)
@@ -110,7 +115,10 @@ class LocalStore(Store):
         return store.amended(manifest, filter(None, texts), self.location)
 
     def amendment_files(self) -> list[Path]:
-        """Only a sweep that was resumed at a URI has any. This folder may be a copy of that."""
+        """Return the files that record later changes to the manifest.
+
+        They exist only if this folder is a copy of a sweep that was resumed at a URI.
+        """
         if not os.path.isdir(self.path / MANIFEST):
             return []
         return [*(self.path / AMENDMENTS).glob("part-*")]
@@ -131,7 +139,7 @@ class LocalStore(Store):
         FileError.
         """
         stored = self.manifest()
-        # Through JSON and back, so that it compares equal to a stored one (tuples become lists).
+        # Round-trip through JSON, so that it can equal a stored manifest (tuples become lists).
         current = json.loads(json.dumps(store.make_manifest(kind, asked, questions) | record))
         require_writable_folder(self.path)
         if stored is None:
@@ -144,10 +152,10 @@ class LocalStore(Store):
             store.require_same_inputs(self.location, stored, current, resume)
             if HYPOTHESIS in record or HYPOTHESIS in stored:
                 current[HYPOTHESIS] = stored.get(HYPOTHESIS)
-            if PLANNED in stored:  # the plan amends it, once it has verified the rows
+            if PLANNED in stored:  # the plan updates this entry after verifying the rows
                 current[PLANNED] = stored[PLANNED]
             self.stored()  # reports a damaged file before any work
-        # Its files would pass for those of this hunt.
+        # Refuse an existing findings/ folder, whose files would be mistaken for this hunt's.
         is_other = stored is None or stored["asked"] != current["asked"]
         if kind == store.HUNT and is_other and (self.path / FINDINGS).exists():
             raise FileError(f"{self.location}: has {FINDINGS}/ already; name another with --out")
@@ -160,16 +168,15 @@ class LocalStore(Store):
     def replace_manifest(self, manifest: Mapping[str, Any]) -> None:
         path = self.manifest_path()
         write_manifest(path, manifest)
-        path.with_name(f".{path.name}.crc").unlink(missing_ok=True)  # Hadoop's, now outdated
+        path.with_name(f".{path.name}.crc").unlink(missing_ok=True)  # Hadoop's stale checksum
         if self.amendment_files():  # they would override the new manifest
             rmtree(self.path / AMENDMENTS)
 
     def claim(self, manifest: Mapping[str, Any], resume: bool) -> None:
-        """Make room in a folder without a manifest, which may hold an earlier release's grid.
+        """Prepare a folder without a manifest for the new sweep that `manifest` describes.
 
-        A grid is the result of a parameter sweep in the earlier format; with `resume` it is moved
-        to a subfolder. `manifest` describes the new sweep. Raises FileError if unrelated files have
-        the names of results.
+        With `resume`, an earlier release's results (`grid.jsonl`) are moved to a subfolder. Raises
+        FileError if unrelated files have the names of results.
         """
         for name in TABLES:
             if (self.path / name).exists():
@@ -179,7 +186,7 @@ class LocalStore(Store):
             legacy = (parse_object(read_text(str(path))) if path.exists() else None) or {}
             reject_newer(path, legacy.get("format"), legacy.get("version"))
             self.archive(GRID_ENTRIES, manifest, resume)
-        # A `runs.parquet` without `grid.jsonl` is not taken for such a grid.
+        # Without `grid.jsonl`, a `runs.parquet` is treated as an unrelated file.
         elif (self.path / GRID_ENTRIES[0]).exists():
             raise store.foreign_entry_error(self.location, GRID_ENTRIES[0])
         elif resume:
@@ -188,7 +195,7 @@ class LocalStore(Store):
     def archive(self, entries: Sequence[str], manifest: Mapping[str, Any], resume: bool) -> None:
         """Move another release's results to a subfolder. Raises FileError without `resume`."""
         noun = store.noun_for(manifest)
-        # The empty stored inputs match no version, so the results are never reused.
+        # Pass {} as the stored inputs: it matches no version, so the results are never reused.
         reuse_or_archive(self.path, {}, manifest["asked"], kind=noun, files=entries, resume=resume)
 
     # ---- reading ---------------------------------------------------------------------------------
@@ -209,7 +216,10 @@ class LocalStore(Store):
         return self.read_frame(pieces, self.schema)
 
     def is_read_by_spark(self, files: Sequence[Path] | None = None) -> bool:
-        """Return whether these files, or else all, are worth a Spark job. Raises FileError."""
+        """Return whether Spark should read `files` (default: all). Raises FileError.
+
+        It should if they have many rows, and the executors can see them.
+        """
         if self.session is None:
             return False
         counts = (self.row_counts.get(path) or count_rows(path) for path in files or self.pieces())
@@ -227,9 +237,10 @@ class LocalStore(Store):
             raise
 
     def read_files(self, files: Sequence[Path]) -> None:
-        """Read the files in this process, for every query that has read none of them.
+        """Read the files in this process, and add their results to `totals`.
 
-        Opening a file costs as much as reading most of its columns.
+        All queries that have read none of the files are answered at once, since opening a file
+        costs as much as reading most of its columns.
         """
         unread = set(files)
         queries = [each for each, done in self.totals.items() if all(map(unread.isdisjoint, done))]
@@ -253,7 +264,7 @@ class LocalStore(Store):
         except FileError:
             if len(group) == 1:
                 raise
-            for path, table in group.items():  # they differ in their columns, or one is damaged
+            for path, table in group.items():  # their columns differ, or a file is damaged
                 self.add_totals(queries, {path: table})
         else:
             files = frozenset(group)
@@ -274,7 +285,7 @@ class LocalStore(Store):
     def answer(self, query: Query) -> list[Any]:
         if self.stored().superseded and self.is_read_by_spark():
             return self.scan(*query)
-        # The totals cover whole files, so those with superseded rows are read apart.
+        # Cached totals cover whole files, so files with superseded rows are read separately.
         superseded = self.superseded()
         results = self.accumulate(query, [path for path in self.pieces() if path not in superseded])
         rest = (without(read_table(path, query.columns), rows) for path, rows in superseded.items())
@@ -286,7 +297,7 @@ class LocalStore(Store):
         A retried job has several rows. A result wins over an error, and then the latest attempt
         wins. Raises FileError for a damaged file.
         """
-        # Spark does not tell the file of a span, so this process reads such a group again.
+        # A span that Spark found lacks its file, so read its group of files again in this process.
         while unplaced := {span for span, _ in self.stored().superseded if span.file is None}:
             self.memo = None
             results = self.totals[self.span_query]
@@ -410,7 +421,7 @@ class LocalStore(Store):
 
 
 def file_uri(path: Path) -> str:
-    """Return the path as Hadoop takes it: with a scheme, lest it use the default file system."""
+    """Return the path as a `file://` URI, since Hadoop would otherwise assume HDFS or the like."""
     return f"file://{path.resolve().as_posix()}"
 
 

@@ -1,6 +1,6 @@
-"""Tells a folder on this machine from a URI that only Spark can open.
+"""Decides whether an output location is a local folder, or a URI that only Spark can open.
 
-This imports no optional package, because the answer decides which extra a command asks for.
+This module imports no optional package, because its answer decides which packages a command needs.
 """
 
 import os
@@ -24,7 +24,7 @@ def parse_location(out: str | os.PathLike[str]) -> Path | str:
     scheme, host, path = match.groups()
     if not isinstance(out, str):  # Path() has collapsed the slashes before the host
         raise FileError(f"{printable(text)}: pass a URI as a string, not as a Path")
-    # Such a URI, as for HDFS or S3, is left for Spark to resolve.
+    # Leave other schemes, such as HDFS or S3, for Spark to resolve.
     if scheme.lower() != "file":
         if not host and not path.strip("/"):
             raise FileError(f"{printable(text)}: the URI names no folder")

@@ -18,9 +18,11 @@ from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.sweeps.schema import JobRow
 
-GROUP_BYTES = 8 << 20  # of rows; a summary of them takes several times as much
-GROUP_FILES = 100  # the table of a tiny file takes far more memory than its rows
-LINE_NAMES = "lines.list.element"  # as texts, they would be most of the bytes of a hunt
+GROUP_BYTES = 8 << 20  # rows read as one group; summarizing them takes several times this memory
+GROUP_FILES = 100  # the most files in a group; each table has a large memory overhead
+# The names of covered pseudocode lines stay dictionary-encoded. As strings, they would take most of
+# the memory of a random run's row.
+LINE_NAMES = "lines.list.element"
 DAMAGE_HINT = "restore it, or move it out of the folder and run sweep --resume to redo its jobs"
 
 
@@ -98,17 +100,18 @@ def count_rows(path: Path) -> int:
 def read_table(
     path: Path, columns: Sequence[str] | None = None, encoded: Sequence[str] = ()
 ) -> pa.Table:
-    """Return the table of a file, without the columns that it lacks. Raises FileError.
+    """Read `columns` from a Parquet file, omitting any that it lacks. Raises FileError.
 
-    The values at the `encoded` paths stay indices into their dictionary.
+    The column paths in `encoded` stay dictionary-encoded.
     """
     with reporting_damage(path), path.open("rb") as file:
-        # Arrow would call back into Python for each column, and hold the GIL there.
+        # Read a small file in one go. Otherwise Arrow calls back into Python for each column, and
+        # holds the GIL meanwhile.
         is_small = os.fstat(file.fileno()).st_size <= GROUP_BYTES
         source = pa.BufferReader(file.read()) if is_small else file
         try:
             reader = pq.ParquetFile(source, pre_buffer=False, read_dictionary=encoded)
-        except KeyError:  # it lacks that column, or its writer names the items otherwise
+        except KeyError:  # the file lacks an `encoded` path, or names list items differently
             reader = pq.ParquetFile(source, pre_buffer=False)
         return reader.read(columns, use_threads=False)
 

@@ -1,7 +1,8 @@
-"""What a manifest records about a sweep's seeds, beside the inputs that `--resume` must match.
+"""Records and reads the facts about a sweep's random seeds in its manifest, `sweep.json`.
 
-Their number tells a killed sweep from a finished one. The version of Hypothesis matters because
-another draws other plans from the same seed. Each run is still real, so a mismatch only warns.
+The planned number of seeds shows whether a sweep was killed or has finished. The version of
+Hypothesis is recorded because another version draws different runs from the same seed. Those runs
+are still valid, so a mismatch only causes a warning.
 """
 
 from __future__ import annotations
@@ -15,8 +16,8 @@ from typing import Any
 from roamcheck.checker.sweeps.seeds import MAX_SEEDS
 
 LOG = logging.getLogger("roamcheck")
-SEEDS = "seeds"  # for each configuration
-HYPOTHESIS = "hypothesis"  # the key, the strategy and the package
+SEEDS = "seeds"  # the manifest's key for the number of seeds per configuration
+HYPOTHESIS = "hypothesis"  # names a manifest key, a search strategy and the package
 
 
 @cache
@@ -42,13 +43,13 @@ def warn_of_other_hypothesis(recorded: object, version: object, whose: str) -> N
 
 
 def planned_seeds(manifest: Mapping[str, Any]) -> int | None:
-    """Return None for a sweep without the record."""
+    """Return the planned number of seeds per configuration, or None if it is not recorded."""
     seeds = manifest.get(SEEDS)
     return seeds if isinstance(seeds, int) else None
 
 
 def stopped_note(manifest: Mapping[str, Any], runs: int, configurations: int) -> str:
-    """Say how many of the requested runs were made, if `--seconds` has ended a hunt or measurement.
+    """Return a note on how many requested runs were made, or "" unless `--seconds` cut them short.
 
     The time limit lowers the manifest's `seeds`, but `seed_stop` still has the end of the request.
     """
@@ -56,7 +57,7 @@ def stopped_note(manifest: Mapping[str, Any], runs: int, configurations: int) ->
     requested = seeds * configurations
     if seeds <= (planned_seeds(manifest) or seeds) or runs >= requested:
         return ""
-    if seeds == MAX_SEEDS:  # the default under `--seconds`, which nobody need have requested
+    if seeds == MAX_SEEDS:  # the default under `--seconds`, so probably not the user's choice
         return f"the time was up after {runs:,} of at most {requested:,} runs"
     return (
         f"the time was up after {runs:,} of the {requested:,} requested runs;"

@@ -1,4 +1,4 @@
-"""Detects whether executors see the driver's folder, and not merely one with the same path.
+"""Detects whether Spark executors see the driver's folder, and not just another at that path.
 
 Spark does not check this: each executor would write to its own disk, and the job would succeed.
 """

@@ -1,4 +1,4 @@
-"""Chooses the store for an output location, which is a path or a URI."""
+"""Opens the store for a sweep's results, given a local path or a URI."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Turns a seed of a hunt into a row, and a failing seed into the row of its finding."""
+"""Runs the jobs of a hunt (many random runs, one for each seed), and returns a table row for each.
+
+A job either runs one seed, or shrinks a failed run to a small counterexample, called a *finding*.
+"""
 
 from __future__ import annotations
 
@@ -41,18 +44,19 @@ from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 @dataclass(kw_only=True)
 class SeedRunner(ReportsDeaths, SharesSetup):
-    """Runs a job's seed.
+    """A job function that runs one seed.
 
-    The hunts are kept here, because a payload is pickled again for every few seeds.
+    It holds the hunts' settings, because a job's payload is pickled again for every few seeds.
     """
 
     names: Sequence[JobRow]  # the columns that name each configuration
-    # Impure code may have spoilt this process, and code that hangs would do so in every seed.
+    # The error columns of each configuration that raised ModelError. Its later seeds are not run:
+    # impure code may have corrupted this process, and code that hangs would hang again.
     refusals: dict[int, JobRow] = field(default_factory=dict)
 
     @abstractmethod
     def isolation(self, number: int) -> AbstractContextManager[object]:
-        """Load a configuration for `seed_columns`, and return its system's `imports`."""
+        """Load a configuration, and return the context in which its code must run (`imports`)."""
 
     @abstractmethod
     def seed_columns(self, number: int, seed: int) -> JobRow: ...
@@ -71,9 +75,9 @@ class SeedRunner(ReportsDeaths, SharesSetup):
         return rows
 
     def run_seeds(self, number: int, jobs: Iterable[Job]) -> list[Row]:
-        """Keep the barrier up between seeds: to raise it walks the model, which outlasts a run.
+        """Run all seeds in one `isolation` block, since entering it takes longer than a run.
 
-        Each seed still has a block of its own within this one, so a refusal goes to its row.
+        Each seed also has a nested block, so that a ModelError goes into that seed's row.
         """
         begun = []
         rows = []
@@ -84,7 +88,7 @@ class SeedRunner(ReportsDeaths, SharesSetup):
                 for job in jobs:
                     begun.append(job)
                     rows.append(run_job(self, job))
-        except ModelError as error:  # between two seeds, so any of them may be to blame
+        except ModelError as error:  # raised between seeds, so any seed may be to blame
             self.refusals.setdefault(number, exception_columns(error))
             return [run_job(self, job) for job in (*begun, *jobs)]
         return rows
@@ -117,7 +121,10 @@ class SeedRunner(ReportsDeaths, SharesSetup):
 
 
 class SeedWorker(SeedRunner, Generic[R, F]):
-    """Also shrinks. Such a job has no seed of its own, but a seed and a property as its payload."""
+    """A `SeedRunner` that also shrinks failed runs.
+
+    A shrinking job has `seed=None`, and the payload (seed, property name).
+    """
 
     @abstractmethod
     def hunter(self, number: int) -> SeedHunter[R, F]: ...
@@ -146,7 +153,8 @@ class SeedWorker(SeedRunner, Generic[R, F]):
         for entry in row["traces"]:
             entry["cause"] = finding.cause.key
         model = names.get("protocol") or names["network"]
-        # No file is ever overwritten, so leave the usual name to the trace that `--resume` makes.
+        # If shrinking was cut short, leave the usual file name free for the trace that `--resume`
+        # will make, since no file is ever overwritten.
         suffix = ".early" if unfinished_shrinkings() > unfinished else ""
         threshold = finding.threshold
         return {
@@ -165,11 +173,11 @@ class SeedWorker(SeedRunner, Generic[R, F]):
 
 @dataclass(kw_only=True)
 class HuntWorker(SeedWorker[BrokerRun, SeedFinding]):
-    hunts: Sequence[Hunt]  # by the number of the configuration
+    hunts: Sequence[Hunt]  # each configuration's settings, indexed by its number
     paired_seeds: Mapping[int, range] = field(default_factory=dict)  # by configuration
-    message_size: MessageSize | None = None  # for the paired seeds
-    pairings: dict[int, Pairing] = field(default_factory=dict)  # only the latest
-    # Only the latest, by configuration and by whether it records lines.
+    message_size: MessageSize | None = None  # measures the messages of `paired_seeds`
+    pairings: dict[int, Pairing] = field(default_factory=dict)  # a cache with at most one entry
+    # Caches the latest hunter. The key is (configuration number, whether it records coverage).
     hunters: dict[tuple[int, bool], ScenarioHunter] = field(default_factory=dict)
 
     def blank_row(self, job: Job) -> JobRow:
@@ -195,7 +203,7 @@ class HuntWorker(SeedWorker[BrokerRun, SeedFinding]):
         with hunter.guarded():
             coverage.clear()
             run = judge.run(seed)
-            # Within the block, because the guards may repeat calls of earlier seeds at its end.
+            # Read the coverage inside `guarded()`, whose exit may repeat calls of earlier seeds.
             lines = coverage.printed(KNOWN_PROTOCOLS[self.hunts[number].config.protocol])
         facts = judge.facts(run)
         run = replace(run, failures=run.failures or run.inherited)
@@ -207,7 +215,7 @@ class HuntWorker(SeedWorker[BrokerRun, SeedFinding]):
         row |= cast(JobRow, run.peaks._asdict())
         if run.long_burst is not None:
             row["still_growing"] = dict.fromkeys(run.long_burst.growing, LENGTH)
-        if blame is not None:  # only its finding can show that a failure is a regression
+        if blame is not None:  # only shrinking can show that a failure is a regression
             row["exit_code"] = int(ExitCode.UNDECIDED)
         return {
             **row,
@@ -217,7 +225,10 @@ class HuntWorker(SeedWorker[BrokerRun, SeedFinding]):
         }
 
     def pair_columns(self, number: int, seed: int) -> JobRow:
-        """Compare costs here, because a report must not run a variant's code."""
+        """Return the column that compares this seed's costs in a variant and in its base protocol.
+
+        The worker computes it, because a report must not run a variant's code.
+        """
         if self.message_size is None or seed not in self.paired_seeds.get(number, ()):
             return {}
         if number not in self.pairings:
@@ -254,10 +265,13 @@ def run_columns(run: HuntRun) -> JobRow:
 def fact_columns(
     seed: int, facts: RunFacts, of_guards: Sequence[CodedWarning], notes: Sequence[str] = ()
 ) -> JobRow:
-    """Return `gate_facts`, by which the hunt is judged, and its parts for the user's queries."""
+    """Return the columns that hold a run's facts and warnings.
+
+    The verdict reads `gate_facts`. The other columns repeat parts of it for users' queries.
+    """
     facts = replace(facts, warnings={**facts.warnings, **{identity(n): n for n in of_guards}})
     alone = HuntTotals()
-    # Leave out what another run may refute.
+    # Leave out warnings that something never happens, since another run may refute them.
     alone.add(seed, replace(facts, shortfalls=(), unjudged={}, unused=(), unfired_timer=0))
     return {
         **warning_columns(alone.warnings(), notes),

@@ -1,1 +1,1 @@
-"""The axes and columns of a sweep of TOML scenarios; see `roamcheck.checker.sweeps`."""
+"""Plans and runs sweeps that check many TOML scenarios, each under many settings."""

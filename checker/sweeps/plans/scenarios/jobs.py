@@ -1,4 +1,8 @@
-"""Plans the jobs of a sweep of scenarios × protocols × readings × assumptions."""
+"""Plans a sweep that checks many TOML scenarios, with one job for each combination of settings.
+
+The settings are the protocol, the assumptions about links, and the *readings*: choices of how to
+read an ambiguous passage in the protocol's paper.
+"""
 
 from __future__ import annotations
 
@@ -43,8 +47,8 @@ class Axes:
     """The values to combine for each scenario. None keeps the scenario file's setting."""
 
     protocols: tuple[ProtocolChoice | None, ...] = (None,)
-    readings: tuple[str | None, ...] = (None,)  # named sets
-    reading: tuple[tuple[str, str], ...] = ()  # single values, in every job
+    readings: tuple[str | None, ...] = (None,)  # the names of sets of readings
+    reading: tuple[tuple[str, str], ...] = ()  # (name, value) overrides for every job
     worlds: tuple[str | None, ...] = (None,)
     in_flight: tuple[str | None, ...] = (None,)
     bounce: tuple[str | None, ...] = (None,)
@@ -90,8 +94,8 @@ def plan_scenarios(
 ) -> SweepPlan:
     """Return the plan of a sweep. `asked` describes its options. Raises UsageError.
 
-    Only a sweep that `has_gate` lists its warnings at the end. Any other says here if it checks a
-    scenario without what that failed with.
+    Logs a warning if a scenario was saved from a failure of a protocol, variant or mutant that the
+    sweep omits. `has_gate` suppresses that, because the caller then lists all warnings at the end.
     """
     limits.validate()
     require_unassigned()
@@ -134,7 +138,7 @@ def load_protocols(choices: Iterable[ProtocolChoice | None]) -> tuple[str | Vari
 
 
 def scenario_inputs(source: Source, axes: Axes) -> Iterator[ScenarioInput]:
-    """Yield the configurations of a scenario. One that sets its own losses keeps them."""
+    """Yield a scenario's configurations. If the scenario sets its own losses, ignore `radios`."""
     scenario = source.scenario
     if scenario is None:
         yield ScenarioInput(source.origin, config=None, error=source.error)

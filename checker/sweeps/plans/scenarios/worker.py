@@ -1,4 +1,7 @@
-"""Runs the jobs of a scenario sweep, adding the pseudocode lines that they cover or that fail."""
+"""Checks one TOML scenario for a sweep (many independent checks), and returns a table row.
+
+The row also says which lines of the papers' pseudocode ran, and which caused each violation.
+"""
 
 from __future__ import annotations
 
@@ -31,10 +34,10 @@ class ScenarioInput:
 
     origin: str
     config: ScenarioConfig | None  # None if the scenario is invalid; see `error`
-    readings: str | None = None  # the name of the set; None: the scenario file's
+    readings: str | None = None  # a named set of readings; None keeps the scenario's readings
     error: str | None = None
     other_protocol: CodedWarning | None = (
-        None  # made on the driver, which sees the files that it names
+        None  # built on the driver, where the files that the warning names exist
     )
 
 
@@ -52,7 +55,10 @@ def worker_caches() -> WorkerCaches:
 
 
 class ScenarioSearch(WarmSearch):
-    """Leaves in `coverage` the lines that the latest seed would have run in a new process."""
+    """A random search that reuses memo tables between seeds, but records each seed's own coverage.
+
+    After a search, `coverage` has the lines that its seed would have run in a new process.
+    """
 
     def __init__(self, system: ScenarioSystem, coverage: LineCoverage) -> None:
         self.scenario_builder = system.builder()
@@ -68,7 +74,8 @@ class ScenarioSearch(WarmSearch):
         self.tables.hide_results()
         self.coverage.executed = self.initial_lines
         result = super().search(options)
-        # A variant's own cache may have kept it from calling the algorithms.
+        # If a user's variant has its own cache, a hit may have skipped lines that this seed would
+        # cover. None makes the caller search from scratch.
         guards = self.scenario_builder.guards
         return None if guards and (guards.shared.cached or guards.shared.harmless) else result
 
@@ -103,7 +110,7 @@ class ScenarioChecker(JobChecker):
             algorithms=lines.algorithms,
             selected=self.selected,
             other_protocol=job.payload.other_protocol,
-            # Each configuration has an exhaustive job, which knows what a few runs may miss.
+            # Only the exhaustive job reports unused functions, since a few runs may miss some.
             reports_usage=job.seed is None,
         )
 

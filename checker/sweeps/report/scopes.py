@@ -216,7 +216,7 @@ def cells(scope: Row) -> list[str]:
         "" if scope.get(key) is None else f"{scope[key]:,}" for key in ("states", "rest_states")
     )
     seconds = "" if scope["seconds"] is None else f"{scope['seconds']:,.1f}"
-    status = SHOWN_STATUSES.get(scope["status"], scope["status"])
+    status = SHOWN_STATUSES.get(scope["status"]) or scope["status"]
     if status in ("violated", "suspected") and not scope["closed"]:
         status += ", not fully explored"
     return [scope["scope"], status, *counts, seconds]

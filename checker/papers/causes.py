@@ -16,7 +16,11 @@ MAX_CACHED_STEPS = 1 << 16
 
 @dataclass(frozen=True, slots=True)
 class Cause:
-    """A violation's signature: protocol, property, failed conjunct and executed lines."""
+    """The key by which similar violations are grouped.
+
+    `conjunct` is the part of the property that failed, and `lines` are the pseudocode lines that
+    ran.
+    """
 
     protocol: str
     property: str
@@ -28,7 +32,10 @@ class Cause:
 
 
 class CauseFinder:
-    """Computes causes, caching each step's lines across scenarios that use the same names."""
+    """Computes the `Cause` of counterexamples.
+
+    The lines that a step executes are cached, and reused in scenarios with the same node names.
+    """
 
     def __init__(self) -> None:
         self.cache: dict[tuple[object, ...], tuple[SourceLine, ...]] = {}

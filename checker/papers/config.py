@@ -1,4 +1,8 @@
-"""`ScenarioConfig`: a scenario with its protocol, readings, assumptions and properties.
+"""Combine a scenario file with the user's options into the settings of one check.
+
+A scenario gives a network of publish/subscribe brokers and its moves. The settings add the
+protocol, the assumptions about the network, the properties and the readings. A reading is a choice
+of how to interpret ambiguous pseudocode in the papers.
 
 Options override the scenario file, which overrides the defaults.
 """
@@ -33,7 +37,8 @@ from roamcheck.spec.readings import (
 if TYPE_CHECKING:
     from .variants.variant import ProtocolChoice, Variant
 
-# Heartbeat periods to explore if the overlay never converges and the state space may be infinite.
+# The number of heartbeat periods to explore by default if the state space may be infinite, because
+# the brokers' tree may never converge.
 DEFAULT_PERIODS = 4
 KNOWN_READINGS: dict[str, tuple[str, ...]] = {
     reading.name: reading.values for reading in ALL_READINGS
@@ -45,15 +50,15 @@ class ScenarioConfig:
     """A scenario with every setting that its verdicts depend on."""
 
     scenario: Scenario
-    protocol: str  # a bundled one; for a variant, its base
+    protocol: str  # the name of a bundled protocol, which `variant` may modify
     readings: Readings
     assume: Assumptions  # with the defaults resolved
-    properties: tuple[str, ...]  # the selected ones, in the registry's order
+    properties: tuple[str, ...]  # the selected properties, in the order of `PROPERTIES`
     variant: Variant | None = None
 
     @property
     def protocol_name(self) -> str:
-        """The name of the protocol in results, which tells a variant from its base."""
+        """The name shown in results: the variant's name, or else the bundled protocol's."""
         return self.protocol if self.variant is None else self.variant.name
 
     @property
@@ -89,9 +94,7 @@ class ScenarioConfig:
         )
 
     def effective_scenario(self) -> Scenario:
-        """Return the scenario with this configuration's network assumptions and readings
-        (interpretations of ambiguous pseudocode) written into it.
-        """
+        """Return the scenario with this configuration's assumptions and readings filled in."""
         # Leave out the deprecated readings that remove a mechanism, unless they are in use.
         unused = ABLATIONS.keys() - self.readings.removed
         readings = tuple(
@@ -102,8 +105,9 @@ class ScenarioConfig:
         return replace(self.scenario, assume=self.assume, readings=readings)
 
     def reading_values(self, include_unused: bool = False) -> dict[str, str]:
-        """Return the readings (interpretations of ambiguous pseudocode) by name: those that the
-        protocol uses or, with `include_unused`, all.
+        """Return the value of each reading that the protocol uses, by the reading's name.
+
+        With `include_unused`, return the values of all readings.
         """
         has_heartbeats = self.scenario.overlay is not None
         return self.readings.as_dict(None if include_unused else self.protocol, has_heartbeats)
@@ -128,15 +132,15 @@ def make_config(
 ) -> ScenarioConfig:
     """Return the scenario's configuration with the options applied. Raises UsageError.
 
-    A reading is an interpretation of ambiguous pseudocode: `readings` names a set that replaces the
-    file's, and `reading` overrides single values. `world` names a preset of network assumptions; an
-    explicit assumption, given here or in the file, takes precedence over it.
+    `readings` names a set of readings that replaces the file's, and `reading` overrides single
+    values. `world` names a preset of network assumptions; an explicit assumption, given here or in
+    the file, takes precedence over it.
 
     `losses` and `repeats` replace the budgets of lost messages and early retransmissions. `periods`
     limits the heartbeat periods explored. Empty `properties` selects all that apply.
     """
     name, variant = split_protocol(scenario.protocol if protocol is None else protocol)
-    # This pseudo-protocol checks only how brokers build their tree, so clients are dropped.
+    # The pseudo-protocol OVERLAY checks only how brokers build their tree, so drop the clients.
     if name == OVERLAY:
         scenario = overlay_only(scenario)
     if readings is not None:
@@ -218,8 +222,10 @@ def split_protocol(protocol: ProtocolChoice) -> tuple[str, Variant | None]:
 def _with_period_limit(
     scenario: Scenario, periods: int | None, protocol: Protocol, readings: Readings
 ) -> Scenario:
-    """Fix how many heartbeat periods are explored: `periods`, else the scenario's own limit, else
-    0 (no limit) unless the state space may be infinite.
+    """Return the scenario with its limit on the number of heartbeat periods filled in.
+
+    The limit is `periods` if given, or else the scenario's own. Without either, it is 0 (no limit),
+    or `DEFAULT_PERIODS` if the state space may be infinite.
     """
     overlay = scenario.overlay
     assert overlay is not None
@@ -237,13 +243,11 @@ def select_properties(
     properties: tuple[str, ...],
     variant: Variant | None = None,
 ) -> tuple[str, ...]:
-    """Return `properties`, or else all those of `protocol`, in the registry's order.
+    """Return the names of the properties to check, in the order of `PROPERTIES`.
 
-    Raises UsageError for a property that does not exist under this protocol and these readings.
-
-    A reading is an interpretation of ambiguous pseudocode. A property's `only` restricts it to one
-    protocol. Its `reading` makes it available only if that reading has its first alternative value,
-    at index 1 of `KNOWN_READINGS`.
+    Empty `properties` selects all that are available. Raises UsageError if a requested property is
+    not available. A property may be restricted to one protocol (`only`), or may need a reading to
+    have its first alternative value (`reading`).
     """
     own = () if variant is None else tuple(each.name for each in variant.definition.properties)
     for requested in properties:
@@ -318,8 +322,10 @@ def overlay_only(scenario: Scenario) -> Scenario:
 
 
 def deviates_from_paper(reading: str | None, scenario: Scenario, values: Readings) -> bool:
-    """Return whether the pseudocode option `reading` has its first alternative value, in
-    `values` or in a single move of the scenario. True if `reading` is None.
+    """Return whether `reading` is set to its first alternative to the published behaviour.
+
+    The setting may come from `values` or from a single move of the scenario. The result is also
+    True if `reading` is None.
     """
     # KNOWN_READINGS lists the values of each option, with the first alternative at index 1.
     if reading is None or values.value(reading) == KNOWN_READINGS[reading][1]:

@@ -1,13 +1,14 @@
-"""Worst-case message count and longest causal chains over all executions (`check --cost`).
+"""Compute the worst-case cost of a scenario over all its executions, for `check --cost`.
 
-Each state holds *items*: in-flight messages and events stored at brokers. A step connects an item
-to the items that it causes. An execution is a path of states and a causal chain is a path of items,
-so both costs are longest-path problems on a finite weighted graph. A cost is unbounded if a cycle
-of positive weight is reachable.
+There are two costs: the number of messages sent, and the longest chain of messages in which each
+causes the next. Both are longest paths in one finite weighted graph. Its nodes are the states and
+their *items*: the messages in flight, and the published events that brokers store. An execution is
+a path of states, and a causal chain is a path of items. A cost is unbounded if a cycle of positive
+weight is reachable.
 
 Events are followed by taint tracking (`TaggedEvent`), so this module need not know how brokers
-handle them. Any other message is caused by the message that its sender just received; if there is
-none, it starts a chain.
+handle them. A message without an event is caused by the message that its sender has just received.
+If the sender received nothing, the message starts a chain.
 """
 
 from __future__ import annotations
@@ -49,8 +50,8 @@ from .config import ScenarioConfig
 
 Observe = Callable[[Progress], None]
 DEFAULT_MAX_STATES = 20_000
-# A chain is packed into one integer that compares lexicographically: total links, broker links,
-# matchings.
+# The length of a chain is packed into one integer. Comparing two such integers compares first the
+# total links, then the links between brokers, and then the filter matchings.
 LINK_WEIGHT = 1 << 40
 BROKER_LINK_WEIGHT = 1 << 20
 
@@ -60,7 +61,8 @@ class Chain(NamedTuple):
 
     client_links: int
     broker_links: int
-    matchings: int  # brokers that match the event, or that handle a message without one
+    # The number of brokers that match the event against filters, or handle a message with no event.
+    matchings: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,19 +86,17 @@ class TaggedEvent(str):
 
 
 class UntrackedEvent(Exception):
-    """A broker has sent an event that has no tag, so its chain would seem to begin there."""
+    """Raised if a broker sends an event that is no `TaggedEvent`, so that its cause is unknown."""
 
 
 @dataclass
 class CausalGraph:
     """A weighted graph with one node per state, followed by one node per item of that state.
 
-    Node 0 is the sink where all chains end.
-
-    An item is a message in flight or an event stored at a broker. An edge between states weighs the
-    number of messages that the step sends. An edge between items leads from a cause to its effect,
-    and weighs what the delivery adds to that causal chain. `search` is the finished exploration,
-    and a row is a state encoded as one value id per slot.
+    Node 0 is the sink where all chains end. An edge between states weighs the number of messages
+    that the step sends. An edge between items leads from a cause to its effect, and weighs what the
+    delivery adds to that causal chain. `search` is the finished exploration, and a row is a state
+    encoded as one value id per slot.
     """
 
     config: ScenarioConfig
@@ -104,7 +104,7 @@ class CausalGraph:
     graph: Adjacency = field(default_factory=Adjacency)
     weights: list[int] = field(default_factory=list)  # by edge
     initial_items: list[Message] = field(default_factory=list)
-    # Nodes that start a chain, by message kind.
+    # The graph nodes that start a causal chain, by message kind.
     chain_starts: defaultdict[str, set[int]] = field(default_factory=lambda: defaultdict(set))
     item_counts: dict[int, int] = field(default_factory=dict)  # by interned value id
     # For the state being expanded: its items by slot, and each message's node by id().
@@ -119,11 +119,11 @@ class CausalGraph:
         self.from_brokers = {slot for (u, _), slot in layout.channel.items() if u in layout.broker}
         self.protocol = layout.protocol
         self.clients = {*layout.subscriber, *layout.publisher}
-        # Returned messages have separate slots.
+        # Messages that return to their sender undelivered have slots of their own.
         self.slots = sorted(
             self.brokers | self.channels | {layout.slot[name] for name in layout.return_slots}
         )
-        # Delivered messages that their sender may yet treat as undelivered.
+        # These slots hold delivered messages that their sender may yet treat as undelivered.
         self.in_doubt_slots = {
             layout.slot["in doubt", *channel] for channel in layout.doubtful_channels
         }
@@ -181,7 +181,7 @@ class CausalGraph:
             events.append(event)
             return event
 
-        # Used only to visit every event id in the broker's state; the copy is discarded.
+        # `map_events` only serves to visit every event id of the broker; its copy is discarded.
         map_events(value, None, collect)
         return events
 
@@ -221,7 +221,7 @@ class CausalGraph:
         step = self.search.model.steps[step_index]
         takes = step.footprint.takes
         head = 0  # the node of the message that the step consumes, if any
-        weight = 0  # of its delivery
+        weight = 0  # what delivering that message adds to a causal chain
         if takes is not None:
             message = self.items(takes, state[takes])[0]
             head = self.message_nodes[id(message)]
@@ -236,21 +236,24 @@ class CausalGraph:
             is_unchanged = after[slot] is state[slot]
             for item in self.current_items[slot] if is_unchanged else self.items(slot, after[slot]):
                 node += 1
-                # Non-zero if this very message is still queued, or was forwarded unchanged.
+                # The item's node before the step, if it is a message that is still queued or was
+                # forwarded unchanged. Otherwise 0.
                 previous = self.message_nodes.get(id(item), 0)
                 # A message counts as sent if it is new, or is the consumed one being forwarded.
                 if slot in self.channels and previous in (0, head):
                     sent += 1
-                # Find the item's cause. An event is tagged with the node that held it. Any other
-                # message stems from its earlier self, or else from the delivered message.
+                # Find the item's cause. An event is tagged with the node that held it. A message
+                # without an event stems from its own node before the step, or else from the
+                # delivered message.
                 event = item if slot in self.brokers else self.event_of(item)
                 if event is not None:
                     source = getattr(event, "node", 0)
                 else:
                     source = previous or (head if weight else 0)
                 if source:
-                    # Only effects of the delivery gain its weight. The copy that a sender keeps of
-                    # a message in doubt has not travelled.
+                    # Only an item that the delivery caused gains the delivery's weight. The
+                    # sender's copy of a message that may not have arrived does not, since that copy
+                    # has not travelled.
                     extends_chain = source == head and slot not in self.in_doubt_slots
                     yield source, node, weight if extends_chain else 0
                 elif event is not None and slot in self.from_brokers:
@@ -260,7 +263,7 @@ class CausalGraph:
         yield 0, target_offset, sent
 
     def event_of(self, message: Message) -> str | None:
-        """Return the event that a message follows from, if any."""
+        """Return the id of the event that the message carries, or None."""
         inner = unwrapped(message)
         # A variant's message may name an event that it does not carry.
         if type(inner) in KINDS or self.protocol.carries_event(inner):
@@ -382,7 +385,7 @@ def longest_paths(graph: Adjacency, weights: list[int]) -> list[float]:
 
 
 def names_subscribers(message: object) -> bool:
-    """Return whether a variant's message has a subscriber in some field."""
+    """Return whether any field of a user-defined message holds a subscriber's id."""
     cls: Any = type(message)
     hints = field_hints(cls)
     return any(getattr(message, name) and can_contain(hint, SubscriberId) for name, hint in hints)
@@ -406,7 +409,8 @@ def map_events(value: Any, hint: Any, function: Callable[[str], str]) -> Any:
         return map_events(value, next(members, None), function)
     if get_origin(hint) is not value_type or not (item_hints := get_args(hint)):
         return value
-    if isinstance(value, frozenset):  # sorted, so that equal sets number their events alike
+    # Sort the items, so that `function` visits the events of equal sets in the same order.
+    if isinstance(value, frozenset):
         items = sorted(value, key=show)
         return frozenset(map_events(item, item_hints[0], function) for item in items)
     if isinstance(value, tuple):
@@ -420,7 +424,7 @@ def map_events(value: Any, hint: Any, function: Callable[[str], str]) -> Any:
 
 @cache
 def can_contain(hint: Any, name_type: Any) -> bool:
-    """Return whether a value of type `hint` can contain a name of that type, such as EventId."""
+    """Return whether a value of type `hint` can contain a `name_type`, such as an EventId."""
     if hint in (name_type, Message):
         return True
     if is_dataclass(hint) or hasattr(hint, "_fields"):

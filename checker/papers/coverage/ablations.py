@@ -1,8 +1,9 @@
-"""The mutations behind the deprecated readings `NAME=taken-out` of `mft-pubsub-r`.
+"""Remove single mechanisms from the repaired protocol `mft-pubsub-r` by editing its source text.
 
-Each reading removes one mechanism of the repaired protocol. Most equal one mutant of
-`mutants.toml`; some span several lines. An edit never adds or removes a line, so line tags and
-coverage stay valid, and edits of different readings can be combined.
+This implements the deprecated options `--reading NAME=taken-out`, where NAME is a key of `EDITS`.
+Most of them equal one mutant (a deliberate bug) in `mutants.toml`, but some change several lines.
+An edit never adds or removes a line. So line numbers stay valid for coverage, and the edits for
+different mechanisms can be combined.
 """
 
 from __future__ import annotations
@@ -21,7 +22,8 @@ FILTERS = "mftr_alg3_filters"
 LINKS = "mftr_alg4_links"
 
 KEEP_FAILED_HOP: Edit = (TURNS, "if y == z:  # l.19", "if False:  # l.19")
-# Without base numbers or a lasting next hop, filters can arrive for an unknown subscriber.
+# If "base-number" or "hop-outlives-filters" is removed, filters can arrive for a subscriber that
+# the broker does not know. These edits register the subscriber first.
 REGISTER = "i = i.with_direction(s, i.direction(s) or LOST); "
 REGISTER_UNKNOWN: tuple[Edit, ...] = (
     (FILTERS, "i = apply_change(i, m)", f"{REGISTER}i = apply_change(i, m)"),
@@ -52,7 +54,7 @@ EDITS: dict[str, tuple[Edit, ...]] = {
         (FILTERS, "i.with_direction(s, LOST)", "i.with_direction(s, z)"),
         (LINKS, "i.direction(s) is None", "False"),
     ),
-    "reroot-is-nothing": (),  # changes the overlay's steps (`model/papers/moves.py`)
+    "reroot-is-nothing": (),  # no edit: `model/papers/moves.py` implements this removal
     "hop-outlives-filters": (
         *REGISTER_UNKNOWN,
         (FILTERS, "Reaction(i, (*turns, *flooded))", "Reaction(drop(i, s), (*turns, *flooded))"),

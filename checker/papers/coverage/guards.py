@@ -1,12 +1,12 @@
-"""Branch coverage of the papers' guards, measured by AST instrumentation.
+"""Measure branch coverage of the papers' pseudocode, by instrumenting its Python version.
 
-A guard is the condition of an `if`, `elif`, `while`, conditional expression or comprehension on a
-tagged line, unless it depends only on the readings. If a handler's where-clause is written as `if
-not …: return`, the paper's positive condition is recorded. The condition inside `broadcast` is not
-instrumented.
+A *guard* is the condition of an `if`, `elif`, `while`, conditional expression or comprehension, on
+a line whose comment cites the pseudocode. Conditions that test only the readings (the options for
+interpreting the papers) do not count, nor does the condition inside `broadcast`. If a handler's
+precondition is written as `if not X: return`, then X is recorded, as in the paper.
 
-With a memoizing engine, the counts are those of distinct evaluations. Whether a guard was ever true
-or false is exact with every engine.
+An engine that caches handler calls counts each distinct evaluation only once. Whether a guard was
+ever true or false is exact with every engine.
 """
 
 from __future__ import annotations
@@ -26,11 +26,12 @@ _RECORDER = "__guard__"
 
 @dataclass(frozen=True, slots=True)
 class PrintedGuard:
-    """A condition of a printed algorithm."""
+    """A branch condition in the published pseudocode, with its place in the Python source."""
 
     module: str
     function: str
-    printed: tuple[LineRange, ...]  # the lines that it stands for: the module's own, then WN23's
+    # The cited pseudocode lines: first in the original paper, then in its journal version, WN23.
+    printed: tuple[LineRange, ...]
     text: str  # the condition, in Python
 
     def name(self, margin: str = "") -> str:
@@ -54,7 +55,10 @@ class GuardCounts:
 
 
 class GuardCoverage:
-    """Guard counters. Pass `algorithms` to `ScenarioConfig.model`, explore, then read `seen`."""
+    """Counts how often each guard is true and false.
+
+    Pass `algorithms` to `ScenarioConfig.model`, explore that model, and then read `seen`.
+    """
 
     def __init__(self) -> None:
         self.seen: dict[PrintedGuard, GuardCounts] = {guard: GuardCounts() for guard in guards()}
@@ -111,11 +115,10 @@ def _run_instrumenter(module: str, text: str) -> _GuardInstrumenter:
 
 
 class _GuardInstrumenter(ast.NodeTransformer):
-    """Wraps each condition on a tagged line in a call to the recorder.
+    """Wraps each guard in a call to the recorder.
 
-    A tag is a comment that cites a line of the paper's pseudocode; `tags` holds the citations by
-    source line. `guards` collects the wrapped conditions, and `function` names the function being
-    visited.
+    `tags` holds the pseudocode citations by source line. `guards` collects the wrapped conditions,
+    and `function` names the function being visited.
     """
 
     tree: ast.Module
@@ -129,8 +132,9 @@ class _GuardInstrumenter(ast.NodeTransformer):
         self.where_clause_line: int | None = None  # in the current function
 
     def visit_FunctionDef(self, node: ast.FunctionDef) -> ast.AST:
-        """Find the handler's precondition (the paper's where-clause) and the variables that depend
-        on readings (interpretations of ambiguous pseudocode).
+        """Record the line of the handler's precondition, and its locals that depend on readings.
+
+        The papers call a precondition a where-clause.
         """
         self.function = node.name
         self.readings = {
@@ -148,7 +152,7 @@ class _GuardInstrumenter(ast.NodeTransformer):
         return self.generic_visit(node)
 
     def visit_If(self, node: ast.If) -> ast.AST:
-        """Instrument the test; for a where-clause `if not …: return`, the positive condition."""
+        """Instrument the `if`'s condition. For a precondition `if not X`, instrument only X."""
         if (
             node.lineno == self.where_clause_line
             and isinstance(node.test, ast.UnaryOp)

@@ -1,6 +1,8 @@
-"""Compile mutated or instrumented copies of the algorithm modules, and parse their line tags.
+"""Compile modified copies of the modules that implement the papers' pseudocode.
 
-The copies keep the original file names and line numbers. `substitution.py` links them.
+The copies serve to measure coverage and to plant deliberate bugs. They keep the original file names
+and line numbers, and `substitution.py` makes them call each other. This module also finds the
+functions that a protocol can call, and parses *tags*: the comments that cite a pseudocode line.
 """
 
 from __future__ import annotations
@@ -24,7 +26,7 @@ Transform = Callable[[str, str], str | ast.Module]
 
 # The short name of each algorithm module, by its import name.
 SHORT_NAMES = {module.__name__: name for name, module in ALGORITHMS.items()}
-# The module of each optional layer, by the reading that enables it.
+# The module of each optional protocol layer, by the name of the option that enables the layer.
 LAYERS = {"acknowledged-links": "frames", "custody": "custody", "replay": "timestamp_replay"}
 _CITATION = re.compile(r"(TR19|RP16|WN23|MFTR) Algorithm (\d)[^;]*?\(lines (\d+)–(\d+)\)")
 # As in "# l.16–17 | WN23 l.22". Groups: first and last line; the journal; its first and last line.
@@ -53,7 +55,7 @@ def function_spans(module: str) -> Mapping[str, tuple[int, int]]:
 
 
 class Recompiled(dict[str, ModuleType]):
-    """Copies of the algorithm modules by name, with the arguments that produced them."""
+    """Copies of the algorithm modules by name, with the arguments that `recompile` was given."""
 
     def __init__(self, transform: Transform, builtins: Mapping[str, object] | None) -> None:
         super().__init__()
@@ -89,7 +91,10 @@ def recompile(
 def recompile_edited(
     edit: Callable[[str, str], str], algorithms: Mapping[str, ModuleType] | None
 ) -> dict[str, ModuleType]:
-    """Edit the source, and then repeat any transformation that `algorithms` carries."""
+    """Return copies of the algorithm modules with `edit` applied to their source.
+
+    If `algorithms` came from `recompile`, its transformation is applied after the edit.
+    """
     if not isinstance(algorithms, Recompiled):
         return recompile(edit)
     return recompile(
@@ -119,14 +124,15 @@ def reachable_functions(protocol: Protocol) -> frozenset[Function]:
 
 
 def used_functions(protocol: Protocol) -> frozenset[Function]:
-    """As `reachable_functions`, with those of the helpers and the optional layers."""
-    # Each has the form "module.function".
+    """Return every function that the protocol can call, including helpers and optional layers."""
+    # Each entry point is a string of the form "module.function".
     entry_points = [
         *protocol.handlers.values(),
         *(path for path in (protocol.migrate, protocol.on_link_down, protocol.returned) if path),
     ]
     pending = [vars(MODULES[path.split(".")[0]])[path.split(".")[1]] for path in entry_points]
-    # The nodes call these modules directly. That of the clients is shared by all protocols.
+    # The nodes call the clients' module and the optional layers directly, so all their functions
+    # are entry points too. All protocols share the clients' module.
     readings = PRINTED.as_dict(protocol.name)
     layers = [module for reading, module in LAYERS.items() if reading in readings]
     pending += [f for module in ("clients", *layers) for f in vars(MODULES[module]).values()]
@@ -136,7 +142,7 @@ def used_functions(protocol: Protocol) -> frozenset[Function]:
         if (name := function_name(f)) is not None and name not in reached:
             reached.add(name)
             if f.__name__ == "on_return" and not protocol.queues:
-                continue  # without queues it returns before calling anything
+                continue  # in a protocol without queues, `on_return` calls nothing
             pending += map(f.__globals__.get, _global_names(f.__code__))
     return frozenset(reached)
 
@@ -180,7 +186,10 @@ class LineRange:
 
 @cache
 def transcribed_ranges(module: str) -> tuple[LineRange, ...]:
-    """Return the algorithms that the module's docstring cites; none for a prose description."""
+    """Return the line range of each published algorithm that the module's docstring cites.
+
+    The result is empty if the paper describes the module's behaviour only in prose.
+    """
     # The citations are in the first paragraph, and may be wrapped across lines.
     summary = " ".join((ALGORITHMS[module].__doc__ or "").partition("\n\n")[0].split())
     return tuple(

@@ -1,7 +1,10 @@
-"""Line coverage of the papers' algorithms, measured by AST instrumentation.
+"""Record which lines of the papers' pseudocode a search executes.
 
-Memoization does not affect the result, since every distinct handler input is executed once.
-A set of source lines is an integer with one bit for each, so that it is cheap to store and to join.
+The modules that implement the pseudocode are recompiled, with a recording call before each
+statement whose comment cites a pseudocode line. Caching of handler calls does not affect the
+result, since every distinct input is still executed once.
+
+A set of source lines is an integer with one bit per line, which makes storage and unions cheap.
 """
 
 from __future__ import annotations
@@ -18,7 +21,8 @@ from .instrumentation import LineRange, function_spans, reachable_functions, rec
 from .line_tags import executable_tags, select_numbering
 
 _RECORDER = "__passed__"
-_POSITIONS: dict[tuple[str, int], int] = {}  # of the bit of each (algorithm module, source line)
+# The bit position of each (algorithm module, source line).
+_POSITIONS: dict[tuple[str, int], int] = {}
 T = TypeVar("T")
 
 
@@ -27,8 +31,9 @@ def _bit(module: str, line: int) -> int:
 
 
 class LineCoverage:
-    """A line recorder. Pass `algorithms` to `ScenarioConfig.model`, explore, then call
-    `printed`.
+    """Records the pseudocode lines that a model executes.
+
+    Pass `algorithms` to `ScenarioConfig.model`, explore that model, and then call `printed`.
     """
 
     def __init__(self) -> None:
@@ -45,7 +50,7 @@ class LineCoverage:
         self.executed = 0
 
     def measure(self, function: Callable[..., T], *arguments: Any) -> tuple[T, int]:
-        """Return the result of a call, and the source lines that it has run."""
+        """Call `function`. Return its result and the bit set of the source lines that it ran."""
         earlier = self.executed
         self.executed = 0
         try:
@@ -65,8 +70,9 @@ def _citations(protocol: str, executed: int) -> tuple[str, ...]:
 
 @cache
 def printed_lines(name: str) -> Mapping[str, int]:
-    """Map each pseudocode line that protocol `name` can reach, such as "TR19 Alg. 6 l.24", to the
-    Python lines that implement it, in paper order.
+    """Map each pseudocode line that protocol `name` can reach to a bit set of its Python lines.
+
+    The keys are citations such as "TR19 Alg. 6 l.24", in the order of the paper.
     """
     protocol = base_protocol(name)
     source_lines: dict[LineRange, int] = {}
@@ -85,10 +91,9 @@ def _instrumented(module: str, text: str) -> ast.Module:
 
 
 class _LineInstrumenter(ast.NodeTransformer):
-    """Inserts a recorder call before each tagged statement and in each tagged function.
+    """Inserts a recorder call for each statement or function that cites a pseudocode line.
 
-    A tag is a comment that cites a line of the paper's pseudocode; `tags` holds the numbers of the
-    source lines that have one.
+    `tags` holds the numbers of the source lines with such a citation.
     """
 
     def __init__(self, module: str) -> None:
@@ -96,7 +101,7 @@ class _LineInstrumenter(ast.NodeTransformer):
         self.tags = {*tags(module), *executable_tags(module)}
 
     def visit_FunctionDef(self, node: ast.FunctionDef) -> ast.AST:
-        """Record the signature's lines when the function is entered."""
+        """Insert a call that marks the function's `def` lines as covered when it is entered."""
         self.generic_visit(node)
         first = node.body[0].lineno
         # The call goes after a docstring, which must remain the first statement.

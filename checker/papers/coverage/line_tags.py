@@ -1,7 +1,8 @@
-"""Find the lines of the papers that a step executes, by rerunning it under `sys.settrace`.
+"""Find the pseudocode lines that a step of a protocol executes, so that traces can cite them.
 
-A tag such as `# l.16 | WN23 l.22` gives a source line's number in the original paper and in the
-journal version. `Protocol.margin` selects the one to cite.
+The step is run again under `sys.settrace`. A *tag* is a comment such as `# l.16 | WN23 l.22`: its
+Python line implements line 16 in the original paper, and line 22 in the journal version, WN23.
+`Protocol.margin` names the paper whose numbers are cited.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ SourceLine = tuple[str, int]  # (algorithm module, line number)
 
 @dataclass(frozen=True, slots=True)
 class Lines:
-    """Lines of one printed algorithm."""
+    """A set of line numbers in one algorithm of one paper."""
 
     source: str  # "TR19"
     algorithm: str  # "Alg. 6"
@@ -147,7 +148,7 @@ def variant_lines(step: Step, state: State) -> str:
         return trace
 
     _rerun(step, state, trace)
-    # Telling a file's origin may read the disk, which the guards forbid during the step.
+    # Classify the files only after the step. That may read the disk, which a step must not do.
     paths = {file: Path(cell_or_path(file)) for file in numbers}
     return "; ".join(
         f"{path.name}:{format_ranges(tuple(sorted(numbers[file])))}"
@@ -165,7 +166,7 @@ def _rerun(step: Step, state: State, tracer: Any) -> None:
     sys.settrace(tracer)
     try:
         step.act(context)
-    except Exception:  # reported when the step is fired, not here
+    except Exception:  # the error is reported when the step is fired, not here
         pass
     finally:
         sys.settrace(previous_tracer)

@@ -1,8 +1,8 @@
-"""Copy the modules of the protocols, with some of their functions replaced.
+"""Copy the modules that implement the bundled protocols, and replace some of their functions.
 
-This is the one way in which changed algorithms get into a model: variants, mutants and the
-instruments for coverage all end here. The copies refer to each other and are not in `sys.modules`,
-so the originals are unaffected.
+Every changed algorithm enters a model in this way: a user's variant of a protocol, a deliberate
+bug, or code that measures coverage. The copies refer to each other and are not in `sys.modules`, so
+the originals are unaffected.
 """
 
 from __future__ import annotations
@@ -24,10 +24,10 @@ MODULE_NAMES = {module.__name__: name for name, module in MODULES.items()}
 
 
 def function_name(value: object) -> Function | None:
-    """Return the name of a protocol's function, or of a copy of one; None for any other value."""
+    """Return (module, name) for a protocol's top-level function or its copy, or else None."""
     if not isinstance(value, FunctionType):
         return None
-    # Not `__module__`, which `functools.wraps` gives to a user's function too.
+    # Do not use `__module__`: `functools.wraps` copies it to a user's wrapper.
     module = MODULE_NAMES.get(value.__globals__.get("__name__", ""))
     is_top_level = value.__code__.co_qualname.isidentifier()
     return (module, value.__code__.co_name) if module and is_top_level else None
@@ -36,8 +36,9 @@ def function_name(value: object) -> Function | None:
 def copy_function(
     function: FunctionType, namespace: dict[str, Any], closure: tuple[CellType, ...] | None
 ) -> FunctionType:
-    """Return the function with other globals."""
-    # The guard tells code apart by address, so the copy gets a code object of its own.
+    """Return a copy of the function that has `namespace` as its globals."""
+    # The checks that keep handlers pure identify a code object by its address, so the copy needs
+    # its own.
     copy = FunctionType(function.__code__.replace(), namespace, function.__name__, None, closure)
     copy.__defaults__ = function.__defaults__
     copy.__kwdefaults__ = function.__kwdefaults__
@@ -47,7 +48,10 @@ def copy_function(
 
 
 class Substitution:
-    """Copies of `modules`, and of the originals that it lacks. `link` makes them ready for use."""
+    """A private copy of every protocol module. Call `link` before using the copies.
+
+    Each module is copied from the argument `modules` if it is there, or else from the original.
+    """
 
     def __init__(self, modules: Mapping[str, ModuleType]) -> None:
         self.modules: dict[str, ModuleType] = {}
@@ -61,7 +65,7 @@ class Substitution:
                     vars(copy)[key] = self.bodies[name, key] = body
 
     def link(self, replacements: Mapping[Function, Callable[..., Any]]) -> dict[str, ModuleType]:
-        """Point every reference between the modules at a replacement, or else at the copy."""
+        """Make the copied modules refer to each other and to `replacements`, and return them."""
         functions = {**self.bodies, **replacements}
         for module in self.modules.values():
             for key, value in vars(module).items():
@@ -73,7 +77,7 @@ class Substitution:
 
 
 def assigned_functions() -> Iterator[str]:
-    """Yield the functions of the original modules that a program has overwritten."""
+    """Yield "module.function" for each protocol function that has been monkeypatched."""
     for name, module in MODULES.items():
         for key, value in vars(module).items():
             if isinstance(value, FunctionType):
@@ -91,7 +95,7 @@ def assigned_functions() -> Iterator[str]:
 
 
 def assignment_problem() -> CodedWarning | None:
-    """Return why the overwritten functions make results unreliable, or None if there are none."""
+    """Return a warning if any protocol function has been monkeypatched, or else None."""
     if not (names := ", ".join(assigned_functions())):
         return None
     return CodedWarning(
@@ -102,6 +106,6 @@ def assignment_problem() -> CodedWarning | None:
 
 
 def require_unassigned() -> None:
-    """Raise UsageError if other processes would run other algorithms than this one."""
+    """Raise UsageError if a protocol is monkeypatched, which other processes would not see."""
     if problem := assignment_problem():
         raise UsageError(problem)

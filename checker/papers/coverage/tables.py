@@ -1,8 +1,9 @@
-"""Memo tables that serve many searches, and still tell which lines each of them covers.
+"""Share cached handler results between searches, and still measure each search's line coverage.
 
-A lookup runs no code, so a search would seem to miss the lines that an earlier one has run. These
-tables therefore store each result with its lines, and hide the results before the next search. Its
-first use of one is then a miss, which reports the lines instead of running them.
+A cache hit runs no code, so a search would seem to miss the lines that an earlier search ran.
+`CoveringTables` therefore keeps a second copy of each result, with the lines that produced it.
+`hide_results` empties the ordinary cache before the next search. On a miss, the second copy
+supplies the result and marks its lines as covered, without running the handler again.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ from .line_coverage import LineCoverage
 
 
 class CoveringTables(MemoTables):
-    """The tables of a model that was built with `coverage.algorithms`."""
+    """Step caches that record coverage, for a model built with `coverage.algorithms`."""
 
     def __init__(self, model: Model, coverage: LineCoverage) -> None:
         super().__init__(model)
@@ -53,7 +54,7 @@ class CoveringTables(MemoTables):
         if (known := self.known.get((id(table), key))) is None:
             evaluate = super().evaluate_action
             known = coverage.measure(evaluate, action, footprint, row, table, key)
-            if key not in table:  # an outcome raises
+            if key not in table:  # the action can raise, so its result was not cached
                 return known[0]
             self.known[id(table), key] = known
         coverage.executed |= known[1]
@@ -61,11 +62,15 @@ class CoveringTables(MemoTables):
         return table[key]
 
     def append(self, slot: Slot, messages: tuple[SlotItem, ...], value_id: int) -> int:
-        """Appending to a node calls its handlers."""
-        key = slot, id(messages), value_id  # the table of this append keeps `messages` alive
+        """Append the messages to the slot, and record any lines that this executes.
+
+        If the slot holds a node, appending runs that node's handlers.
+        """
+        # The id is safe as a key, because `append_results` keeps `messages` alive.
+        key = slot, id(messages), value_id
         if (known := self.known_appends.get(key)) is None:
             known = self.coverage.measure(super().append, slot, messages, value_id)
-            if not known[1]:  # as for a channel
+            if not known[1]:  # no line ran, as when the slot is a channel
                 return known[0]
             self.known_appends[key] = known
         self.coverage.executed |= known[1]

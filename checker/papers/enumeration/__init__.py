@@ -1,7 +1,12 @@
-"""Bounded exhaustive generation of scenarios, one per isomorphism class (`--enumerate`).
+"""Generate every publish/subscribe scenario up to a given size, for `--enumerate`.
 
-`generator` backtracks over a SAT encoding, which includes the `--where` expressions of
-`constraints`. A candidate is kept if it is the lexicographically least member of its class
-(lex-leader symmetry breaking, in `space`) and all its moves can fire (`feasibility`). `batch`
-model-checks the resulting scenarios. `drawing` samples the same space at random (`--generate`).
+A scenario is a network of brokers and clients, with a few moves such as a migration. Scenarios that
+differ only by renaming are generated once.
+
+* `generator` encodes the scenarios as a SAT problem, and backtracks over its solutions.
+* `constraints` adds the user's `--where` expressions to that problem.
+* `space` accepts a solution only if no renaming of it is lexicographically smaller.
+* `feasibility` accepts a solution only if all its moves can be executed.
+* `batch` model-checks the resulting scenarios.
+* `drawing` instead picks scenarios at random, for `--generate`.
 """

@@ -1,4 +1,7 @@
-"""Model-check many scenarios, optionally in parallel, and group the violations by cause."""
+"""Model-check many generated scenarios, optionally in parallel, and group their violations.
+
+Violations have the same *cause* if the same condition fails and the same pseudocode lines run.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,9 @@ from roamcheck.spec.properties import is_required
 
 CHUNK_SIZE = 32  # scenarios per job sent to a worker
 
-AUDIT_STEPS = 20  # per scenario: thousands of small ones share one protocol
+# The number of steps per scenario that are run again on ordinary objects, as a cross-check. A few
+# suffice, since thousands of small scenarios share one protocol.
+AUDIT_STEPS = 20
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,8 +69,7 @@ class ScenarioResult:
 def check_scenario(scenario: Scenario, task: BatchOptions, finder: CauseFinder) -> ScenarioResult:
     """Check one scenario within the limits of `task`. Raises MutantError or KeyboardInterrupt.
 
-    `finder` derives the cause of each violation: the failed condition and the pseudocode lines that
-    its counterexample executes. The lines are omitted for a mutant.
+    `finder` derives the cause of each violation. For a mutant, causes omit the pseudocode lines.
     """
     config = task.configure(scenario)
     options = EngineOptions(
@@ -103,7 +107,7 @@ def check_scenario(scenario: Scenario, task: BatchOptions, finder: CauseFinder) 
 
 @dataclass(slots=True)
 class CauseGroup:
-    """The number of scenarios that share a cause, and the one with the shortest counterexample."""
+    """The scenarios that share a cause: their number, and the one with the shortest trace."""
 
     count: int
     length: int
@@ -114,8 +118,7 @@ class CauseGroup:
 class BatchSummary:
     """Running totals over the scenarios checked so far.
 
-    A cause is the signature by which violations are grouped. `shortest` is the length of the
-    shortest counterexample for each property.
+    `shortest` is the length of the shortest counterexample for each property.
     """
 
     scenarios: int = 0
@@ -179,7 +182,7 @@ class BatchSummary:
 def check_scenarios(
     scenarios: Iterable[Scenario], task: BatchOptions, processes: int = 1
 ) -> Iterator[ScenarioResult]:
-    """Yield each scenario's result in input order, for any number of processes."""
+    """Check the scenarios on `processes` processes, and yield the results in input order."""
     if processes == 1:
         finder = CauseFinder()
         yield from (check_scenario(scenario, task, finder) for scenario in scenarios)

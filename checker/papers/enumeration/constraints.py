@@ -1,8 +1,8 @@
-"""A recursive-descent parser that translates `--where` expressions to Z3 constraints.
+"""Translate the `--where` expressions that filter generated scenarios into Z3 constraints.
 
-Example: "two migrations concurrent and the moving broker has a child". Phrases are combined with
-`not`, `and` and `or`, in decreasing precedence, and grouped with parentheses. Each `_parse_*`
-function returns a constraint and the unparsed rest of its input.
+An example is "two migrations concurrent and the moving broker has a child". Phrases are combined
+with `not`, `and` and `or`, in decreasing precedence, and grouped with parentheses. The parser uses
+recursive descent: each `_parse_*` function returns a constraint and the unparsed rest of its input.
 """
 
 from __future__ import annotations
@@ -191,7 +191,9 @@ def _count_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.Boo
     number = NUMBERS[numeral] if numeral in NUMBERS else int(numeral)
     candidates = units_of_kind(problem, match[3])
     if match["how"]:
-        alternatives = []  # some `number` of the units have the kind, and are pairwise so related
+        # Each alternative says that one subset of `number` units has the requested kind, and that
+        # every pair in the subset is related as `how` says.
+        alternatives = []
         for subset in combinations(candidates, number):
             kinds = [has_kind for _, has_kind in subset]
             pairs = combinations([unit for unit, _ in subset], 2)
@@ -207,8 +209,9 @@ def _count_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.Boo
 
 
 def _pair_constraint(problem: ScenarioEncoding, i: int, j: int, relation: str) -> z3.BoolRef:
-    """Return the formula: the moves or publications `i` and `j` are unordered if `relation` is "
-    concurrent", and otherwise ordered either way.
+    """Return the formula: the moves or publications `i` and `j` are concurrent, or are ordered.
+
+    They must be concurrent if `relation` is " concurrent". Otherwise either order will do.
     """
     return (
         problem.concurrent(i, j) if relation == " concurrent" else z3.Not(problem.concurrent(i, j))
@@ -264,8 +267,9 @@ def _is_broker_move(action: Action) -> bool:
 
 
 def _client_placements(problem: ScenarioEncoding, role: str) -> list[list[tuple[int, z3.BoolRef]]]:
-    """Return, for each client with this role, the (broker, literal) pairs of its initial
-    position. A subscriber that joins late has none.
+    """Return the possible first brokers of each client with this role, as (broker, literal).
+
+    The literal is true if the client starts there. All are false for a subscriber that joins late.
     """
     if role == "publisher":
         return [[*choice.items()] for choice in problem.publishers]
@@ -366,8 +370,8 @@ def _clients_colocated(problem: ScenarioEncoding, match: re.Match[str]) -> z3.Bo
         *(
             z3.And(at_p, at_s)
             for p, s in pairs
-            # `at_p` is true if the publisher starts at broker b; `at_s`, if the subscriber does at
-            # c.
+            # `at_p` means that the publisher starts at broker b, and `at_s` that the subscriber
+            # starts at broker c.
             for b, at_p in p
             for c, at_s in s
             if (b == c) == same

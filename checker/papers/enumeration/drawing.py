@@ -1,12 +1,14 @@
-"""Draw random members of the space that `generator` enumerates, without a solver.
+"""Generate a random publish/subscribe scenario within given bounds, for `--generate`.
 
-The moves are drawn as one execution, each among those that are enabled after the ones before. Any
-part of that order can be dropped, and the scenario can still fire all its moves.
+The possible scenarios are the ones that `generator` enumerates, but no solver is needed here. The
+moves are drawn as one execution: each is chosen among the moves that are enabled at that point. So
+all moves can fire, even if the scenario keeps only part of their order.
 
-Every subscriber is first given a broker and filters. If it then joins, or subscribes to one of
-these, it turns out to have started without. So no draw is wasted on one that never takes part.
+Every subscriber is first given a broker and filters. If a later move lets it join, or subscribe to
+one of those filters, its initial state is corrected to lack the broker or the filter. So no draw is
+wasted on a subscriber that never takes part.
 
-Command lines with a seed rely on the exact sequence of choices.
+Keep the sequence of random choices unchanged, or else a user's seed gives another scenario.
 """
 
 from __future__ import annotations
@@ -68,7 +70,11 @@ def draw_candidate(choose: Choose, bounds: EnumerationBounds) -> Candidate | Non
 def with_move(
     candidate: Candidate, state: TopologyState, move: Action
 ) -> tuple[Candidate, TopologyState]:
-    """Append a move, and correct the start and the present `state` if it makes a client late."""
+    """Return the candidate with `move` appended, and the state before that move.
+
+    If the move is a join, or subscribes to a filter that the subscriber already holds, both are
+    corrected so that the subscriber starts without its broker or that filter.
+    """
     kind, s, target = move
     subscribers = [*candidate.subscribers]
     if kind == JOIN:
@@ -86,7 +92,7 @@ def subscription(s: int, f: int) -> tuple[str, str]:
 
 
 def draw_placement(choose: Choose, size: ScenarioSize, bounds: EnumerationBounds) -> Candidate:
-    """Return a candidate with an overlay, clients and events, but no moves yet."""
+    """Return a candidate with a forest of brokers, clients and events, but no moves yet."""
     parents = tuple(NONE if b < size.components else choose(b) for b in range(size.brokers))
     topics = draw_filters(choose, size, bounds.overlapping_filters)
     senders = draw_covering(choose, size.events, size.publishers)
@@ -108,7 +114,8 @@ def draw_filters(choose: Choose, size: ScenarioSize, overlapping: bool) -> list[
     if not overlapping:
         return [(f,) for f in draw_covering(choose, users, size.filters)]
     filters = range(size.filters)
-    # Each filter has one sure user, and the others toss a coin. So shrinking removes overlaps.
+    # A user is a subscriber or an event. Each filter goes to one owner, and to each other user with
+    # probability 1/2. So shrinking the choices towards 0 removes overlaps.
     owners = [choose(users) for _ in filters]
     return [
         tuple(f for f in filters if owners[f] == user or choose(2)) or (choose(size.filters),)
@@ -125,7 +132,7 @@ def draw_covering(choose: Choose, length: int, values: int) -> list[int]:
 
 
 def draw_radio(choose: Choose, parents: Sequence[int]) -> tuple[tuple[int, int], ...]:
-    """Return the links of the overlay, and some other pairs of brokers of the same tree."""
+    """Return the broker pairs in radio range: the tree links, and random pairs within a tree."""
     leader = [path_to_leader(parents, b)[-1] for b in range(len(parents))]
     pairs = combinations(range(len(parents)), 2)
     return tuple(
@@ -136,8 +143,11 @@ def draw_radio(choose: Choose, parents: Sequence[int]) -> tuple[tuple[int, int],
 def draw_move(
     choose: Choose, candidate: Candidate, state: TopologyState, kinds: Sequence[int]
 ) -> Action | None:
-    """Return a move that can follow those of the candidate, which lead to `state`, if any can."""
-    # The kind comes first: otherwise the kinds with the most pairs would crowd out the others.
+    """Return a random move that is enabled in `state`, or None if there is none.
+
+    `state` is the state after the candidate's moves so far.
+    """
+    # Choose the kind first, or else the kinds with many possible moves would crowd out the rest.
     untried = list(kinds)
     while untried:
         kind = untried.pop(choose(len(untried)))
@@ -149,7 +159,8 @@ def draw_move(
 def enabled_moves(candidate: Candidate, state: TopologyState, kind: int) -> list[tuple[int, int]]:
     """Return the sorted (subject, target) of each move of this kind that can come next.
 
-    Trying each with `after_moves` would build a thousand overlays for one move among 32 brokers.
+    The conditions are tested directly. Trying every move with `after_moves` would build a thousand
+    topologies to draw one move among 32 brokers.
     """
     size = candidate.size
     brokers = range(size.brokers)
@@ -173,7 +184,10 @@ def enabled_moves(candidate: Candidate, state: TopologyState, kind: int) -> list
 
 
 def enabled_overlay_moves(overlay: Overlay, kind: int) -> list[tuple[int, int]]:
-    """Return the sorted pairs of brokers for a change of links. No merge may be in progress."""
+    """Return the sorted broker pairs for which this link change, migration or merge is enabled.
+
+    No merge may be in progress in `overlay`.
+    """
     index = {name: b for b, (name, _) in enumerate(overlay.parents)}
     brokers = range(len(index))
     if kind in LINK_KINDS:

@@ -1,7 +1,8 @@
-"""Decide whether one execution can fire all moves of a scenario.
+"""Decide whether some execution can perform all the moves of a generated scenario.
 
-The guards of moves depend only on the overlay, and on the clients' links and filters. So a
-depth-first search over that abstraction suffices; messages are ignored.
+A move is an action of the environment, such as a link failure. Whether a move is enabled depends
+only on the forest of brokers (the *overlay*), and on the clients' links and filters. So a
+depth-first search over just that part of the state suffices, and messages are ignored.
 """
 
 from __future__ import annotations
@@ -50,7 +51,10 @@ def initial_state(scenario: Scenario) -> TopologyState:
 def after_moves(
     scenario: Scenario, moves: Iterable[ScenarioMove], state: TopologyState
 ) -> TopologyState | None:
-    """Return the state after `moves` and the turns that they cause, or None if one is disabled."""
+    """Return the state after `moves`, or None if one of them is disabled.
+
+    The reversals of next hops ("turns") that a merge starts are completed before the next move.
+    """
     for move in moves:
         after = _apply_move(scenario, move, state)
         if after is None:
@@ -62,8 +66,9 @@ def after_moves(
 
 
 def all_moves_fire(scenario: Scenario) -> bool:
-    """Return whether some execution performs every scripted environment action (move) of the
-    scenario. Its budgets of unscripted moves are ignored.
+    """Return whether some execution performs every move that the scenario lists.
+
+    Budgets of unlisted moves are ignored.
     """
     start = initial_state(scenario)
     seen, stack = {start}, [start]
@@ -96,9 +101,8 @@ def _apply_move(
 ) -> TopologyState | None:
     """Return the state after `move`, or None if it is disabled.
 
-    The guards mirror those of the environment and overlay steps in `model/papers/`.
-
-    The overlay is the forest of brokers. `b` is the acting broker and `to` the destination.
+    The conditions mirror the steps in `model/papers/`. `b` is the acting broker and `to` the
+    destination.
     """
     overlay = state.overlay
     b = BrokerId(move.broker or "")

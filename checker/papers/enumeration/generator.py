@@ -1,7 +1,9 @@
-"""Enumerate scenarios in a fixed order, by backtracking with incremental SAT queries.
+"""Enumerate all publish/subscribe scenarios within given bounds, in a fixed order.
 
-Each decision is a one-hot set of Booleans. A partial assignment is extended only if Z3 finds it
-satisfiable. This needs no blocking clauses, so memory does not grow with the number of solutions.
+A scenario is built by a series of decisions, such as the broker at which a subscriber starts. Each
+decision has one Boolean per possible value, exactly one of which is true. The search backtracks
+over the decisions, and extends a partial assignment only if Z3 finds it satisfiable. This needs no
+clauses that block earlier solutions, so memory does not grow with their number.
 """
 
 from __future__ import annotations
@@ -59,7 +61,7 @@ def add_choice(solver: z3.Solver, name: str, values: Sequence[Hashable]) -> Choi
 
 
 def any_value(choices: Sequence[Choice], field: int, equals: int | Filters) -> z3.BoolRef:
-    """Return the formula: some choice takes a tuple whose item `field` is `equals`."""
+    """Return the formula: in some choice, the chosen tuple has `equals` at index `field`."""
     options = (option for choice in choices for option in choice.items())
     return z3.Or(*(literal for value, literal in options if value[field] == equals))
 
@@ -308,7 +310,11 @@ class ScenarioEncoding:
         solver.add(*(constraint(self) for constraint in self.constraints))
 
     def late_start(self, s: int) -> Iterator[z3.BoolRef]:
-        """Yield the formulas by which subscriber `s` gets the broker or filter that it lacks."""
+        """Yield the constraints under which subscriber `s` may start without a broker or filters.
+
+        It starts without a broker exactly if it joins, which it does at most once. If it starts
+        without filters, it must subscribe.
+        """
         start = [self.subscribers[s]]
         joins = self.move_literals(JOIN, field=1, equals=s)
         yield any_value(start, field=0, equals=NONE) == z3.Or(*joins)
@@ -318,10 +324,10 @@ class ScenarioEncoding:
         yield z3.Implies(any_value(start, field=1, equals=()), z3.Or(*subscribes))
 
     def precondition(self, k: int, action: Action) -> z3.BoolRef | None:
-        """Return a necessary, but not sufficient, condition for move `k` to perform `action`.
+        """Return a necessary condition for move `k` to perform `action`, or None if there is none.
 
-        It requires an enabling move that is not ordered after `k`. None means that none is needed.
-        `x` is the action's subject and `y` its target; for a link, they are its two ends.
+        If the action is disabled at first, some move that can enable it must not be ordered after
+        `k`. `x` is the action's subject and `y` its target; for a link, they are its two ends.
         """
         kind, x, y = action
 
@@ -380,7 +386,7 @@ class ScenarioEncoding:
         self.add_constraints()
         for placement in _solutions(self.solver, choices):
             candidate = self.candidate(placement)
-            # The renamings that preserve the placement, or None if it is not canonical.
+            # The renamings that preserve the placement, or None if the placement is not canonical.
             symmetries = stabiliser(candidate, self.bounds.rooted)
             if symmetries is not None:
                 yield from self.completions(
@@ -459,7 +465,7 @@ def encodings(
     bounds: EnumerationBounds,
     constraints: tuple[Callable[[ScenarioEncoding], z3.BoolRef], ...] = (),
 ) -> Iterator[ScenarioEncoding]:
-    """Yield an encoding for each size and overlay."""
+    """Yield a SAT encoding for each scenario size and each forest of brokers."""
     for size in bounds.sizes:
         if bounds.heartbeats:
             for parents, radio in heartbeat_overlays(size.brokers, size.components):

@@ -1,7 +1,11 @@
-"""The space of bounded scenarios: bounds, candidates and their canonical forms.
+"""Define the scenarios that `--enumerate` generates, and recognize duplicates among them.
+
+A scenario is a forest of brokers (the *overlay*) with clients, events and a few moves, such as a
+link failure. A `Candidate` is a scenario with indices in place of names.
 
 Two scenarios are isomorphic if they differ only in the names of brokers, clients, filters, events
-and moves. The lexicographically least member of each class is its canonical form.
+and moves. Of isomorphic scenarios, only the lexicographically least is kept. It is called
+*canonical*.
 """
 
 from __future__ import annotations
@@ -49,10 +53,11 @@ KINDS = (
     JOIN,
 ) = range(len(KINDS))
 FILTER_KINDS = (SUBSCRIBE, UNSUBSCRIBE)
-# Every overlay allows these, but they occur only if --kinds requests them.
+# These kinds of move work with every overlay, but occur only if --kinds requests them.
 OPTIONAL_KINDS = (PUBLISHER_MOVE, *FILTER_KINDS, JOIN)
 DEFAULT_KINDS = (CLIENT_MOVE, LINK_DOWN, MIGRATE, MERGE, DURABLE, VOLATILE)
-# A heartbeat overlay migrates and merges by itself. These are its allowed and its default kinds.
+# The allowed and default kinds of move if the brokers build the overlay from heartbeats. Migrations
+# and merges are left out, since those brokers make them by themselves.
 HEARTBEAT_KINDS = (CLIENT_MOVE, LINK_DOWN, DURABLE, VOLATILE, LINK_UP)
 LINK_KINDS = (LINK_DOWN, LINK_UP)
 Action = tuple[int, int, int]  # kind, subject, target or NONE
@@ -60,7 +65,8 @@ Action = tuple[int, int, int]  # kind, subject, target or NONE
 # except in heartbeat overlays, where names determine the leader.
 Parents = tuple[int, ...]
 Radio = tuple[tuple[int, int], ...]  # pairs of brokers in radio range
-Filters = tuple[int, ...]  # those that a subscriber starts with, or an event matches; sorted
+# The sorted indices of the filters that a subscriber starts with, or that an event matches.
+Filters = tuple[int, ...]
 
 
 def protocol_move(kind_name: str) -> str:
@@ -226,7 +232,8 @@ def renamed_action(action: Action, renaming: Renaming) -> Action:
 Placements = tuple[
     tuple[tuple[int, Filters], ...], tuple[int, ...], tuple[tuple[int, Filters], ...]
 ]
-Renaming = tuple[tuple[int, ...], ...]  # of brokers, subscribers, publishers, filters and events
+# Five permutations of indices: of brokers, subscribers, publishers, filters and events.
+Renaming = tuple[tuple[int, ...], ...]
 
 
 def renamed_placements(candidate: Candidate, renaming: Renaming) -> Placements:
@@ -252,8 +259,10 @@ def renamed_placements(candidate: Candidate, renaming: Renaming) -> Placements:
 
 
 def stabiliser(candidate: Candidate, rooted: bool) -> tuple[Renaming, ...] | None:
-    """Return the renamings that leave the placement of clients and events unchanged, or None if one
-    makes it lexicographically smaller. With `rooted`, tree roots must map to roots.
+    """Return the renamings that leave the placement of clients and events unchanged.
+
+    Return None instead if some renaming makes the placement lexicographically smaller. With
+    `rooted`, a renaming must map tree roots to roots.
     """
     size = candidate.size
     original = (candidate.subscribers, candidate.publishers, candidate.events)
@@ -291,7 +300,7 @@ def is_canonical(candidate: Candidate, symmetries: tuple[Renaming, ...]) -> bool
             continue
         if tuple(ranked) < candidate.moves:
             return False
-        # The renaming maps the moves to themselves, so their order decides.
+        # The renaming leaves the sorted moves unchanged, so compare their partial order.
         for ranks in _sorting_permutations(renamed, ranked):
             position = [ranks[k] for k in moves] + [len(moves) + e for e in events]
             if sorted((position[i], position[j]) for i, j in candidate.before) < order:
@@ -326,7 +335,7 @@ def to_scenario(candidate: Candidate, name: str = "enumerated", title: str = "")
 
     brokers = [f"b{b + 1}" for b in range(candidate.size.brokers)]
     # The scenario moves for each element of the order: first the actions, then the publications.
-    # Moving a client takes two, so a successor waits for the last.
+    # Moving a client takes two moves, detach and attach, so a successor waits for the attach.
     units = [scenario_moves(k, action, brokers) for k, action in enumerate(candidate.moves)]
     units += [
         (ScenarioMove(f"publish-e{e + 1}", "publish", event=f"e{e + 1}"),)
@@ -337,11 +346,12 @@ def to_scenario(candidate: Candidate, name: str = "enumerated", title: str = "")
         earlier[j].add(i)
     moves: list[ScenarioMove] = []
     for unit, predecessors in zip(units, earlier, strict=True):
-        # The transitive reduction: leave out what another predecessor waits for.
+        # The transitive reduction: omit a predecessor if another predecessor already waits for it.
         direct = predecessors.difference(*(earlier[i] for i in predecessors))
         after = tuple(units[i][-1].id for i in sorted(direct))
         moves += [replace(unit[0], after=after), *unit[1:]]
-    # An attribute has one value, so to match several filters, an event needs one for each.
+    # An event has one value per attribute. So if it must match several filters, each filter tests
+    # an attribute of its own.
     overlaps = any(len(matched) > 1 for _, matched in candidate.events)
     topics = [
         (f"topic{f + 1}" if overlaps else "topic", f"t{f + 1}")

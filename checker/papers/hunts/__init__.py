@@ -1,6 +1,8 @@
-"""Hunts of the papers' publish/subscribe protocols, and of their variants.
+"""Test the papers' publish/subscribe protocols, or a user's variant, with many random runs.
 
-A compiled model has a step for every move that could ever happen, which is thousands at 32 brokers.
-A hunt compiles none. One seed draws a network (`drawing.py`) and runs it in place (`network.py`).
-Only a failing run becomes a scenario, after it has been shrunk, and `fire` then confirms it.
+Such a test is a *hunt*, and each run has its own seed and its own network of brokers. The
+exhaustive checker compiles a step for every move that could ever happen, which makes thousands at
+32 brokers. A hunt avoids that: it draws a network (`drawing.py`) and updates its state in place
+(`network.py`). Only a failing run is shrunk and compiled into a small model, where a replay
+confirms the failure.
 """

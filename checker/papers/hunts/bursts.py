@@ -1,8 +1,13 @@
-"""Draw the runs that repeat a move up to a limit of a variant's code; see `hunts/bursts.py`.
+"""Make random test runs that repeat one move until a size limit in the user's protocol is reached.
 
-A burst has four parts. An *obstacle* keeps the network from working off what piles up. The moves
-are repeated. A few others race with what has grown. At last the network is mended and used again,
-since a counter that is left wrong does no harm until then.
+Such a *burst* fills a window or wraps a counter, which a usual run never does. It has four parts:
+
+1. An *obstacle*, such as a subscriber that is away, keeps the network from clearing its backlog.
+2. The move is repeated.
+3. A few other moves race with the backlog.
+4. The network is reconnected and used again, since a wrong counter does no harm until then.
+
+`checker/hunts/bursts.py` chooses which seeds make bursts, and how long these are.
 """
 
 from __future__ import annotations
@@ -28,8 +33,8 @@ class Pattern(NamedTuple):
 
 
 CROWD = ("join",)  # each repetition adds a subscriber
-FILTERS = ("subscribe",)  # or a filter
-# The seeds take these in turn: drawn at random, some would be missing from a short hunt.
+FILTERS = ("subscribe",)  # each repetition adds a filter
+# Seeds use these patterns in rotation. A random choice would miss some if there are few seeds.
 PATTERNS = (
     Pattern(("publish",), "busy"),
     Pattern(("publish",), "away"),
@@ -51,11 +56,16 @@ PATTERNS = (
     Pattern(("unsubscribe",), "cut"),
     Pattern(("unsubscribe",)),
 )
-FULL_WIDTH_SHARE = 0.7  # of the crowds and sets of filters pass every limit, since they are few
-LONG_BURST = 66  # a longer one is kept cheap: it has one kind of move, and the fewest nodes
-ENOUGH_MOVES = 50  # a run starts no further burst after so many
+# The fraction of CROWD and FILTERS bursts that get the greatest length, and so pass every limit. It
+# is high because such bursts are few.
+FULL_WIDTH_SHARE = 0.7
+# A burst with more repetitions than this has only one kind of move and the fewest nodes, for speed.
+LONG_BURST = 66
+# A run adds a further burst only if both its moves so far and the burst's length are below this.
+ENOUGH_MOVES = 50
 RACES = ((), (), ("link-down",), ("client-move",), ("any",), ("any",) * 4)
-WANTED = FILTER_NAMES[0]  # the events of a burst all match it, so that a queue grows with each
+# Every event of a burst matches this filter, so that each one lengthens a subscriber's queue.
+WANTED = FILTER_NAMES[0]
 
 
 class Burst(NamedTuple):
@@ -64,7 +74,10 @@ class Burst(NamedTuple):
 
 
 def patterns_of(hunt: Hunt) -> list[Pattern]:
-    """Return those that `--kinds` allows. Without `join`, a crowd is there from the start."""
+    """Return the burst patterns whose moves `--kinds` allows.
+
+    CROWD is always allowed: without `join` moves, its subscribers are attached from the start.
+    """
     return [each for each in PATTERNS if each.kinds[0] in ("publish", "join", *hunt.kinds)]
 
 
@@ -72,7 +85,7 @@ def draw_burst(hunt: Hunt, pattern: Pattern, rng: Random) -> Burst:
     limits = hunt.burst_limits or ()
     if pattern.kinds not in (CROWD, FILTERS):
         length = draw_length(draw_limit(limits, rng), rng)
-        # Several kinds take several times as long.
+        # Cap a burst with several kinds of move, since each repetition makes one of every kind.
         return Burst(pattern, min(length, LONG_BURST) if pattern.kinds[1:] else length)
     most = hunt.most_subscribers if pattern.kinds == CROWD else hunt.burst_width
     if rng.random() < FULL_WIDTH_SHARE:
@@ -97,7 +110,8 @@ def first_burst(hunt: Hunt, seed: int, rng: Random) -> tuple[Burst, Setup]:
         counts = range(size, size + 1)
         plan = replace(plan, late=rng.choice((0, 1, 1, 1)), crowding=1)
     setup = draw_setup(replace(hunt, brokers=brokers, subscribers=counts), plan, rng)
-    # With a filter that matches most events, nobody would miss one of the others.
+    # A FILTERS burst starts without filters. A filter that matches most events would hide the loss
+    # of any other filter.
     filters = () if kinds == FILTERS else (WANTED,)
     subscribers = {s: Placement(at.broker, filters) for s, at in setup.subscribers.items()}
     # One publisher is at another broker than the first subscriber, so its events cross a link.
@@ -114,11 +128,15 @@ class BurstDriver(ScenarioDriver):
         self.is_calm = False
         self.actor = self.subscribers[0]
         self.publisher = PUBLISHERS[0]
-        self.meeting_place = self.pick(self.brokers)  # of a crowd
+        self.meeting_place = self.pick(self.brokers)  # where a CROWD burst's subscribers join
         self.deaf: str | None = None  # the node that reads nothing from brokers
 
     def run_bursts(self, first: Burst, is_calm: bool) -> None:
-        """A calm run has one burst and no races, so that the published protocol survives it."""
+        """Make the burst `first` and up to three more, and then finish the run.
+
+        With `is_calm`, make only the first and no racing moves, so that the published protocol
+        passes.
+        """
         self.is_calm = is_calm
         self.burst(first)
         patterns = [each for each in patterns_of(self.hunt) if each.kinds not in (CROWD, FILTERS)]
@@ -133,7 +151,7 @@ class BurstDriver(ScenarioDriver):
 
     def burst(self, burst: Burst) -> None:
         kinds = burst.pattern.kinds
-        if kinds == CROWD:  # it must have come before it can leave
+        if kinds == CROWD:  # the subscribers must join before the obstacle can detach them
             for size in range(1, burst.length + 1):
                 self.repeat(("join", "publish") if size in self.hunt.burst_values else kinds)
             self.obstruct(burst.pattern)
@@ -145,7 +163,7 @@ class BurstDriver(ScenarioDriver):
             self.race()
         self.deaf = None
         self.mend()
-        self.work()  # the rest judges a slip before later moves heal it
+        self.work()  # become quiescent, to detect an error before later moves repair it
         if kinds == FILTERS:
             self.try_filters(burst.length)
         else:
@@ -153,7 +171,11 @@ class BurstDriver(ScenarioDriver):
         self.repeat(("client-move", "publish"))
 
     def race(self) -> None:
-        """A full link mostly fails, since what was counted for it may outlive it."""
+        """Make a few moves that race with the backlog.
+
+        If a broker has stopped reading, usually cut its full links: counters that are kept for a
+        link may wrongly outlive it.
+        """
         if self.deaf in self.brokers and "link-down" in self.kinds and self.random() < 0.6:
             for peer in self.network.overlay.neighbours(BrokerId(self.deaf)):
                 self.take(("link-down", self.deaf, peer))
@@ -169,7 +191,7 @@ class BurstDriver(ScenarioDriver):
                     self.take(("detach", s, ""))
             case "cut" if "link-down" in self.kinds and "merge" in self.kinds:
                 self.attempt("link-down")
-            case "busy":  # events travel towards the subscriber, and its changes away from it
+            case "busy":  # block events at the subscriber's broker, filter changes elsewhere
                 others = [b for b in self.brokers if b != home] or [home]
                 self.deaf = home if self.pick(pattern.kinds) == "publish" else self.pick(others)
             case "slow":
@@ -180,12 +202,12 @@ class BurstDriver(ScenarioDriver):
         for kind in kinds * times:
             if kind in (*self.kinds, "any") and not self.network.is_over:
                 self.make(kind)
-                self.moves_left -= 1  # by which faults become due
+                self.moves_left -= 1  # this countdown decides when faults are injected
                 if kind != "any":
                     self.work()
 
     def make(self, kind: str) -> None:
-        """Make a move of this kind, and any that it needs in order to be made again."""
+        """Make a move of this kind, and any follow-up move needed before it can be repeated."""
         wants = self.network.value(self.actor).wants
         match kind:
             case "any":
@@ -207,7 +229,8 @@ class BurstDriver(ScenarioDriver):
                 client = self.actor if kind == "client-move" else self.publisher
                 others = [b for b in self.brokers if b != self.network.value(client).broker]
                 self.take(("detach", client, ""))
-                # Otherwise the old broker has yet to notice, and both believe that they have it.
+                # Sometimes let the old broker notice the departure first. Otherwise both brokers
+                # believe that they have the client.
                 if self.is_calm or not others or self.random() < 0.5:
                     self.work()
                 self.take(("attach", client, self.pick(others or self.brokers)))
@@ -218,14 +241,17 @@ class BurstDriver(ScenarioDriver):
                 self.attempt(kind)
 
     def try_filters(self, count: int) -> None:
-        """Publish an event for each of the first so many narrow filters."""
+        """Publish one matching event for each of the first `count` filters in NARROW_NAMES."""
         self.events += -self.events % len(NARROW_NAMES)
         for _ in range(count):
             self.take(("publish", self.publisher, f"e{self.events + 1}"))
         self.work()
 
     def attempt(self, kind: str) -> bool:
-        """Change the tree between any two brokers that allow it. A miss would spoil the count."""
+        """Make a move of this kind between two random brokers. Return whether one was enabled.
+
+        All pairs are tried if need be, since a skipped move would leave the burst too short.
+        """
         steps = [(kind, u, v) for u in self.brokers for v in self.brokers if u != v]
         self.rng.shuffle(steps)
         return kind in self.kinds and any(map(self.take, steps))
@@ -248,11 +274,12 @@ class BurstDriver(ScenarioDriver):
             steps = [step for step in network.enabled if not self.is_held(*step)]
             if not steps or not self.take(self.pick(steps)):
                 return
-        # Only this may suspect a livelock, since a node that never reads is unfair.
+        # Only `settle` may report a suspected livelock, since the loop above is unfair: one node
+        # never reads.
         network.settle(self.rng.randrange, self.inject_fault)
 
     def is_held(self, action: str, sender: str, receiver: str) -> bool:
-        if action == "timeout":  # it would retransmit for ever, while its answer waits unread
+        if action == "timeout":  # a sender would retransmit for ever to the node that never reads
             return True
         return action == "deliver" and receiver == self.deaf and sender in self.brokers
 

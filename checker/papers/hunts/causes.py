@@ -1,11 +1,12 @@
-"""Name the cause of a shrunk failure, so that thousands of failing seeds make a few groups.
+"""Name the cause of a failing random run, so that thousands of failures fall into a few groups.
 
-For a published protocol, the cause is a minimal set of amended readings that removes the failure.
-It is not enough that the run passes under them: a reading that sends one more message shifts the
-schedule, and hides a race without fixing it. So the small scenario is searched for any schedule
-that still fails.
+The run has already been shrunk to a small scenario. For a published protocol, the cause is a
+minimal set of *amended readings*, which are optional corrections to the papers' pseudocode, that
+removes the failure. It is not enough that the same run passes with a correction: one more message
+shifts the schedule, and may hide a race without fixing it. So the scenario is searched for any
+schedule that still fails.
 
-Other failures are grouped by the kinds of move that they need.
+Other failures are grouped by the kinds of move that they need, such as a client's move or a crash.
 """
 
 from __future__ import annotations
@@ -30,8 +31,8 @@ from .scenarios import model_steps
 if TYPE_CHECKING:
     from roamcheck.checker.papers.variants.linking import LinkedVariant
 
-# What a cause calls each action or kind of crash. Moves that reach the same handlers share a name,
-# or else one bug would have a group for each way to trigger it.
+# The phrase that names each action, or kind of crash, in a cause. Moves that reach the same
+# handlers share a phrase, or else one bug would have a group for each way to trigger it.
 TRIGGERS = {
     "attach": "a client's move",
     "detach": "a client's move",
@@ -50,7 +51,7 @@ TRIGGERS = {
 def cause_of(system: ScenarioSystem, run: BrokerRun) -> Cause:
     """Return the cause of a shrunk run, whose scenario is that of `system`."""
     readings = {}
-    with shrinking():  # a stop may have left the scenario too large for so many searches
+    with shrinking():  # a signal or time limit may end these slow searches
         readings = removing_readings(system, run)
     if readings:
         settings = " and ".join(f"{name}={value}" for name, value in readings.items())
@@ -59,9 +60,9 @@ def cause_of(system: ScenarioSystem, run: BrokerRun) -> Cause:
 
 
 def functions_run(system: ScenarioSystem, run: BrokerRun) -> tuple[str, ...]:
-    """Return the replaced and new functions of a variant that a confirmed run calls.
+    """Return the names of the user's functions that a replay of the run calls.
 
-    A new model has called none, except to settle the subscriptions that the run starts with.
+    The replay uses a new model, in which the only earlier calls set up the initial subscriptions.
     """
     if system.config.variant is None:
         return ()
@@ -88,11 +89,14 @@ def cause_by_moves(run: BrokerRun) -> Cause:
 
 
 def amendments(system: ScenarioSystem) -> dict[str, str]:
-    """Return the amended values that a published protocol does not use yet."""
+    """Return the amended value of each reading in which the published protocol still differs.
+
+    The result is empty for the repaired protocol, a user's variant and a mutant.
+    """
     config = system.config
     if config.protocol == REPAIRED or config.variant is not None or system.mutant is not None:
         return {}
-    # The journal version prints a `flush` that never returns. The report's is its amendment.
+    # The journal paper's `flush` never returns. The technical report's version is its amendment.
     names = {reading.name for reading in READINGS if reading.amended} | {"flush"}
     return {
         name: AMENDED.value(name)
@@ -102,7 +106,7 @@ def amendments(system: ScenarioSystem) -> dict[str, str]:
 
 
 def removing_readings(system: ScenarioSystem, run: BrokerRun) -> dict[str, str]:
-    """Return amended readings that remove the failure, none of them needless; or else none."""
+    """Return a minimal set of amended readings that removes the failure, or {} if none is found."""
 
     def removes(values: Mapping[str, str]) -> bool:
         check_interrupt()
@@ -110,7 +114,7 @@ def removing_readings(system: ScenarioSystem, run: BrokerRun) -> dict[str, str]:
         return not may_fail(config.model(), run)
 
     needed = amendments(system)
-    # Single readings come first, since the whole set has failures of its own.
+    # Try single readings first, since all amendments together cause failures of their own.
     for name, value in needed.items():
         if removes({name: value}):
             return {name: value}

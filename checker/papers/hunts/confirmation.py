@@ -1,4 +1,10 @@
-"""Ask the compiled model of a shrunk run's scenario whether it fails as the run does."""
+"""Confirm the failure of a random run with the exhaustive checker's model.
+
+Random runs use a separate, faster executor. So a failing run is shrunk to a small scenario, and its
+steps are translated to that scenario's compiled model. For a run that never became quiescent, the
+model is searched for a fair cycle. This module also tests whether the scenario still fails with
+another version of the protocol, such as the *base*: the protocol without the user's changes.
+"""
 
 from __future__ import annotations
 
@@ -33,20 +39,21 @@ from .runs import BrokerRun
 from .scenarios import model_steps
 from .shrinking import KEPT_CALM_STEPS, calm_start
 
-PROPERTY = 0  # the index of the one that `with_property` keeps
-MAX_STATES = 5_000  # of a search; most shrunk scenarios have a few hundred
-CONTINUATIONS = 8  # random schedules after the last move
-MAX_CALM_STEPS = 500  # in each of them
+PROPERTY = 0  # the index of the only property in a model that `with_property` returns
+MAX_STATES = 5_000  # the limit of each search; most shrunk scenarios have a few hundred states
+CONTINUATIONS = 8  # the number of random schedules to try after a run's last move
+MAX_CALM_STEPS = 500  # the most steps to take or examine after a run's last move
 
-# The base "lacks" a property of the variant's own. It "survives" if it may fail in the scenario,
-# but not under the schedule of the variant's failure.
+# How the base does in a scenario where the user's variant fails. "lacks": only the variant defines
+# the property. "survives": the base passes under the failing schedule, but may fail under others.
 BaseOutcome = Literal["holds", "lacks", "survives", "fails", "undecided"]
 
 
 def verdict_of(model: Model, layout: ScenarioLayout, run: BrokerRun, failure: Failure) -> Verdict:
-    """Return a run's failure as a path of the model, yet to be replayed. Raises ReplayMismatch.
+    """Return the verdict for a run's failure, with a path of `model` that is yet to be replayed.
 
-    A run that did not come to rest is a violation only if the model has a fair cycle.
+    A run that never became quiescent is `Violated` if a fair cycle is found, and otherwise
+    `Suspected`. Raises ReplayMismatch.
     """
     steps = tuple(model_steps(model, run.steps))
     if not failure.is_suspected:
@@ -55,7 +62,8 @@ def verdict_of(model: Model, layout: ScenarioLayout, run: BrokerRun, failure: Fa
     verdict = explore(model).verdicts[failure.property]
     if isinstance(verdict, Violated):
         return verdict
-    # The search looks for cycles only in a complete graph, and a flood makes that infinite.
+    # The search finds cycles only in a fully explored graph, and endless messages can make the
+    # graph infinite. So look for a cycle along single paths.
     paths = continuations(model, run)
     if lassos := [path.counterexample(PROPERTY) for path in paths if PROPERTY in path.violations]:
         return Violated(min(lassos, key=lambda lasso: lasso.length))
@@ -77,20 +85,24 @@ def verdict_of(model: Model, layout: ScenarioLayout, run: BrokerRun, failure: Fa
 def lasso_within(
     model: Model, key: Callable[[State], State], steps: tuple[int, ...], start: int
 ) -> Counterexample | None:
-    """Return a prefix of `steps` that ends in a fair cycle after `start`, up to its numbers."""
-    states = [state_after(model, 0, steps[:start])] * (start + 1)  # the earlier ones are not read
+    """Return a prefix of `steps` that ends in a fair cycle after index `start`, or None.
+
+    States are compared by `key`, which ignores the size of growing numbers, such as versions.
+    """
+    states = [state_after(model, 0, steps[:start])] * (start + 1)  # only index `start` is read
     first_visits: dict[State, int] = {}
     space = ReferenceSpace(model)
     tried = 0
     for end in range(start, min(len(steps), start + MAX_CALM_STEPS)):
         loop = first_visits.setdefault(key(states[end]), end)
-        # A longer cycle may be fair where a shorter is not, but each test builds a model.
+        # A longer cycle may be fair where a shorter one is not. But each test builds a model, so
+        # test only a cycle that is more than twice as long as the last one tested.
         if end - loop > 2 * tried:
             tried = end - loop
             found = find_violations(space, model.properties[PROPERTY], steps[:end], states, loop)
             if not isinstance(found, str):
                 return Counterexample(0, steps[:end], loop, found[0])
-            first_visits.clear()  # in the first turns, the numbers may not yet rise evenly
+            first_visits.clear()  # restart: numbers may rise unevenly in a cycle's first turns
         after = fire(model, model.steps[steps[end]], states[end])
         assert not isinstance(after, Disabled)
         states.append(after)
@@ -98,9 +110,9 @@ def lasso_within(
 
 
 def may_fail(model: Model, run: BrokerRun) -> bool:
-    """Return whether a bounded search of a changed model finds the run's failure, or a worse one.
+    """Return whether a bounded search of `model`, a changed protocol, finds the run's failure.
 
-    An exception or an endless run is worse: it only hides the state in which the property failed.
+    An exception or an endless run counts too, since it may only hide the state that failed before.
     """
     assert run.failure is not None
     model = with_property(model, run.failure.property)
@@ -111,13 +123,13 @@ def may_fail(model: Model, run: BrokerRun) -> bool:
 
 
 def base_outcome(scenario: Scenario, name: str) -> BaseOutcome:
-    """Check the property that a variant or mutant violates, with the unchanged protocol.
+    """Search the scenario with the unchanged protocol, and return its outcome for property `name`.
 
     The scenario names the base protocol, so this runs none of the user's code.
     """
     try:
         model = with_property(make_config(scenario).model(), name)
-        if not model.properties and name != NO_EXCEPTION:  # it would hold vacuously
+        if not model.properties and name != NO_EXCEPTION:  # a missing property must not pass
             return "lacks"
         exploration = explore(model)
     except RoamcheckError:
@@ -141,9 +153,10 @@ def explore(model: Model) -> Exploration:
 
 
 def continuations(model: Model, run: BrokerRun) -> Iterator[sampler.SampledRun]:
-    """Yield paths that follow the run where they can, and then take random protocol steps.
+    """Yield paths of `model` that follow the run where they can, and then take random steps.
 
-    The first follows all of it, and the others up to its last move. The model has one property.
+    The first path follows the whole run, and the other paths follow it up to its last move. `model`
+    must have exactly one property.
     """
     graph = LazyGraph(model)
     random = Random(0)
@@ -159,7 +172,10 @@ def continuations(model: Model, run: BrokerRun) -> Iterator[sampler.SampledRun]:
 
 
 def settle(path: sampler.SampledRun, random: Random) -> None:
-    """Take protocol steps. Nothing forces a node to notice a failed link, so that comes last."""
+    """Extend the path with random protocol steps, until none is enabled or MAX_CALM_STEPS is hit.
+
+    Steps that fairness does not force, such as noticing a failed link, are taken last.
+    """
     fairness = path.graph.fairness
     for _ in range(MAX_CALM_STEPS):
         choices = [choice for choice in path.choices() if fairness.is_internal[choice[0]]]

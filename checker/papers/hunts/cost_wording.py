@@ -1,4 +1,8 @@
-"""A comparison of costs in words and cells, shared by `search --cost` and a sweep's report."""
+"""Format the comparison of two protocols' traffic as sentences and table rows.
+
+The protocols are a user's changed version (the variant) and the original (the base). A *pair* is
+one run of each with the same moves. `search --cost` and the report of a sweep both use this module.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +33,7 @@ METHOD = (
 class CostRow(NamedTuple):
     name: str
     pairs: str
-    estimate: Record | None  # None: no pair is left
+    estimate: Record | None  # None if every pair of runs was left out
 
     def cells(self) -> list[str]:
         if self.estimate is None:
@@ -39,7 +43,10 @@ class CostRow(NamedTuple):
 
 
 def cost_rows(costs: Record, unit: str) -> Iterator[CostRow]:
-    """Yield the total of one unit, then its bands of sizes, and then its kinds of message."""
+    """Yield the table's rows for `unit`, which is "messages" or "bytes".
+
+    The total comes first, then each range of network sizes, and then each kind of message.
+    """
 
     def group(name: str, part: Record) -> CostRow:
         return CostRow(name, f"{part['pairs']:,} of {part['seeds']:,}", part[unit])
@@ -65,7 +72,7 @@ def change_text(estimate: Record) -> str:
 def with_margin(value: float, margin: float | None, form: str) -> str:
     if margin is None:
         return f"{value:+,.1{form}} ± ?"
-    # A small change must not read as none.
+    # Show a second decimal if a small change would otherwise be printed as 0.0.
     digits = 2 if f"{max(abs(value), margin):.1{form}}".startswith("0.0") else 1
     return f"{value:+,.{digits}{form}} ± {margin:,.{digits}{form}}"
 

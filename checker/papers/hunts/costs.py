@@ -1,8 +1,11 @@
-"""Summarize pairs: by how much a variant sends more than its base, and how sure that is.
+"""Estimate how much more traffic a changed protocol sends than the original, with error margins.
 
-A change is the ratio of the sums, since a mean of ratios would let tiny runs decide. Its error is
-the jackknife's: traffic is skewed, and the delta method then gives few pairs too narrow an
-interval. The summary is JSON, so that `search` and the report of a sweep print the same.
+The data are *pairs*: one run of the changed protocol (the variant) and one of the original (the
+base), with the same moves. The relative change is the ratio of the two totals, since a mean of
+ratios would give tiny runs too much weight. Its confidence interval comes from the jackknife.
+Traffic is skewed, so with few pairs the delta method would give too narrow an interval.
+
+The summary is JSON, so that `search` and the report of a sweep print the same figures.
 """
 
 from __future__ import annotations
@@ -18,12 +21,13 @@ from .pairs import Pair, Traffic
 
 CONFIDENCE = 0.95
 UNITS = ("messages", "bytes")  # in the order of `Traffic`
-SMALLEST_BAND = 4  # brokers. The next bands end at 8, 16 and so on.
-MAX_FREEDOM = 1_000  # beyond it, Student's t falls by only 0.1%
+# Results are also grouped by the number of brokers: up to this many, then up to 8, 16 and so on.
+SMALLEST_BAND = 4
+MAX_FREEDOM = 1_000  # with more degrees of freedom, Student's t falls by only 0.1%
 
 
 def summarize_costs(pairs: Sequence[Pair]) -> dict[str, Any]:
-    """Return the comparison of all pairs, with one for each band of network sizes."""
+    """Return the comparison of traffic over all pairs, and for each range of network sizes."""
     bands: dict[int, list[Pair]] = {}
     for pair in sorted(pairs, key=lambda pair: pair.brokers):
         bands.setdefault((max(pair.brokers, SMALLEST_BAND) - 1).bit_length(), []).append(pair)
@@ -48,7 +52,10 @@ def compare_group(pairs: Sequence[Pair]) -> dict[str, Any]:
 
 
 def compare_kinds(pairs: Sequence[Pair], kinds: Sequence[str]) -> dict[str, Any]:
-    """Return the estimate for each unit, of these kinds together. Without pairs, it is None."""
+    """Return the estimates for "messages" and "bytes", summed over these kinds of message.
+
+    Both are None if there are no pairs.
+    """
 
     def total(traffic: Traffic, unit: int) -> int:
         return sum(traffic[name][unit] for name in kinds if name in traffic)
@@ -62,7 +69,10 @@ def compare_kinds(pairs: Sequence[Pair], kinds: Sequence[str]) -> dict[str, Any]
 
 
 def estimate(amounts: Sequence[tuple[int, int]]) -> dict[str, Any]:
-    """Compare the (base, variant) amounts. A margin is half of an interval, or None if unknown."""
+    """Return the means of the (base, variant) amounts, and their absolute and relative difference.
+
+    Each margin is half the width of a confidence interval, or None if there are too few data.
+    """
     base = sum(amount for amount, _ in amounts)
     variant = sum(amount for _, amount in amounts)
     differences = [after - before for before, after in amounts]
@@ -80,7 +90,10 @@ def estimate(amounts: Sequence[tuple[int, int]]) -> dict[str, Any]:
 
 
 def ratio_margin(amounts: Counter[tuple[int, int]]) -> float | None:
-    """Return the margin of the ratio of the sums, given how often each pair has occurred."""
+    """Return the jackknife's margin of error for the variant's total divided by the base's.
+
+    `amounts` counts how often each (base, variant) pair occurred. None means too few data.
+    """
     # A pair of zeros tells nothing of the ratio.
     telling = Counter({pair: n for pair, n in amounts.items() if any(pair)})
     if sum(n for (before, _), n in telling.items() if before) < 2:

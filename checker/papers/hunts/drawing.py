@@ -1,4 +1,12 @@
-"""Draw the network of a run, and then its moves and its schedule, each from the current state."""
+"""Make the random choices of one test run of a publish/subscribe protocol.
+
+`draw_setup` draws the network. A *driver* then chooses, from the current state, each protocol step,
+fault and *move* (an action of the environment, such as a link failure). `Hunt` holds the bounds of
+all runs, and `RunPlan` the probabilities for this one.
+
+A *wide* run uses many filters. A *long* run mostly repeats a few kinds of move, its *habit*, so
+that queues and counters grow. A *calm* run is a long run without races.
+"""
 
 from __future__ import annotations
 
@@ -19,24 +27,28 @@ from .runs import Placement, RunStep, Setup
 from .universe import FILTER_NAMES, PUBLISHERS, WIDE_NAMES, numbered
 
 T = TypeVar("T")
-SMALL = 6  # brokers. Such networks find most bugs soonest, so they get half of the time.
-FIXED_COST = 2  # a run's time is about proportional to its brokers plus this
-LARGEST_SHARE = 0.25  # of the runs on larger networks, for the bugs that need the full size
+# Networks of up to this many brokers find most bugs soonest, so they get half of the running time.
+SMALL = 6
+FIXED_COST = 2  # a run's time is roughly proportional to its number of brokers plus this
+# The fraction of runs above SMALL that is reserved for the largest size, which some bugs need.
+LARGEST_SHARE = 0.25
 INITIAL_FILTERS = (*[("f1",)] * 4, ("f2",), ("f2",), ("f1", "f2"), ("f1", "f2"), FILTER_NAMES, ())
 SLOW_SPEED = 0.03  # the probability that a slow step is taken when it is drawn
 HANDSHAKE_PROGRESS = (
     0.8  # the probability that a flapping link lasts for another attempt to deliver
 )
-MOVE_ATTEMPTS = 12  # a drawn move may not be enabled
-# The probability that a due fault is tried before a step. It is never 0 or 1, which would exclude
-# schedules. The least reaches the end of a long flood, and the most hits a frame and its repeats.
+MOVE_ATTEMPTS = 12  # the number of tries to draw a move, since a drawn move may be disabled
+# Bounds on the probability that a due fault is tried before a step. 0 or 1 would exclude schedules.
+# The lowest lets a fault strike at the end of a long flood of messages. The highest lets faults hit
+# both a frame and its retransmissions.
 LEAST_FAULT_CHANCE = 0.03
 MOST_FAULT_CHANCE = 0.6
 FAULT_CHANCE_PER_WEIGHT = 0.2
-BURST_SHARE = 0.25  # of the runs, in which all faults are due after the same move
-UNAIMED_FAULT_SHARE = 0.1  # few pairs of nodes have a link, so most of these attempts fail
-# Without more merges than cuts, a network falls apart, and its messages travel nowhere.
-# Most drawn migrations are not enabled.
+BURST_SHARE = 0.25  # the fraction of runs in which all faults become due after the same move
+# The fraction of faults that try a random pair of nodes. Most such pairs have no link to fail.
+UNAIMED_FAULT_SHARE = 0.1
+# The factors by which the plan's weights of moves are multiplied. Merges must outnumber link
+# failures, or the network falls apart. Migrations get a high factor since most are not enabled.
 BASE_WEIGHTS = {
     "publish": 1.5,
     "client-move": 1.5,
@@ -45,8 +57,9 @@ BASE_WEIGHTS = {
     "crash-durable": 0.4,
     "publisher-move": 0.4,
 }
-WIDTHS = (4, 8, 12, 20, 20, 20)  # the filters of a wide run
-# What the long runs repeat, in turn. Queues and events grow by the first, and versions by the next.
+WIDTHS = (4, 8, 12, 20, 20, 20)  # the number of filters in a wide run is drawn from these
+# The kinds of move that long runs repeat, used in rotation. Publishing makes queues grow, and the
+# other habits raise version numbers.
 HABITS = (
     ("publish",),
     ("client-move",),
@@ -56,12 +69,14 @@ HABITS = (
     ("migrate", "link-down", "merge"),
     ("publish",),
 )
-HABIT_SHARE = 0.85  # of the moves of a long run, before its last ones
-REST_SHARE = 0.05  # of its moves wait for rest, to judge a slip before later moves heal it
+HABIT_SHARE = 0.85  # the fraction of a long run's moves that follow its habit, until near the end
+# The fraction of a long run's moves that first wait for quiescence, so that an error is detected
+# before later moves repair it.
+REST_SHARE = 0.05
 
 
 def widened(plan: RunPlan, rng: Random) -> RunPlan:
-    """Return the plan of a wide run. It always publishes, since only events try its filters."""
+    """Return the plan changed to use many filters, and to publish often enough to test them."""
     filters = tuple(rng.sample(WIDE_NAMES, rng.choice(WIDTHS)))
     weights = {**plan.weights, "publish": max(plan.weights.values())}
     return replace(plan, weights=weights, wide_filters=filters)
@@ -71,7 +86,8 @@ def lengthened(hunt: Hunt, plan: RunPlan, seed: int) -> tuple[Hunt, RunPlan]:
     """Return the bounds and the plan of a long run, on one of the hunt's smallest networks."""
     allowed = ("publish", *hunt.kinds)
     habit = tuple(kind for kind in HABITS[seed // LONG_PERIOD % len(HABITS)] if kind in allowed)
-    # By default a run has up to one subscriber for each broker, which is many if all are large.
+    # Use at most three subscribers by default. The usual bound of one per broker is too many if
+    # even the smallest network is large.
     subscribers = hunt.subscribers or (range(1, 4) if hunt.brokers[0] >= 3 else None)
     hunt = replace(
         hunt,
@@ -79,18 +95,19 @@ def lengthened(hunt: Hunt, plan: RunPlan, seed: int) -> tuple[Hunt, RunPlan]:
         subscribers=subscribers and subscribers[:3],
         moves=range(LONG_MOVES, LONG_MOVES + 1),
     )
-    # A plan that leaves out most kinds would seldom make the one move that reads what has grown.
+    # Give every kind of move some weight, since only one kind may expose what has grown too large.
     weights = {kind: max(weight, 1) for kind, weight in plan.weights.items()}
-    # Nothing grows while the nodes cannot reach each other.
+    # Merge often, since no queue or counter grows while the nodes cannot reach each other.
     weights["merge"] = max(WEIGHTS)
     plan = replace(plan, trees=1, late=0, returning=0.5)
     return hunt, replace(plan, weights=weights, habit=habit or allowed)
 
 
 def calmed(hunt: Hunt, plan: RunPlan, setup: Setup) -> tuple[Hunt, RunPlan, Setup]:
-    """Leave a long run only what its habit needs, so that it avoids the published protocol's bugs.
+    """Return the bounds, plan and setup of a long run, reduced to what its habit needs.
 
-    Those need a race, several kinds of move, or an event that is queued for two filters.
+    This avoids the published protocol's own bugs. Those bugs need a race, several kinds of move, or
+    an event that is queued for two filters.
     """
     needed = ("client-move",) if plan.habit == ("publish",) else plan.habit
     subscribers = {s: at._replace(filters=FILTER_NAMES[:1]) for s, at in setup.subscribers.items()}
@@ -103,7 +120,7 @@ def calmed(hunt: Hunt, plan: RunPlan, setup: Setup) -> tuple[Hunt, RunPlan, Setu
 
 @cache
 def size_weights(sizes: range) -> list[float]:
-    """Return the cumulative weights of the numbers of brokers."""
+    """Return the cumulative weights with which a run's number of brokers is drawn from `sizes`."""
     small = {n: 1.0 for n in sizes if n <= SMALL}
     large = {n: 1 - LARGEST_SHARE for n in sizes if n > SMALL}
     if large:
@@ -136,7 +153,7 @@ def draw_setup(hunt: Hunt, plan: RunPlan, rng: Random) -> Setup:
     count = counts[-1] if rng.random() < 0.5 else rng.choice(counts)
     late = plan.late if "join" in hunt.kinds else 0
     popular = rng.choice(brokers)
-    # In a crowd, all want the same, so that one event has many targets.
+    # Many subscribers may share these filters, so that one event has many targets.
     popular_filters = rng.choice(INITIAL_FILTERS[:-1])
     subscribers = {}
     for s in numbered("s", count):
@@ -150,21 +167,21 @@ def draw_setup(hunt: Hunt, plan: RunPlan, rng: Random) -> Setup:
 
 
 class ScenarioDriver:
-    """Plays the environment and the scheduler of one run.
+    """Makes the random moves, faults and scheduling choices of one run.
 
-    Whatever `check` can do from the run's setup, within the budgets, has a chance. A heuristic may
-    weigh the steps, but may not exclude one. So `advance` follows every move, also the last, and
-    can take any sequence of the protocol's steps and of faults. Neither a fault nor a client's
-    return uses up a move. The exceptions are:
+    Every execution that `check` can explore from the run's setup, within the budgets of moves and
+    faults, must be possible. A heuristic may make a step unlikely, but must not exclude it. So
+    `advance` follows every move, even the last, and can take any sequence of protocol steps and
+    faults. Neither a fault nor a client's return counts as a move. The exceptions are:
 
-    * A run ends at its first violation, at `max_steps`, or when `settle` loses patience.
-    * Every client comes back in the end. The reading `replay` says whether it wants what it has
-      missed, whereas a scenario can say so for each return.
-    * Filters and events are those of `universe.py`, and events are published in their order.
-    * `draw_setup` does not draw every start: see INITIAL_FILTERS, and the plan's `trees`.
+    * A run ends at its first violation, at `max_steps`, or when `settle` reaches its step limit.
+    * Every client comes back in the end. The option `replay` says whether it asks for the events
+      that it has missed, whereas a scenario can say so for each return.
+    * Filters and events come from `universe.py`, and events are published in their order.
+    * `draw_setup` does not draw every initial state: see INITIAL_FILTERS, and the plan's `trees`.
 
-    In a large network, moves at random places seldom meet. So a move is usually *aimed*: it takes a
-    broker that has pending work or has just been involved in a move, and one of a few subscribers.
+    In a large network, moves at random places seldom interact. So a move is usually *aimed*: it
+    picks a broker that has pending work or was in a recent move, and one of a few subscribers.
     """
 
     def __init__(self, hunt: Hunt, plan: RunPlan, rng: Random, network: RunningBrokers) -> None:
@@ -179,7 +196,8 @@ class ScenarioDriver:
         self.moves_left = rng.choice(hunt.moves)
         self.faults = self.draw_faults(hunt.config.scenario.free)
         self.filters = plan.wide_filters or FILTER_NAMES
-        # The number of the last event. It decides what an event matches, so wide runs vary it.
+        # The number of the last published event. An event's number decides which filters it
+        # matches, so wide runs start at a random number.
         self.events = rng.randint(0, LONG_MOVES - self.moves_left) if plan.wide_filters else 0
         self.speeds: dict[RunStep, float] = {}
         self.kinds = ["publish", *hunt.kinds]
@@ -187,9 +205,10 @@ class ScenarioDriver:
         self.weights = list(accumulate(weights))
 
     def draw_faults(self, free: Free) -> dict[str, list[int]]:
-        """Return for each fault, by kind, how many moves are left when it becomes due. Sorted.
+        """Return when each fault becomes due, as a sorted list for each kind of fault.
 
-        If all were due from the start, the first few messages would use up the budget.
+        A time is a value of `moves_left`. If all faults were due from the start, the first few
+        messages would use up the budget.
         """
         budgets = {"lose": free.losses, "repeat": free.repeats}
         if not any(budgets.values()):
@@ -200,7 +219,7 @@ class ScenarioDriver:
         return {kind: sorted(self.pick(times) for _ in range(n)) for kind, n in budgets.items()}
 
     def run(self) -> None:
-        """Make the moves between the protocol's steps, and let the network come to rest."""
+        """Make all the moves, mixed with protocol steps, and then run until quiescence."""
         network = self.network
         # Nothing is promised to a client that stays away, so all come back in the end.
         while (self.moves_left or network.away) and not network.is_over:
@@ -244,12 +263,12 @@ class ScenarioDriver:
         return False
 
     def fault(self, kind: str) -> RunStep:
-        """Return a loss or a repeat on any link, but usually on one with pending work."""
+        """Return a step that loses or retransmits a message, usually on a busy link."""
         if not self.network.enabled or self.random() < UNAIMED_FAULT_SHARE:
             nodes = [*self.brokers, *self.subscribers, *self.network.setup.publishers]
             return kind, self.pick(nodes), self.pick(nodes)
         _, sender, receiver = self.pick(self.network.enabled)
-        if kind == "repeat" and self.random() < 0.5:  # its acknowledgement is on the way
+        if kind == "repeat" and self.random() < 0.5:  # the message in flight may be an ack
             return kind, receiver, sender
         return kind, sender, receiver
 
@@ -268,11 +287,11 @@ class ScenarioDriver:
             self.moves_left -= 1
 
     def move(self) -> None:
-        """Make a move. It is used up even if no attempt finds one, so that the run ends."""
+        """Make a random move. Count it even if no enabled move is found, so that the run ends."""
         for attempt in range(2 * MOVE_ATTEMPTS):
             if attempt < MOVE_ATTEMPTS:
                 kind = self.kinds[bisect(self.weights, self.random() * self.weights[-1])]
-            else:  # the plan's favourite kinds are used up
+            else:  # the weighted draws found no enabled move, so ignore the weights
                 kind = self.pick(self.kinds)
             step = self.propose(kind)
             if step is not None and self.take(step):
@@ -286,7 +305,7 @@ class ScenarioDriver:
         self.recent += [name for name in step[1:] if name in self.network.setup.parents]
         if action == "publish":
             self.events += 1
-        elif action == "detach":  # its events will wait at the broker that it has left
+        elif action == "detach":  # a subscriber's events will wait at the broker that it left
             self.recent.append(self.network.value(subject).broker)
         elif action == "attach" and subject in self.late:
             self.late.remove(subject)
@@ -354,24 +373,25 @@ class ScenarioDriver:
 
 
 class DriverAtRest(ScenarioDriver):
-    """Lets the network come to rest after each move."""
+    """A driver that lets the network become quiescent after each move, so that no moves race."""
 
     def advance(self) -> None:
         self.network.settle()
 
     def flap(self, action: str, u: str, v: str) -> None:
-        """A link that fails during its handshake is a race."""
+        """Do nothing, since cutting a link during its handshake would be a race."""
 
 
 class LongDriver(ScenarioDriver):
-    """Repeats the plan's habit, and then lets the usual moves race with what has grown.
+    """A driver that repeats the plan's habit to grow queues and counters, then makes random moves.
 
-    Length alone is not enough: random moves empty a queue long before it holds 256 events, and
-    spread the versions over all subscribers. So one subscriber makes the habit's moves. If the
-    habit is to publish, some subscribers ask for everything, leave, and stay away.
+    Length alone is not enough. Random moves empty a queue long before it holds 256 events, and
+    spread version increments over all subscribers. So one subscriber makes most of the habit's
+    moves. If the habit is to publish, some subscribers subscribe to every filter, leave, and stay
+    away.
     """
 
-    last_moves = 40  # which follow no habit
+    last_moves = 40  # this many moves at the end of the run ignore the habit
 
     def __init__(self, hunt: Hunt, plan: RunPlan, rng: Random, network: RunningBrokers) -> None:
         super().__init__(hunt, plan, rng, network)
@@ -383,7 +403,8 @@ class LongDriver(ScenarioDriver):
         self.opening += [("detach", s, "") for s in self.absent]
 
     def move(self) -> None:
-        # Without a rest, leaving would lose the opening's subscriptions.
+        # Wait for quiescence between the opening moves, or else a subscriber that leaves would lose
+        # its new subscriptions.
         if self.opening or self.random() < REST_SHARE:
             self.network.settle()
         if self.moves_left > self.last_moves and any(map(self.take, self.habitual_moves())):
@@ -396,7 +417,7 @@ class LongDriver(ScenarioDriver):
         while self.opening:
             yield self.opening.pop(0)
         if self.random() < HABIT_SHARE:
-            for client in [*self.network.away]:  # it can neither publish nor leave
+            for client in [*self.network.away]:  # an absent client can neither publish nor leave
                 if self.take(("attach", client, self.broker())):
                     self.advance()
             for _ in range(MOVE_ATTEMPTS):
@@ -405,10 +426,12 @@ class LongDriver(ScenarioDriver):
 
     def take(self, step: RunStep) -> bool:
         action, subject, _ = step
-        # An unsubscription cancels what is owed, and so hides a loss. One subscriber makes none.
+        # Unsubscribing cancels the events that a subscriber is owed, and so hides their loss. So
+        # the first absent subscriber never unsubscribes.
         if action == "unsubscribe" and subject in self.absent[:1]:
             return False
-        # A return would empty the queue, and a cut would split it among the brokers.
+        # An absent subscriber's queue must keep growing. Its return would empty the queue, and a
+        # link failure would split the queue among brokers.
         shortens_queue = action == "link-down" or (action == "attach" and subject in self.absent)
         if self.absent and shortens_queue and self.moves_left > self.last_moves:
             return False
@@ -419,6 +442,8 @@ class LongDriver(ScenarioDriver):
 
 
 class CalmDriver(DriverAtRest, LongDriver):
-    """Makes a long run without races; see `calmed`."""
+    """A driver for a long run that waits for quiescence after each move, and so has no races."""
 
-    last_moves = 10  # one filter matches fewer events, and its queue must still pass 256
+    # Fewer than in `LongDriver`: subscribers have one filter here, so fewer events match, but their
+    # queues must still exceed 256.
+    last_moves = 10

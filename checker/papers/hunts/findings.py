@@ -1,4 +1,9 @@
-"""Turn a failing run of a hunt into a small scenario, a confirmed trace and a cause."""
+"""Turn a failing random run into a *finding*: a small scenario, a replayed trace and a cause.
+
+`ScenarioHunter` connects the papers' protocols to the generic loop that runs seeds and shrinks
+failures. If the user has changed the protocol (a *variant*), a finding also has a *blame*. The
+failure is "inherited" if the unchanged protocol, the *base*, fails too, and otherwise "own".
+"""
 
 from __future__ import annotations
 
@@ -46,7 +51,7 @@ BASE_OUTCOMES = {
     "fails": "fails too",
     "undecided": "may fail too: it could not finish this schedule",
 }
-# JSON has the texts above. These are for people.
+# JSON output uses BASE_OUTCOMES. Output for people uses these texts.
 BLAME_TEXTS = {
     "holds": "satisfies this property in this scenario, so this is a regression",
     "lacks": "has no such property",
@@ -58,11 +63,11 @@ BLAME_TEXTS = {
 
 @dataclass(frozen=True, eq=False, kw_only=True, repr=False)
 class SeedFinding(Finding):
-    """A finding in a protocol of the papers, or in a variant. `result` is that of `scenario`."""
+    """A shrunk failure of a bundled protocol or a variant. `result` comes from `scenario`."""
 
     run: BrokerRun
     scenario: Scenario
-    base: BaseOutcome | None  # of a variant's or mutant's base protocol in that scenario
+    base: BaseOutcome | None  # how the unchanged protocol does; None if nothing was changed
     scope: str | None = None
 
     @property
@@ -70,7 +75,10 @@ class SeedFinding(Finding):
         return None if self.base is None else BLAMES[self.base]
 
     def key(self) -> Hashable:
-        """An inherited finding must not hide a variant's own."""
+        """Return the key by which equal findings are merged.
+
+        It includes the blame, so that an inherited failure cannot hide one of the variant's own.
+        """
         return super().key(), self.blame
 
     def source(self) -> str:
@@ -92,7 +100,8 @@ class SeedFinding(Finding):
         facts: list[str] = []
         if self.base is not None:
             facts.append(Fact("base", f"{self.scenario.protocol} {BLAME_TEXTS[self.base]}"))
-        # Unless a reading removes the failure, its cause only names the moves that the trace shows.
+        # The cause is a mere detail unless it names a correction that removes the failure.
+        # Otherwise it only lists moves that the trace shows anyway.
         cause = Fact("cause", self.cause_sentence(), is_detail=not self.cause.readings)
         burst = [Fact("burst", self.threshold.describe())] if self.threshold else []
         return [*facts, cause, *burst, Fact("found", self.shrinkage())]
@@ -122,7 +131,7 @@ class SeedFinding(Finding):
 
 def never_judged_warning(name: str) -> CodedWarning:
     text = f"no run became quiescent, so none has judged {name}; raise --steps or --examples"
-    if name in NEED_OWED_EVENT:  # one text for both reasons, since runs may differ in theirs
+    if name in NEED_OWED_EVENT:
         text = (
             f"no run was quiescent with an event owed to an attached subscriber, so none has judged"
             f" {name}; raise --examples, --moves or --steps"
@@ -133,7 +142,7 @@ def never_judged_warning(name: str) -> CodedWarning:
 class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
     def __init__(self, hunter: Hunter) -> None:
         self.hunter = hunter
-        # It reads source files, which it could not do within `guarded`.
+        # Create `VariantReach` now: it reads source files, which is forbidden inside `guarded`.
         self.reach = None if hunter.guards is None else VariantReach(hunter)
 
     def guarded(self) -> AbstractContextManager[None]:
@@ -176,7 +185,8 @@ class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
 
     def unjudged(self, run: BrokerRun) -> list[str]:
         missed = set() if run.has_owed else {*NEED_OWED_EVENT}
-        # A rest before the move that starts a livelock says nothing about that move.
+        # A run that was cut off has not tested these properties, even if it was quiescent earlier:
+        # a later move may have started a livelock.
         if run.is_cut_off or not run.has_rested:
             own = (prop.name for prop in self.hunter.checks.own_at_rest)
             missed = {*AT_REST, *NEVER_AT_REST, *own}
@@ -195,7 +205,7 @@ class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
         return [] if guards is None else [*guards.warnings()]
 
     def shrink(self, run: BrokerRun) -> BrokerRun:
-        """A failure of a variant's own stays one that its base survives."""
+        """Return a smaller run that fails alike. If the base passes `run`, it passes the result."""
         hunter = self.hunter
         if run.has_long_burst:
             run = shortest_burst(hunter, run)
@@ -213,7 +223,7 @@ class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
         hunter = self.hunter
         hunt = hunter.hunt
         name = run.failure.property
-        if hunt.regressions:  # a finding has one blame, so own and inherited failures stay apart
+        if hunt.regressions:  # a finding has one blame, so do not mix own and inherited failures
             own = own_failures(hunter, run)
             others = own[1:] if run.failure in own else ()
             run = replace(run, failures=(run.failure, *others))
@@ -235,7 +245,10 @@ class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
 
 
 def shortest_burst(hunter: Hunter, run: BrokerRun) -> BrokerRun:
-    """Draw a long burst again, with the fewest moves that fail alike and keep the blame."""
+    """Return the run with the fewest repeats of its long burst that fails alike, with equal blame.
+
+    A long burst repeats one move up to about a thousand times. Each try reruns the same seed.
+    """
     failure, burst = run.failure, run.long_burst
     assert failure is not None
     assert burst is not None
@@ -253,7 +266,8 @@ def shortest_burst(hunter: Hunter, run: BrokerRun) -> BrokerRun:
         best = tried
         return True
 
-    # A failure that has ended a burst of round trips mostly needs all of them.
+    # A length in this range means that the failure ended a burst of round trips (two moves each)
+    # early. Such a failure usually needs all the moves, so first try just one fewer.
     is_cut_short = LENGTH < burst.length < 2 * LENGTH
     if is_cut_short and not fails(burst.length - 1):
         return replace(run, threshold=Threshold(burst.length, burst.length - 1))
@@ -262,7 +276,7 @@ def shortest_burst(hunter: Hunter, run: BrokerRun) -> BrokerRun:
 
 
 def finding_of(hunter: Hunter, run: BrokerRun, scope: str) -> SeedFinding:
-    """Return the finding of a run that the search of a scope has found."""
+    """Return the finding for a failing run from a `scope`, a search of all small networks."""
     examiner = ScenarioHunter(hunter)
     with hunter.guarded():
         return replace(examiner.examine(run), scope=scope)
@@ -271,7 +285,7 @@ def finding_of(hunter: Hunter, run: BrokerRun, scope: str) -> SeedFinding:
 def confirmed(
     builder: ModelBuilder, run: BrokerRun, strategy: str, model: Model, layout: Any
 ) -> Result:
-    """Return the result of replaying the run with `fire`."""
+    """Replay the run on the compiled model, and return the verdicts of its failed properties."""
     names = [failure.property for failure in run.failures]
     stats = Stats(transitions=len(run.steps), depth=len(run.steps), complete=False, examples=1)
     unchecked = {prop.name: Unknown("not checked") for prop in model.properties}
@@ -291,7 +305,10 @@ def confirmed(
 
 
 def with_steps_of(first: Trace | None, found: PropertyResult) -> PropertyResult:
-    """Let equal traces of two properties share their steps, and so all that a trace remembers."""
+    """Return `found`, with its trace rebuilt from `first` if both have the same steps.
+
+    The two traces then share their steps and any data cached for them.
+    """
     own = found.trace
     if first is None or own is None or first.violation is None or own.violation is None:
         return found
@@ -301,7 +318,10 @@ def with_steps_of(first: Trace | None, found: PropertyResult) -> PropertyResult:
 
 
 def as_replayed(found: PropertyResult) -> PropertyResult:
-    """A run records only the type of an exception, so take the violation from the trace."""
+    """Return `found`, with the violation in its verdict replaced by the replayed trace's.
+
+    The trace has more detail, since a random run records only the type of an exception.
+    """
     if isinstance(found.verdict, Violated) and found.trace and found.trace.violation:
         path = replace(found.verdict.counterexample, violation=found.trace.violation)
         return replace(found, verdict=Violated(path))

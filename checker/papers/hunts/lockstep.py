@@ -1,11 +1,12 @@
-"""Draw runs whose moves and races depend on the seed, and not on what the protocol sends.
+"""Make random runs in which different protocols meet the same moves and races for the same seed.
 
-The usual driver draws each step from the pending ones, so one more message changes all that
-follows. Here time passes in *rounds*, and a hash decides which links are slow in each round. The
-other links deliver all that they held when the round began. So two protocols meet the same races.
+The usual driver picks each step from the pending ones, so one more message changes all that
+follows. Here time passes in *rounds*. A hash of the seed decides which links are slow in each
+round, and the other links deliver all that they held when the round began.
 
-A protocol that sends more is at rest less often, and would be judged less often. So the properties
-of a state at rest are judged only where the seed orders a rest.
+A protocol that sends more is quiescent less often, and so would be checked less often. So the
+properties of quiescent states are checked only at *rests*: points at which the seed makes the run
+wait for quiescence.
 """
 
 from __future__ import annotations
@@ -21,9 +22,9 @@ from .network import RunningBrokers
 from .plans import RunPlan, plan_of
 from .runs import BrokerRun
 
-RACE_ROUNDS = (0, 0, 1, 1, 2, 4)  # between two moves that no rest separates
-REST_CHANCES = (0.15, 0.4, 0.4, 1)  # that a rest follows a move; a run draws one of them
-SLOW_CHANCE = 0.3  # that a link delivers nothing in a round
+RACE_ROUNDS = (0, 0, 1, 1, 2, 4)  # the choices for the number of rounds between two racing moves
+REST_CHANCES = (0.15, 0.4, 0.4, 1)  # each run draws its probability of a rest after a move
+SLOW_CHANCE = 0.3  # the probability that a link delivers nothing in a round
 
 
 class LockstepDriver(ScenarioDriver):
@@ -34,11 +35,11 @@ class LockstepDriver(ScenarioDriver):
         network.judges_every_rest = False
         self.seed = seed
         self.rest_chance = self.pick(REST_CHANCES)
-        self.gaps = 0  # between moves, so far
+        self.gaps = 0  # the number of calls of `advance` so far
         self.survived_rests = 0
 
     def advance(self) -> None:
-        """Let some rounds pass, or let the network come to rest and judge it."""
+        """After a move, play a few rounds, or else run to quiescence and check the properties."""
         network = self.network
         self.gaps += 1
         rounds = self.pick(RACE_ROUNDS)
@@ -51,7 +52,7 @@ class LockstepDriver(ScenarioDriver):
             if network.is_over or not network.enabled or len(network.steps) >= limit:
                 break
             self.play_round(number)
-        network.settle()  # which gives up on a network that stays busy
+        network.settle()  # this ends the run if the network stays busy
         if not network.is_over:
             network.monitor.at_rest()
             network.is_over = bool(network.failures)
@@ -73,7 +74,7 @@ class LockstepDriver(ScenarioDriver):
         return self.pick(self.recent[-4:] if self.is_aimed() else self.brokers)
 
     def flap(self, action: str, u: str, v: str) -> None:
-        """Do nothing, since flapping counts the protocol's messages."""
+        """Do nothing. Cutting a new link after a few messages would depend on the protocol."""
 
 
 class LockstepHunter(Hunter):
@@ -81,7 +82,8 @@ class LockstepHunter(Hunter):
 
     def run(self, seed: int, waived: frozenset[str] = frozenset()) -> BrokerRun:
         rng = Random(seed)
-        # The plans that Hypothesis draws repeat, so their seeds would not be independent samples.
+        # Use "swarm" plans. Plans drawn by Hypothesis repeat, so the seeds would not be independent
+        # samples.
         plan = plan_of("swarm", seed, rng)
         network = self.start(draw_setup(self.hunt, plan, rng))
         self.latest = LockstepDriver(self.hunt, plan, rng, network, seed)

@@ -1,7 +1,9 @@
-"""Make the long bursts of a variant's hunt; `checker/hunts/long_bursts.py` chooses their lengths.
+"""Make test runs that repeat one move about a thousand times, to overflow a large queue or counter.
 
-Such a run has the fewest nodes, one kind of move, no losses, and hardly any races. So the
-published protocol mostly survives it, and only its length needs shrinking.
+These *long bursts* test a user's changed version (a *variant*) of a publish/subscribe protocol.
+Each has the fewest nodes, one kind of move, no losses, and hardly any races. So the published
+protocol usually passes, and only the length of a failing run needs shrinking.
+`checker/hunts/long_bursts.py` chooses the lengths.
 """
 
 from __future__ import annotations
@@ -25,8 +27,8 @@ from .plans import UNIFORM
 from .runs import BrokerRun, LongBurst, Placement, RunStep, Setup, is_move
 from .universe import FILTER_NAMES, PUBLISHERS
 
-# These moves go there and back. A variant's field may count only one direction, so while such a
-# field changes, each repeat makes both moves.
+# These kinds of move alternate with their reverse, such as subscribe and unsubscribe. A variant's
+# field may count only one direction, so while such a field changes, each repeat makes both moves.
 ROUND_TRIPS = "subscribe", "client-move", "publisher-move", "migrate"
 
 
@@ -61,7 +63,7 @@ class LongBurstDriver(BurstDriver):
         self.repeats = Repeats(hunt.burst_limits or (), self.grown)
 
     def run_burst(self, seed: int, shortened: LongBurst | None) -> BrokerRun:
-        """Make the whole burst, or else the `shortened` one."""
+        """Make a run with a long burst, and return it. `shortened`, if given, fixes the length."""
         network = self.network
         if self.pattern.obstacle == "cut":
             self.take(("link-down", self.parent, self.home))
@@ -82,7 +84,7 @@ class LongBurstDriver(BurstDriver):
         self.deaf = None
         self.mend()
         self.work()
-        # The usual bursts try what follows a short one.
+        # Follow only a long enough burst with other moves. The usual bursts cover the short case.
         is_due = length > 2 * USUAL_LIMITS[-1] if shortened is None else shortened.has_sequel
         has_sequel = is_due and not network.is_over
         if has_sequel:
@@ -91,10 +93,11 @@ class LongBurstDriver(BurstDriver):
         return replace(network.run(), at_rest=tuple(self.at_rest), long_burst=burst)
 
     def use_network(self) -> None:
-        """Make a few other moves, since a counter that is left wrong does no harm until then."""
+        """Make a few moves after the burst, since a wrong counter may do harm only then."""
         self.repeat(("publish", "client-move", "publish"))
         if "subscribe" in self.kinds:
-            if "client-move" in self.kinds:  # only a version tells the brokers of this change
+            # Subscribe while detached, so that only a version number reveals the change.
+            if "client-move" in self.kinds:
                 self.take(("detach", self.actor, ""))
                 self.work()
             self.take(("subscribe", self.actor, FILTER_NAMES[2]))
@@ -104,10 +107,10 @@ class LongBurstDriver(BurstDriver):
     def counted_moves(self) -> Iterator[int]:
         """Yield before each move, until more repeats would show nothing new or take too long."""
         network = self.network
-        recent: deque[Snapshot] = deque(maxlen=2)  # a move and its way back
+        recent: deque[Snapshot] = deque(maxlen=2)  # the states before the last two repeats
         for _ in self.repeats:
             now = self.snapshot()
-            # If the nodes are as they were, no limit comes nearer, not even a known one.
+            # Stop if the nodes' state has recurred: more repeats would get no nearer to any limit.
             if now in recent:
                 return
             if len(network.steps) > 2 * LENGTH * STEPS_PER_REPEAT:
@@ -120,7 +123,8 @@ class LongBurstDriver(BurstDriver):
     def snapshot(self) -> Snapshot:
         """Return the state of the nodes that this burst could bring to a limit."""
         network = self.network
-        # Clients record every event, which matters only if a link is to hand those events back.
+        # Compare only the brokers, since clients record every event and so always change. Their
+        # state matters only if a failing link will return those events to the sender.
         nodes = network.nodes if self.pattern.ending == "link-down" else self.brokers
         return Snapshot([*self.own_values()], [*map(network.value, nodes)])
 
@@ -136,7 +140,8 @@ class LongBurstDriver(BurstDriver):
                 client = self.actor if kind == "client-move" else self.publisher
                 is_home = self.network.value(client).broker == self.home
                 self.take(("detach", client, ""))
-                # The client arrives before its old broker notices, so only versions tell its place.
+                # Normally the client attaches before its old broker notices, so only version
+                # numbers tell where it is. With a single broker, wait for it to notice.
                 if self.parent == self.home:
                     self.work()
                 self.take(("attach", client, self.parent if is_home else self.home))
@@ -161,7 +166,7 @@ class LongBurstDriver(BurstDriver):
         return growth.observe(each for each in self.own_values() if each[0] not in self.ignored)
 
     def steadily_growing(self) -> list[str]:
-        """Publish a few events without an obstacle, and return the fields that keep growing."""
+        """Publish a few events while all nodes keep up, and return the fields that keep growing."""
         growth = Growth()
         self.repeat(("publish",), FIRST_LOOK)
         self.grown(growth)

@@ -1,9 +1,11 @@
-"""Check the properties of a run incrementally.
+"""Check the properties of a publish/subscribe protocol after each step of a random run.
 
-The predicates of `spec/properties.py` decide, but applying each to the whole network would cost a
+The predicates in `spec/properties.py` decide, but applying them to the whole network would cost a
 hundred times as much as a step. A run ends at its first violation, so all invariants held before
-the step, and a predicate needs only the part of the state that has changed. The properties that
-span several brokers are first narrowed down by `suspects.py`.
+the step. So each predicate is applied only to the part of the state that has changed. For
+properties that span several brokers, `suspects.py` first rules out most cases cheaply.
+
+An *own* property is one that the user has added in a *variant*, a changed version of a protocol.
 """
 
 from __future__ import annotations
@@ -42,15 +44,17 @@ from .runs import Setup
 from .steps import Slots
 from .suspects import ArrowCount, RouteComparison
 
-Rows = tuple[Any, ...]  # of one of a broker's tables
+Rows = tuple[Any, ...]  # the rows of one table of a broker
 AT_REST = tuple(SUBSCRIBER_PREDICATES)
 MAX_KNOWN_ROWS = 1 << 15
-MAX_BATCH = 64  # of calls to a property; their arguments, even whole networks, exist at once
+# The most calls of a property in one batch. All their arguments are in memory at once, and each may
+# be a whole network.
+MAX_BATCH = 64
 NEVER_AT_REST = ("eventual-quiescence", "eventual-delivery")
 
 
 class Checks:
-    """The properties of a hunt, and what all its runs need to evaluate them."""
+    """The properties to check, with the predicates and caches that all runs share."""
 
     def __init__(self, layout: ScenarioLayout, names: Collection[str]) -> None:
         self.names = frozenset(names)
@@ -65,14 +69,16 @@ class Checks:
         self.is_framed = layout.framed
         self.declared = universe_of(layout)
         self.is_well_formed = p.message_validator(self.declared, layout.rules.names_subscribers)
-        # The rows for one subscriber that have passed. They are the same in broker after broker.
+        # A cache of one subscriber's table rows that have passed the checks. The same rows recur at
+        # many brokers.
         self.valid_rows: set[object] = set()
-        # While `VariantReach` watches a run, it gets each node's new state and its last, if known.
+        # A callback that `VariantReach` sets to watch a run. It gets a node's new state and its
+        # previous state, or None if that is unknown.
         self.observe: Callable[[object, object], None] | None = None
 
 
 class Monitor:
-    """Follows the slots of one run."""
+    """Checks the properties as the state (`slots`) of one run changes, and collects `failures`."""
 
     def __init__(self, checks: Checks, setup: Setup, slots: Slots) -> None:
         self.checks = checks
@@ -81,20 +87,24 @@ class Monitor:
         # The local states as of the latest step.
         self.brokers: dict[Any, Any] = {b: slots[b].own for b in setup.parents}
         self.subscribers: dict[str, Subscriber] = {s: slots[s].own for s in setup.subscribers}
-        self.sources: dict[str, Any] = {}  # of the clients that have published
+        self.sources: dict[str, Any] = {}  # the states of the clients that have published
         self.publishers = setup.publishers
         self.routes = RouteComparison()
         self.arrows = ArrowCount() if "arrow" in self.names else None
-        self.links: list[Channel] = []  # those whose arrows the step may have changed
+        self.links: list[Channel] = []  # the links on which the step may have broken `arrow`
         self.failures: dict[str, Failure] = {}  # by property, in the order of their discovery
-        self.has_backlog = False  # whether an event was queued, or still owed, at the latest rest
+        # Whether an event was queued or undelivered in the latest quiescent state.
+        self.has_backlog = False
 
     def require(self, name: str, violation: Violation | None) -> None:
         if violation is not None and name in self.names:
             self.failures.setdefault(name, Failure(name, violation))
 
     def at_start(self) -> None:
-        """Check the first state. Only the bundled properties of bundled nodes are known to hold."""
+        """Check the initial state.
+
+        The bundled properties are known to hold there, unless the variant has its own broker class.
+        """
         checks = self.checks
         if checks.observe is not None:
             for node in (*self.brokers.values(), *self.subscribers.values()):
@@ -146,10 +156,10 @@ class Monitor:
             self.check_own(checks.own_invariants, changed)
 
     def changed_subjects(self, nodes: Iterable[str], ends: Sequence[Channel]) -> set[Subject]:
-        """Return the nodes and links that a step has changed. Call it before updating `brokers`.
+        """Return the nodes and links that a step has changed. Call this before updating `brokers`.
 
-        A broker that has only passed a message on is as it was, and so are its other links. The
-        `ends` count even then, since their channels have changed. So does the whole network, None.
+        A broker that has only forwarded a message is unchanged. The links in `ends` always count,
+        since their channels have changed. So does None, which stands for the whole network.
         """
         slots = self.slots
         names = [name for name in nodes if slots[name].own is not self.brokers.get(name)]
@@ -160,7 +170,7 @@ class Monitor:
     def check_own(
         self, properties: Iterable[OwnProperty], changed: Collection[Subject] | None = None
     ) -> None:
-        """Check a variant's properties where they have a `changed` subject, or else everywhere."""
+        """Check the user's properties on the `changed` nodes and links (None: on all)."""
         brokers = self.brokers
         for own in properties:
             links = ((b, z) for b, i in brokers.items() for z in i.neighbours)
@@ -169,7 +179,7 @@ class Monitor:
                 self.check_calls(own, batch)
 
     def check_calls(self, own: OwnProperty, batch: Iterable[tuple[Subject, ...]]) -> None:
-        """Call a property for each choice of subjects. The first violation names the nodes."""
+        """Call property `own` on each tuple of nodes or links, and record the first violation."""
         layout = self.checks.layout
         calls = {}
         for chosen in batch:
@@ -189,7 +199,7 @@ class Monitor:
         return make_net({name: self.slots[name].own for name in nodes}, channels)
 
     def check_broker(self, i: Broker, old: Any) -> None:
-        """Check the rows of the subscribers for which one of the broker's tables has a new row."""
+        """Check the table rows that broker `i` has gained since its previous state `old`."""
         stamps = () if i.timestamps is old.timestamps else new_rows(i.timestamps, old.timestamps)
         queues = () if i.queues is old.queues else new_rows(i.queues, old.queues)
         rerouted = set() if i.routing is old.routing else with_new_entries(i.routing, old.routing)
@@ -206,7 +216,10 @@ class Monitor:
                 self.require("timestamp-bound", p.timestamp_bound(i, self.slots[s].own))
 
     def check_rows(self, i: Broker, rerouted: set[str], stamps: Rows, queues: Rows) -> None:
-        """Check a broker that has only these rows, and the routes of the `rerouted` subscribers."""
+        """Check a copy of broker `i` whose tables are cut down to the changed rows.
+
+        The copy keeps `stamps`, `queues`, and the routes of the `rerouted` subscribers.
+        """
         checks = self.checks
         tables: dict[str, Rows] = {"timestamps": stamps, "queues": queues}
         tables["routing"] = tuple([entry for entry in i.routing if entry.subscriber in rerouted])
@@ -238,7 +251,10 @@ class Monitor:
                 self.require("timestamp-bound", p.timestamp_bound(self.slots[b].own, s))
 
     def may_have_phantom(self, s: Subscriber, old: Subscriber) -> bool:
-        """Look only at the newly received events, since a burst leaves a thousand earlier ones."""
+        """Return whether `s` may have received an event that is unpublished or was never asked for.
+
+        If possible, look only at the new events, since a long run may have a thousand earlier ones.
+        """
         known = len(old.received)
         if s.asked is not old.asked or s.received[:known] != old.received:
             return True
@@ -275,7 +291,7 @@ class Monitor:
                 self.require("same-matching", violation)
 
     def at_rest(self) -> None:
-        """Check the properties of quiescent states. The environment could stop in any of them."""
+        """Check the properties that must hold in a quiescent state, since any could be the last."""
         if self.checks.own_at_rest:
             self.check_own(self.checks.own_at_rest)
         view = OverlayView(self.slots[ENVIRONMENT_SLOT], self.brokers)
@@ -303,7 +319,7 @@ class Monitor:
                     break
 
     def without_rest(self) -> None:
-        """Note the suspected failures of a run that goes on and on."""
+        """Record suspected violations of the liveness properties, for a run that never quiesces."""
         violation = Violation("the network comes to rest")
         for name in NEVER_AT_REST:
             if name in self.names:
@@ -311,7 +327,7 @@ class Monitor:
 
 
 def new_rows(table: Rows, old: Rows) -> Rows:
-    """Return at least the rows that a table has gained."""
+    """Return the rows that `table` has gained over `old`, and possibly some unchanged rows."""
     if len(table) == len(old):  # most often, a row was replaced
         return tuple(compress(table, map(is_not, table, old)))
     return tuple(sorted(set(table).difference(old)))

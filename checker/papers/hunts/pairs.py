@@ -1,12 +1,11 @@
-"""Let a variant and its base make the same moves on the same network, and count what each sends.
+"""Count the traffic of a changed protocol (the variant) and the original (the base) in equal runs.
 
-The same seed does not give the same moves. A hunt draws moves and schedule from one generator, and
-aims moves at pending messages, so one more message changes all that follows. So here every move
-waits until the network is at rest. The base draws the moves, and the variant repeats them. Nothing
-is in flight when a move is made, so what races and losses cost is not measured.
+The same seed would not give both the same moves, such as link failures, since one more message
+changes all later random choices. So the base draws the moves, the variant repeats them, and each
+move waits until the network is quiescent. The cost of races and losses is therefore not measured.
 
-Losing events is cheap. So a pair counts only if both sides keep their promises; otherwise it *drops
-out*.
+The two runs of a seed are a *pair*. A pair *drops out* if either run violates a property, since a
+protocol that loses events would look cheap.
 """
 
 from __future__ import annotations
@@ -26,15 +25,14 @@ from .plans import plan_of
 from .runs import RunStep, Setup
 from .steps import InPlace, Slots, StepRules
 
-# The bytes of a message that carries so many events. The radio simulator knows them, and `app`
-# passes that in.
+# Maps (message, number of events in it) to a size in bytes. The radio simulator supplies it.
 MessageSize = Callable[[Any, int], int]
 Traffic = dict[str, tuple[int, int]]  # messages and bytes, by kind
 Dropout = Literal["base_fails", "variant_fails", "both_fail", "other_moves", "step_limit"]
 
 
 class Pair(NamedTuple):
-    """What both sides have sent in one seed. If the pair has dropped out, that is left empty."""
+    """The traffic of the base and the variant for one seed. Both are empty after a `dropout`."""
 
     seed: int
     brokers: int
@@ -44,7 +42,7 @@ class Pair(NamedTuple):
 
 
 class Metered(InPlace):
-    """Keeps each message that a node puts on a link, once for each link that it crosses."""
+    """An executor of steps that records each message, once for each link that it crosses."""
 
     def __init__(self, rules: StepRules, slots: Slots) -> None:
         super().__init__(rules, slots)
@@ -61,7 +59,7 @@ class Metered(InPlace):
         self, node: str, event: str, arguments: tuple[Any, ...], connection: int | None
     ) -> None:
         super().record(node, event, arguments, connection)
-        if event == "receive" and arguments[0] is not None:  # or else from the application
+        if event == "receive" and arguments[0] is not None:  # None: from the application
             self.payloads.before_receipt(self.value(node), arguments[1])
 
     def send(self, node: str, sends: Sequence[Any]) -> None:
@@ -74,7 +72,7 @@ class Metered(InPlace):
         super().transmit(node, to, message, connection)
 
     def fire(self, step: RunStep) -> bool:
-        """A compiled step has an execution of its own, so its sends show only in the queues."""
+        """Fire a compiled step, and record its sends, which bypass `transmit`."""
         if not super().fire(step):
             return False
         queues: Iterable[tuple[Any, list[Any]]] = self.appended.items()
@@ -111,7 +109,7 @@ class Pairing:
         assert isinstance(network.execution, Metered)
         traffic: Traffic = {}
         for sent in network.execution.transmitted:
-            # The radio's size of a message includes a sequence number already.
+            # Ignore the frame: `size` already includes a sequence number.
             message = sent.message if isinstance(sent, Frame) else sent
             name = kind(message)
             count, size = traffic.get(name, (0, 0))
@@ -125,7 +123,7 @@ def metered(hunter: Hunter, setup: Setup) -> RunningBrokers:
 
 
 def repeat(moves: Sequence[RunStep], network: RunningBrokers) -> None:
-    """Make each move at rest, until one is not enabled."""
+    """Make each move and run to quiescence after it. Stop at a move that is not enabled."""
     for move in moves:
         if network.is_over or not network.take(move):
             return

@@ -1,8 +1,8 @@
-"""Tell the fields of a variant's messages that carry events from those that only name them.
+"""Infer which message fields carry whole events, so that traffic can be measured in bytes.
 
-A batch of events and a batch of receipts have the same type and the same declaration, but only the
-first takes the bytes of its events. So a run is watched. If a node learns of an event from some
-field, and then accepts it, queues it or passes it on whole, that field must have carried it.
+A batch of events and a batch of receipts both hold event ids, but only the first includes the
+events' bytes. So a run is observed. A field is a *carrier* if a node first learns of an event from
+it, and then accepts, queues or forwards the whole event.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ class Payloads:
         self.events = layout.rules.matching
         self.carriers = {(cls, "event") for cls in (*EVENT_MESSAGES, *layout.protocol.returns)}
         self.learned_from: dict[tuple[str, str], MessageField] = {}  # by node and event
-        # By field, those from which its senders had their events.
+        # For each field, the fields from which its senders learned of its events.
         self.sources: defaultdict[MessageField, set[MessageField]] = defaultdict(set)
 
     def count(self, message: Any) -> int:
@@ -41,7 +41,10 @@ class Payloads:
                     yield (type(message), field.name), text
 
     def before_receipt(self, node: Any, message: Any) -> None:
-        """A request for an event that the node has stored teaches it nothing."""
+        """Record from which field the node learns each event, unless it is a mere request.
+
+        A field that is no known carrier is taken for a request if the node already stores the id.
+        """
         for field, event in self.events_in(message):
             if field in self.carriers or event not in stored_names(node):
                 self.learned_from[node.me, event] = field
@@ -72,7 +75,7 @@ def whole_events(node: object) -> Sequence[str]:
 
 
 def stored_names(node: Any) -> set[str]:
-    """A client's other fields belong to the properties, such as the events that it is owed."""
+    """Return the strings that a node stores, without a client's bookkeeping for properties."""
     if isinstance(node, Broker):
         return {*strings_in(node)}
     added = tuple(getattr(node, name) for name, _ in own_fields(node))

@@ -1,8 +1,8 @@
-"""The plan of a run: the shape of its network, the mix of its moves, and their pace.
+"""Choose the probabilities for one random test run: its network's shape, its moves and their pace.
 
-Runs that are all drawn alike rarely reach an extreme, such as a long chain, or ten publications
-while one subscriber is away. A plan leaves out some kinds of move and exaggerates the rest (swarm
-testing). As in `explorer/plans.py`, it is a sequence of digits that select entries of tables.
+Runs that are all drawn alike rarely reach an extreme, such as a long chain of brokers. So each run
+has a *plan*, which leaves out some kinds of move and exaggerates the rest (swarm testing). A plan
+is encoded as digits, each of which selects an entry of a table.
 """
 
 from __future__ import annotations
@@ -32,19 +32,19 @@ PLAN_LENGTH = len(TABLES) + len(ACTIONS)
 
 @dataclass(frozen=True, slots=True)
 class RunPlan:
-    """How one run is drawn."""
+    """The weights and probabilities with which one run is drawn."""
 
-    weights: Mapping[str, float]  # of each of ACTIONS
-    trees: float = 1  # how many there are at the start; the other fields are probabilities
-    shape: float = 0  # that a broker extends a chain or, if negative, joins a hub
-    crowding: float = 0  # that a subscriber starts at one popular broker
-    late: float = 0.1  # that a subscriber starts without a broker
+    weights: Mapping[str, float]  # the weight of each of ACTIONS
+    trees: float = 1  # the initial number of broker trees
+    shape: float = 0  # the probability that a broker extends a chain; negative: joins a hub
+    crowding: float = 0  # the probability that a subscriber starts at one popular broker
+    late: float = 0.1  # the probability that a subscriber starts without a broker
     pace: float = 0.5  # the weight of making a move, against 1 for each enabled step
-    slow: float = 0  # that a step, such as the delivery on one link, is held back throughout
-    flapping: float = 0  # that a new link goes down again during its handshake
-    returning: float = 0.2  # that a client that is away comes back before the next move
-    aim: float = 0  # that a move takes a node with pending work, and not any node
-    wide_filters: tuple[str, ...] = ()  # those of a wide run, which replace the usual three
+    slow: float = 0  # the probability that a step, such as one link's delivery, is always slow
+    flapping: float = 0  # the probability that a new link fails during its handshake
+    returning: float = 0.2  # the probability that an absent client returns before the next move
+    aim: float = 0  # the probability that a move targets a busy or recently moved node
+    wide_filters: tuple[str, ...] = ()  # if not empty, these filters replace the usual three
     habit: tuple[str, ...] = ()  # the kinds of move that a long run repeats
 
 

@@ -1,8 +1,9 @@
-"""Find the lines, functions and limits of a variant that the runs of a hunt never reach.
+"""Find the lines, functions and size limits in a user's protocol code that random runs never reach.
 
-To watch every line in every run would be slow, so a line is watched only until this process has
-run it. A run thus reports what neither it nor an earlier one has reached. What all runs report is
-still the same however the seeds are shared, and the reports soon repeat, as a sweep needs.
+Tracing every line in every run would be slow, so a line is traced only until this process has run
+it. Each run thus reports what the process has not reached so far. The intersection of all reports
+does not depend on how seeds are divided among processes, and most reports are equal, as a
+distributed sweep needs.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ from .runs import BrokerRun
 
 
 class VariantReach:
-    """Watches only the runs of seeds, since what shrinking reaches has not been hunted."""
+    """Tracks which of the user's code the random runs reach. Shrinking does not count."""
 
     def __init__(self, hunter: Hunter) -> None:
         self.layout = layout = hunter.layout
@@ -44,7 +45,7 @@ class VariantReach:
         lines = VariantLines(layout)
         self.watched = lines.functions
         self.recorder: Recorder = lines
-        self.earlier_lines: set[tuple[str, int]] = set()  # those reached before the latest run
+        self.earlier_lines: set[tuple[str, int]] = set()  # lines reached before the latest run
         self.functions = step_functions(layout)
         self.uncalled = {*self.functions}
         classes = layout.protocol.broker, layout.protocol.subscriber
@@ -55,7 +56,7 @@ class VariantReach:
     def update(self) -> None:
         recorder = self.recorder
         missed = missed_ranges(self.watched, recorder)
-        # Each executor of a cluster has the file in a folder of its own.
+        # Shorten the paths, which differ between the machines of a cluster.
         self.missed = [each._replace(file=short_path(each.file)) for each in missed]
         self.executed = executed_lines(self.watched, recorder)
         self.pending = {
@@ -74,12 +75,12 @@ class VariantReach:
         if len(self.gauge.near) < len(self.gauge.limits):
             self.checks.observe = self.gauge.observe_change
         variant.called.clear()
-        # Python 3.11 slows down all code while it traces. One dead line must not do that to a
-        # whole hunt, so only the calls that can lead to such a line are traced.
+        # Trace only the calls that can lead to an unreached line, since Python 3.11 slows down all
+        # code while it traces.
         for name, function in self.functions.items():
             if self.pending & self.callees[name]:
                 variant.copies[name] = partial(self.call, function)
-        if self.pending & self.method_callees:  # any bundled handler may call those
+        if self.pending & self.method_callees:  # any bundled handler may call the user's methods
             vars(self.layout)["react"] = partial(recorded, recorder, self.layout.react)
             vars(variant)["call"] = self.guarded_call
         try:
@@ -91,24 +92,27 @@ class VariantReach:
             vars(self.layout).pop("react", None)
             vars(variant).pop("call", None)
             recorder.stop_monitoring()
-        self.uncalled -= variant.called  # unlike lines, this is known under a debugger too
+        self.uncalled -= variant.called  # calls, unlike lines, are recorded under a debugger too
         if (len(recorder.lines), recorder.has_gaps) != before:
             self.update()
         return run
 
     def stamped(self, run: BrokerRun) -> BrokerRun:
-        """Return the run with what is unreached by now."""
+        """Return the run, annotated with the lines, functions and limits not yet reached."""
         unused = [*self.warnings()]
         far = self.gauge.far(self.executed)
         return replace(run, missed_lines=self.missed, unused=unused, far_limits=far)
 
     def forget_unjudged(self, judged: Callable[[], BrokerRun]) -> None:
-        """Take back what the latest run was the first to reach, unless its `judged` part does."""
+        """Discard the latest run's new coverage, and record only that of its checked prefix.
+
+        `judged` replays that prefix.
+        """
         if self.recorder.lines == self.earlier_lines and self.gauge.near == self.earlier_near:
             return
         self.gauge.near = self.earlier_near
         has_gaps = self.recorder.has_gaps
-        self.recorder = Recorder(self.watched)  # the old one has stopped watching those lines
+        self.recorder = Recorder(self.watched)  # the old recorder no longer watches reached lines
         self.recorder.has_gaps = has_gaps
         for watch in [*self.recorder.watches.values()]:
             for key, line in self.earlier_lines:
@@ -121,11 +125,11 @@ class VariantReach:
         return recorded(self.recorder, traced, partial(function, *arguments, **keywords))
 
     def guarded_call(self, where: str, function: Callable[..., Any], arguments: Any) -> Any:
-        """Trace within the guards, which take longer than most handlers."""
+        """Call `function` under the purity guards, and trace only it, since the guards are slow."""
         return LinkedVariant.call(self.variant, where, partial(traced, function), arguments)
 
     def warnings(self) -> Iterator[CodedWarning]:
-        """Yield one for each function that has yet to run. It may serve under several names."""
+        """Yield a warning for each of the user's functions that has not run under any name."""
         replacements = self.variant.replacements
         for module, name in sorted(self.uncalled):
             function = replacements[module, name]
@@ -134,12 +138,12 @@ class VariantReach:
             what = f"the replacement of {module}.{name}"
             subject = name
             if module == OWN:
-                if name.startswith("returned_"):  # it is required, even where nothing returns
+                if name.startswith("returned_"):  # such a function is mandatory, even if unused
                     continue
                 what = describe_function(name)
                 subject = getattr(function, "__name__", name)
             elif instructions(function) == instructions(vars(MODULES[module])[name]):
-                continue  # a starter copies a whole algorithm, of which the user changes a part
+                continue  # an unedited copy, as `init --variant` generates
             text = (
                 f"{what} never ran, so it is untested; choose --kinds, --brokers and readings that"
                 " call it, raise --examples, or remove it"

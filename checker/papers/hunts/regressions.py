@@ -1,12 +1,12 @@
-"""Run a seed under `--regressions`, where a failure of the base must not hide the variant's.
+"""Make a random run for `--regressions`, which reports only failures caused by a user's change.
 
-The published protocol fails in nearly every long run, mostly before the subscriber is back whose
-queue has grown. Such a run has tested little, so three things are done about it:
+A failure that the unchanged protocol (the *base*) shares is *inherited*. It ends the run early, and
+may hide a regression. The published protocols fail in nearly every long run, so:
 
-* Its sizes and lines count only as far as it was judged; see `JudgedPart`.
-* It goes on without the property, if the failure leaves the network intact. That can show a
-  regression, but adds nothing to what a pass has exercised, since one property is not checked.
-* A long run or a burst is drawn again as a calm one, which the base usually survives.
+* The run counts as coverage only up to its last fully checked state (`JudgedPart`).
+* If the failure leaves the network intact, the run continues without the failed property. That can
+  reveal a regression, but adds no coverage.
+* A run with very many moves is repeated without races (`is_calm`), which the base usually survives.
 """
 
 from __future__ import annotations
@@ -23,13 +23,13 @@ from .hunter import Hunter
 from .reach import VariantReach
 from .runs import BrokerRun
 
-# These only judge what a subscriber has received. After any other failure, routes are wrong or
-# events are astray, and the slightest difference in the schedule decides what else breaks.
+# The properties that a run may continue without, since they concern only received events. After any
+# other failure, routes are wrong or events are astray, so what else breaks is a matter of chance.
 WAIVABLE = frozenset({"no-duplicate", "publisher-order", "no-replay", "no-phantom"})
 
 
 def regression_run(hunter: Hunter, reach: VariantReach | None, seed: int) -> BrokerRun:
-    """Return a seed's run, whose `failures` are only the variant's own."""
+    """Return a seed's run, whose `failures` omit those that the base shares."""
     run = sifted(hunter, reach, partial(hunter.run, seed))
     hunt = hunter.hunt
     if not (run.inherited and (hunt.is_long(seed) or hunt.is_bursty(seed))):
@@ -41,7 +41,7 @@ def regression_run(hunter: Hunter, reach: VariantReach | None, seed: int) -> Bro
 
 
 def sifted(hunter: Hunter, reach: VariantReach | None, draw: Callable[..., BrokerRun]) -> BrokerRun:
-    """Return the run that `draw` makes, with either its own failures or its inherited ones."""
+    """Return the run that `draw` makes, with its regressions or else its inherited failures."""
     draw = partial(recorded_run, hunter, draw)
     run = draw() if reach is None else reach.watch(draw)
     own = own_failures(hunter, run)
@@ -64,9 +64,9 @@ def judged_run(hunter: Hunter, run: BrokerRun) -> BrokerRun:
 def later_regression(
     hunter: Hunter, run: BrokerRun, draw: Callable[..., BrokerRun]
 ) -> BrokerRun | None:
-    """Go on past a run's inherited failures, and return it if it then fails and the base does not.
+    """Continue the run past its inherited failures. Return it if a regression follows, else None.
 
-    No choice depends on which properties are checked, so `draw` repeats the steps so far.
+    No random choice depends on which properties are checked, so `draw` repeats the steps so far.
     """
     while hunter.hunt.has_base and run.failures:
         names = {each.property for each in run.failures}

@@ -1,4 +1,4 @@
-"""The record of one run of a hunt: where it starts, its steps, and how it fails."""
+"""The record of one random test run of a publish/subscribe protocol: start, steps and failures."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ RunStep = tuple[str, str, str]
 
 
 def is_move(step: RunStep) -> bool:
-    """Return whether a scenario lists the step. Losses and repeats come from its budgets."""
+    """Return whether the step is a move of the environment, other than a loss or a repeat."""
     return step[0] in MOVES
 
 
@@ -41,20 +41,20 @@ class Placement(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Setup:
-    """A network at rest, in which every subscription has reached all brokers of its tree."""
+    """A run's initial network: quiescent, with each subscription known throughout its tree."""
 
     parents: Mapping[str, str | None]  # by broker; None for a leader
     subscribers: Mapping[str, Placement]
     publishers: Mapping[str, str | None]  # the broker of each
-    # The properties that go unchecked in its runs, and so in shrinking; see `regressions.py`.
+    # The properties not to check in runs from this setup; see `regressions.py`.
     waived: frozenset[str] = field(default=frozenset(), repr=False)
 
 
 class JudgedPart(NamedTuple):
-    """The start of a run that every property has judged. That is all of a run that passes.
+    """The prefix of a run in which every property was fully checked: all of it, if it passes.
 
-    Otherwise it ends at the last rest with no client away and nothing queued. Any rest would not
-    do: that a queue has dropped an event shows only when its subscriber is back.
+    Otherwise the prefix ends at the last quiescent state with no client away and nothing queued,
+    since an event dropped from a queue is noticed only when its subscriber returns.
     """
 
     length: int = 0
@@ -62,12 +62,12 @@ class JudgedPart(NamedTuple):
 
 
 class LongBurst(NamedTuple):
-    """What is needed to draw a run's long burst again, with another length."""
+    """The data needed to redo a run that repeats one move many times, with another length."""
 
     seed: int
     length: int  # in moves; a client's or a link's return does not count
-    has_sequel: bool  # whether the mended network was used again
-    growing: tuple[str, ...] = ()  # the variant's fields that still grew at its end
+    has_sequel: bool  # whether other moves followed the repeats
+    growing: tuple[str, ...] = ()  # the user's fields that were still growing at the end
 
 
 @dataclass(frozen=True)
@@ -76,15 +76,15 @@ class BrokerRun(HuntRun):
 
     setup: Setup
     steps: Sequence[RunStep]
-    at_rest: tuple[int, ...] = ()  # of a shrunk run: the positions of the moves that wait for rest
-    has_rested: bool = True  # after some of the protocol's steps, or at its end
-    is_cut_off: bool = False  # while still busy, and without a failure
-    has_owed: bool = True  # whether an attached subscriber was owed an event at some rest
+    at_rest: tuple[int, ...] = ()  # in a shrunk run, the indices of moves that await quiescence
+    has_rested: bool = True  # whether it was quiescent after a protocol step, or at its end
+    is_cut_off: bool = False  # whether it was stopped while still busy, without a failure
+    has_owed: bool = True  # whether a quiescent state owed an attached subscriber an event
     peaks: Peaks | None = None
     judged: JudgedPart = field(default_factory=JudgedPart)
-    inherited: tuple[Failure, ...] = ()  # what `--regressions` has set aside, if nothing else fails
+    inherited: tuple[Failure, ...] = ()  # failures that the unchanged protocol has too
     long_burst: LongBurst | None = None
-    # These also depend on the earlier runs of the process; see `reach.py`.
+    # The user's code that no run in this process has reached yet; see `reach.py`.
     missed_lines: Sequence[MissedRange] = field(default=(), compare=False)
     far_limits: Sequence[Limit] = field(default=(), compare=False)
     unused: Sequence[CodedWarning] = field(default=(), compare=False)
@@ -95,7 +95,7 @@ class BrokerRun(HuntRun):
 
     @property
     def has_long_burst(self) -> bool:
-        """Whether it repeats a move too often for the usual shrinker, or for a search."""
+        """Whether the run repeats a move too often for the usual shrinker or a full search."""
         return self.long_burst is not None and is_long(self.long_burst.length)
 
     @property

@@ -1,4 +1,7 @@
-"""Translate a run of a hunt into a scenario, and its steps into those of the scenario's model."""
+"""Translate a random test run into a scenario that the exhaustive checker can replay.
+
+A scenario lists a network and its *moves*: the environment's actions, such as link failures.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ from roamcheck.nodes.errors import ReplayMismatch
 from .runs import BrokerRun, RunStep, Setup, is_move
 from .universe import FILTERS, WIDE_FILTERS, attributes_of
 
-# The model names these steps by the way back, from a message's receiver to its sender.
+# For these actions, the model lists a message's receiver before its sender.
 BACKWARD_ACTIONS = ("return", "acknowledge", "doubt")
 
 
@@ -93,7 +96,7 @@ def listed_move(setup: Setup, step: RunStep, name: str) -> ScenarioMove:
 
 
 def run_step(step: Step) -> RunStep:
-    """Return how a run records a step of the model that is not a move."""
+    """Convert a model step that is not a move into a `RunStep`."""
     nodes = [node for _, node in step.arguments]
     if step.action in BACKWARD_ACTIONS:
         nodes.reverse()

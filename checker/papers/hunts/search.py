@@ -1,4 +1,7 @@
-"""Hunt a protocol of the papers, or a variant, whose inherited failures can be set aside."""
+"""Run the seeds of a *hunt*, a series of random tests, on one of the papers' protocols.
+
+If the user has changed the protocol, `--regressions` ignores failures that the original has too.
+"""
 
 from __future__ import annotations
 

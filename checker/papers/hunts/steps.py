@@ -1,9 +1,9 @@
-"""Execute the model's steps in place, on the slots of one run.
+"""Execute the steps of a random test run by changing its state in place, without a full model.
 
-The rules are those of `model/papers/`. A move is its `ScenarioAction`, and `StepExecution` applies
-it. The rarer steps, such as losses, are the model's own `Step`s, each compiled when a run first
-needs it. Only a delivery, a return and a detection are started here, because they are most of a
-run and take one call each.
+The rules are the exhaustive checker's, from `model/papers/`. Actions of the environment (*moves*)
+use its `ScenarioAction`s. Rare steps, such as losses, use its `Step`s, compiled on first use. Three
+frequent steps call the node directly: delivering a message, returning one to its sender, and
+noticing a failed link.
 """
 
 from __future__ import annotations
@@ -24,8 +24,9 @@ from roamcheck.spec.state import Send
 
 from .runs import RunStep
 
-Slots = dict[Any, Any]  # by name. Nodes are wrapped; an empty queue or a clear flag may be missing.
-CACHED_STEPS = 1 << 13  # about all that 32 brokers have
+# The state, by slot name. Nodes are wrapped; an empty queue or a false flag may be missing.
+Slots = dict[Any, Any]
+CACHED_STEPS = 1 << 13  # about the number of possible steps among 32 brokers
 COMPILED: dict[str, Callable[[ScenarioLayout, Channel], Iterator[Step]]] = {
     "lose": build.lose,
     "acknowledge": build.acknowledge,
@@ -42,7 +43,7 @@ class StepRules:
         self.layout = layout
         self.move = lru_cache(CACHED_STEPS)(partial(define_move, layout))
         self.compiled = lru_cache(CACHED_STEPS)(partial(compile_step, layout))
-        # A step may read a subscriber that the run does not have.
+        # Placeholders, since a step may read a subscriber that the run does not have.
         self.absent = {
             s: layout.wrap_node(s, initial_client(layout, s, None)) for s in layout.subscriber
         }
@@ -98,7 +99,10 @@ class InPlace(StepExecution):
         self.sent: list[Any] = []
 
     def execute(self, step: RunStep) -> bool:
-        """Take a step, unless it is disabled. A delivery, return or detection must be enabled."""
+        """Take a step, and return whether it was enabled.
+
+        The caller must ensure that a "deliver", "return" or "notice" step is enabled.
+        """
         action, u, v = step
         self.called = {}
         self.ends = []
@@ -130,7 +134,9 @@ class InPlace(StepExecution):
     def call_unrouted(
         self, node: str, event: str, *arguments: Any, connection: int | None = None
     ) -> Sequence[Any]:
-        """As in the base class, for nodes that are always present, running and deterministic."""
+        """Call a node's handler and return its sends. Nodes here are always up and
+        deterministic.
+        """
         self.called[node] = None
         ((self.values[node], sends),) = self.layout.react(node, self.values[node], event, arguments)
         return sends  # type: ignore[no-any-return]
@@ -172,13 +178,13 @@ class InPlace(StepExecution):
         self.appended = {}
 
     def move(self, step: RunStep) -> bool:
-        """Apply a move or a step of re-rooting, and return whether it was enabled."""
+        """Apply a move or the reversal of a next hop, and return whether it was enabled."""
         move = self.rules.move(step)
         source = self.values[move.input_slot]
         change = move.effect(source if move.input_slot is ENVIRONMENT_SLOT else source.links)
         if isinstance(change, str) or self.pending_detection(change, move.awaited_ends):
             return False
-        # There is no branch if a client defers a request, and then nothing has changed.
+        # If the client defers the request, `inject` yields nothing and changes nothing.
         if change.tells:  # a client's request, which touches no link
             return bool([*self.inject(change.tells)])
         for u, v in (*change.falls, *change.cuts):

@@ -1,9 +1,9 @@
-"""Rule out violations of the properties that span brokers, for all subscribers at once.
+"""Cheaply rule out violations of two routing properties, for all subscribers at once.
 
-`arrow` and `routing-converged` look at one subscriber at a time. Here, a set of subscribers is an
-integer with a bit for each, so one operation compares a link's whole share of a table. These tests
-only name suspects, on which the predicate then decides. They must never clear a real violation;
-the test against `fire` checks that on the mutants.
+Random runs check `arrow` and `routing-converged` often, and their predicates examine one subscriber
+at a time. Here a set of subscribers is a bit mask, so one operation compares them all. These tests
+only name suspects, and the predicate then decides. They must never clear a real violation; a test
+on deliberately broken protocols checks that.
 """
 
 from __future__ import annotations
@@ -28,14 +28,17 @@ class Bits(dict[Hashable, int]):
 
 @dataclass(slots=True)
 class Arrows:
-    """A broker's tables as sets of subscribers."""
+    """A broker's known subscribers, and its subscribers by next hop, as bit masks."""
 
-    known: int  # those whose filters it knows
+    known: int  # the subscribers whose filters the broker knows
     by_hop: dict[str, int]
 
 
 class ArrowCount:
-    """Counts the arrows that cross a link, as `spec/repaired/arrow.py` defines them."""
+    """Counts each subscriber's arrows on a link, of which there must be exactly one.
+
+    An arrow is a next hop across the link, or a message in flight that reverses one.
+    """
 
     def __init__(self) -> None:
         self.bits = Bits()
@@ -60,7 +63,7 @@ class ArrowCount:
         return self.brokers.setdefault(i.me, Arrows(self.known(i), self.by_hop(i)))
 
     def update(self, i: ArrowBroker, old: ArrowBroker) -> Iterable[str]:
-        """Note a broker's new state, and return the neighbours whose links it can affect."""
+        """Record a broker's new state, and return the neighbours whose links need a new check."""
         arrows = self.brokers.get(i.me) or self.add(old)
         known = arrows.known
         by_hop = arrows.by_hop
@@ -112,7 +115,7 @@ class Subscriptions(dict[tuple[str, str], int]):
 
 
 class RouteComparison:
-    """Compares the routing tables with the overlay."""
+    """Compares the brokers' routing tables with the actual tree of brokers."""
 
     def __init__(self) -> None:
         self.bits = Subscriptions()
@@ -131,9 +134,9 @@ class RouteComparison:
         return by_hop
 
     def misrouted(self, view: OverlayView, attached: Sequence[Subscriber]) -> Sequence[Subscriber]:
-        """Return the subscribers for which a broker of their tree does not have the right entries.
+        """Return the subscribers that have wrong routing entries at some broker of their tree.
 
-        The right entries for a link are the subscriptions of those who are attached behind it.
+        A link's entries should be the subscriptions of the subscribers attached behind that link.
         """
         bits = self.bits
         right: dict[Any, dict[str, int]] = {b: {} for b in view.brokers}  # by next hop

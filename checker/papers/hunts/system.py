@@ -1,4 +1,7 @@
-"""A hunt as a `System`, so that results and pytest can describe it as they do a scenario."""
+"""Load a *hunt*, a series of random test runs, from the user's options.
+
+The hunt is wrapped as a `System`, so that results and pytest can describe it like a single model.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ LOG = logging.getLogger("roamcheck")
 
 @dataclass(frozen=True, repr=False, kw_only=True)
 class HuntSystem(ScenarioSystem):
-    """Stands for all scenarios that a hunt can draw. Each trace has a system of its own."""
+    """A `System` that describes a hunt's settings, but has no single model to build."""
 
     hunt: Hunt
 
@@ -37,7 +40,7 @@ class HuntSystem(ScenarioSystem):
 
 
 def load_hunt(**keywords: Any) -> HuntSystem:
-    """Return the system for the keywords of `make_hunt`, in the forms that users may write."""
+    """Return a `HuntSystem` for `make_hunt`'s keywords, also accepting texts such as "2-32"."""
     if keywords.pop("params", None):
         raise UsageError("params applies only to Python models, not to a hunt")
     if keywords.get("brokers") is None:
@@ -54,13 +57,13 @@ def load_hunt(**keywords: Any) -> HuntSystem:
 
 
 def require_base(hunts: Collection[Hunt]) -> None:
-    """Raise UsageError if regressions are asked for, and nothing could have any."""
+    """Raise UsageError if `--regressions` is given, but no hunt has a changed protocol."""
     if any(hunt.regressions for hunt in hunts) and not any(hunt.has_base for hunt in hunts):
         raise UsageError("--regressions needs a variant (--protocol FILE.py) or a --mutant")
 
 
 def review_mutants(hunts: Iterable[Hunt]) -> None:
-    """Raise MutantError before any work starts, and warn of a mutant that cannot run."""
+    """Raise MutantError for an unknown `--mutant`, and warn if one cannot affect its protocol."""
     for name, protocol in dict.fromkeys((hunt.mutant, hunt.config.protocol) for hunt in hunts):
         if name is not None and protocol not in protocols_of(mutant_named(name)):
             LOG.warning("warning: --mutant %s has no effect on %s", name, protocol)

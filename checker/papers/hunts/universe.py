@@ -1,7 +1,7 @@
-"""The names from which every run of a hunt takes its nodes, filters and events.
+"""Define the pool of nodes, filters and events from which all random test runs draw.
 
 A `ScenarioLayout` says which links can exist and how they behave, and building one takes longer
-than a run. So a hunt builds one, for a scenario in which anything can happen, and each run uses a
+than a run. So one layout is built for a scenario in which anything can happen, and each run uses a
 part of it.
 """
 
@@ -23,13 +23,13 @@ PUBLISHERS = ("p1", "p2")
 FILTER_NAMES = ("f1", "f2", "f3")
 # The filters that e1, e2, … match, in rotation. Most subscribers have f1.
 MATCHED = (("f1",), FILTER_NAMES, ("f2",), ("f1", "f2"), ("f1", "f3"), ("f2", "f3"), FILTER_NAMES)
-# A wide run takes its filters from these instead.
+# Runs with many filters use these instead of FILTER_NAMES.
 WIDE_NAMES = tuple(f"g{number:02}" for number in range(1, 21))
-# How many of them an event matches. One that matches few shows which filter has been forgotten.
+# Choices for how many WIDE_NAMES an event matches. Small numbers expose a forgotten filter.
 WIDE_MATCHES = (0, 1, 1, 1, 1, 2, 2, 3, 4, 6, 8, 10, 14, 18, 20)
-# For a burst of filters. An event matches just one of them, in rotation.
+# The filters for runs that keep adding filters. Each event matches exactly one, in rotation.
 NARROW_NAMES = tuple(f"h{number:03}" for number in range(1, 131))
-# It stands for a hunt's scenario where only the settings matter.
+# A minimal scenario, used where only the settings matter.
 PLACEHOLDER = from_data(
     {
         "format": FORMAT,
@@ -75,7 +75,7 @@ def universe(brokers: int, subscribers: int, events: int, more_filters: int = 0)
     """Return a scenario in which any broker can crash, and can be joined by any other node."""
     names = numbered("b", brokers)
     filters = dict(FILTERS + WIDE_FILTERS[:more_filters])
-    # No budget moves publishers, so their moves are listed.
+    # List the publishers' moves, since the budgets in `free` do not cover them.
     visits = (
         ScenarioMove(f"{p}-{b}", "attach", publisher=p, to=b) for p in PUBLISHERS for b in names
     )

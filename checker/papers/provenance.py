@@ -1,7 +1,10 @@
-"""Record in a saved scenario what it failed with, and warn if it is checked without that.
+"""Record in a saved scenario which changed protocol failed on it, and warn if a check omits that.
 
-A scenario is data, so reading one must import nothing. Its `protocol` is therefore the base, and
-the variant and mutant are only named in its `source`, a free text that every release can read.
+A random search saves a failing scenario as a TOML file. The failure may need a *variant* (a
+protocol with the user's changes) or a *mutant* (a protocol with one deliberate bug).
+
+Reading a scenario must import no code. So the file's `protocol` is the unchanged protocol, called
+the *base*. The variant and mutant are only named in `source`, a free text that every release reads.
 """
 
 from __future__ import annotations
@@ -22,7 +25,8 @@ if TYPE_CHECKING:
     from .config import ScenarioConfig
     from .variants.variant import Variant
 
-# Up to 0.9.0, only the variant's name was stored. The user may have added remarks at the end.
+# The pattern of a scenario's `source`. Releases up to 0.9.0 stored the variant's name without its
+# file. The user may have added remarks at the end.
 SOURCE = re.compile(
     r"(?P<verb>found with|drawn for) "
     r"(the variant (?P<variant>\S+)( \((?P<file>.+?\.py)(?P<member>:\w+)?\))?)?"
@@ -45,9 +49,10 @@ def found_with(
 
 
 def drawn_for(scenario: Scenario, config: ScenarioConfig) -> Scenario:
-    """Return the scenario with a `source` that names the protocol of `config`, if it is another.
+    """Return the scenario with a `source` that names the variant or protocol of `config`.
 
-    To set its `protocol` instead would change the verdicts of existing tests.
+    The scenario is unchanged if `config` just runs the scenario's own protocol. Setting the field
+    `protocol` instead would change the verdicts of existing tests.
     """
     if config.variant is None and config.protocol != scenario.protocol:
         return replace(scenario, source=f"drawn for the protocol {config.protocol}")
@@ -57,9 +62,11 @@ def drawn_for(scenario: Scenario, config: ScenarioConfig) -> Scenario:
 def other_protocol(
     config: ScenarioConfig, file: str | None, *, names_protocol: bool, mutant: str | None = None
 ) -> CodedWarning | None:
-    """Return a warning if the options omit what the scenario in `file` failed with.
+    """Return a warning if the check omits the variant, mutant or protocol named in `source`.
 
-    To name another protocol, such as the base or a repair, is deliberate. So is another mutant.
+    `file` is the scenario's file. `names_protocol` says that the user chose a protocol explicitly.
+    Such a choice is deliberate even if it differs from `source`, and so is the choice of another
+    mutant. Neither causes a warning.
     """
     found = SOURCE.match(config.scenario.source)
     if found is None:
@@ -95,9 +102,10 @@ def other_protocol(
 
 
 def locate(variant_file: str, scenario_file: str | None) -> str | None:
-    """Return a path to the variant's file that works from here, or None if it is not found.
+    """Return a path to the variant's file from the working directory, or None if none is found.
 
-    The stored path starts where the hunt ran, which is usually a folder above the scenario.
+    `variant_file` is relative to the folder in which the failure was found. That is usually a
+    folder above `scenario_file`, so each of those is tried.
     """
     folders = Path(os.path.abspath(scenario_file)).parents if scenario_file else ()
     paths = (folder / variant_file for folder in (Path(), *folders))

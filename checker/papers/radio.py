@@ -1,4 +1,7 @@
-"""The value of `--radio`, which may include a budget of losses."""
+"""Parse the option `--radio`, which says how links lose messages, and at most how many.
+
+For example, "silent:2" allows two losses that the sender does not notice.
+"""
 
 from __future__ import annotations
 
@@ -15,16 +18,17 @@ class Radio:
     """A message-loss model and the maximum number of losses."""
 
     kind: str  # a value of the assumption `radio`
-    losses: int | None  # None: as many as the scenario or the hunt has by itself
+    losses: int | None  # None keeps the limit that the scenario or random search already has
 
     def __str__(self) -> str:
         return f"{self.kind}:{self.losses}" if self.losses else self.kind
 
 
 def parse_radio(text: str, has_rates: bool = False) -> Radio:
-    """Parse "reliable", "detected[:N]" or "silent[:N]". Raises UsageError.
+    """Parse "reliable", "detected[:N]" or "silent[:N]", or raise UsageError.
 
-    Rates of loss replace N.
+    N is the maximum number of losses. `has_rates` says that the user gave loss probabilities
+    instead, so only plain "detected" or "silent" is accepted.
     """
     if has_rates:
         if text not in ("detected", "silent"):
@@ -51,7 +55,9 @@ def budgeted_radio(text: str, losses: int | None) -> Radio:
 
 
 def split_radio(keywords: dict[str, Any]) -> dict[str, Any]:
-    """Return the keywords of `load`, with the N of a radio "silent:N" as their `losses`."""
+    """Return the keyword arguments for `load`, with radio "silent:N" split into "silent" and
+    `losses=N`. "detected:N" is split likewise.
+    """
     assumptions = keywords.get("assumptions")
     if not isinstance(assumptions, Mapping) or ":" not in str(assumptions.get("radio")):
         return keywords

@@ -1,7 +1,10 @@
-"""Generate small random scenarios: a broker tree, client placements and budgets of free moves.
+"""Generate small random test scenarios for the publish/subscribe protocols.
 
-This is `--generate` as released in 0.2.0. Command lines with a seed rely on its exact sequence of
-choices. `enumeration/drawing.py` draws the scenarios of all others.
+Each has a tree of brokers, clients placed on it, and budgets of *free* moves: actions of the
+environment, such as a migration, that no script fixes.
+
+This is `--generate` as released in 0.2.0. Old command lines with a seed rely on its exact sequence
+of choices. All other uses of `--generate` go through `enumeration/drawing.py`.
 """
 
 from __future__ import annotations
@@ -30,9 +33,7 @@ class GenerationLimits:
 def draw_scenario(choose: Choose, limits: GenerationLimits, protocol: str) -> Scenario:
     """Build a scenario from calls to `choose`. Smaller choices give smaller scenarios.
 
-    `choose(n)` returns an integer in `range(n)`. `parents` gives the parent of each broker after
-    the first, and `homes` the broker of each subscriber. `free` holds the budgets of unscripted
-    actions, at least one of which is positive.
+    `choose(n)` returns an integer in `range(n)`. At least one budget of free moves is positive.
     """
     brokers = 2 + choose(limits.brokers - 1)
     parents = [choose(k) for k in range(1, brokers)]

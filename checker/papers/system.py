@@ -1,4 +1,8 @@
-"""`ScenarioSystem`: a TOML scenario under one of the published protocols."""
+"""Connect a scenario and its publish/subscribe protocol to the generic checker.
+
+A *scenario* is a TOML file with a network of brokers and what happens to it. The protocol is a
+bundled one, a *variant* (with the user's changes) or a *mutant* (with one deliberate bug).
+"""
 
 from __future__ import annotations
 
@@ -72,8 +76,10 @@ class ScenarioSystem(System):
     config: ScenarioConfig
     mutant: str | None = None
     algorithms: Mapping[str, ModuleType] | None = None  # instrumented copies
-    random_losses: frozenset[Channel] | None = None  # if set, these lose without a budget
-    other_protocol: CodedWarning | None = None  # if the options omit what the scenario failed with
+    # If set, these channels may lose any number of messages.
+    random_losses: frozenset[Channel] | None = None
+    # A warning, if the scenario was saved for a variant, mutant or protocol that this check omits.
+    other_protocol: CodedWarning | None = None
     reports_usage: bool = True  # whether a search says which functions of a variant never ran
 
     @property
@@ -87,7 +93,7 @@ class ScenarioSystem(System):
 
     @property
     def unlimited_losses(self) -> str | None:
-        """What the radio loses, if no budget limits that."""
+        """The heading's words for what links lose, or None if a budget limits the losses."""
         return None if self.random_losses is None else "random messages{kinds} on arrival"
 
     def settings(self) -> dict[str, Any]:
@@ -221,7 +227,7 @@ class ScenarioSystem(System):
 
     @contextmanager
     def guarded(self, guards: FunctionGuards | None) -> Iterator[None]:
-        """Raise ModelError if a variant does harm in the block, hangs, or is not pure."""
+        """Raise ModelError if the user's code does harm, hangs or is impure during the block."""
         with self.imports():
             yield
             if guards is not None:
@@ -259,7 +265,7 @@ class ScenarioSystem(System):
 
 
 class ScenarioBuilder(ModelBuilder):
-    """A scenario's steps are all known in advance, so its model is built only once."""
+    """The builder of a scenario's model. It builds only once, as all steps are known in advance."""
 
     system: ScenarioSystem
 
@@ -267,7 +273,8 @@ class ScenarioBuilder(ModelBuilder):
         self.system = system
         # Counts the outcomes of the pseudocode's conditions; None unless `prepare` set it.
         self.coverage: GuardCoverage | None = None
-        # Only a search asks for this. A replay or a hunt's finding is one run, and no pass.
+        # Whether to record which of a variant's functions run. Only a search sets this, since
+        # unused code weakens a pass, and the replay of a single run claims none.
         self.watches_usage = False
         self.usage: VariantUsage | None = None
 
@@ -284,7 +291,7 @@ class ScenarioBuilder(ModelBuilder):
 
             gauge_limits(layout)
             self.usage = VariantUsage(layout)
-        # Subscribers attach while the initial state is built, which may run a replacement.
+        # Subscribers attach while the initial state is built, which may run the user's code.
         with model_errors(system.name) if layout.is_variant else nullcontext():
             model = build_model() if self.usage is None else self.usage.watch(build_model)
         if system.random_losses is not None:
@@ -310,13 +317,13 @@ class ScenarioBuilder(ModelBuilder):
                 if self.usage is not None:
                     self.usage.recorder.stop_monitoring()
             self.verify()
-        if self.keeps_model and self.guards:  # any later change is the caller's
+        if self.keeps_model and self.guards:  # later changes to globals are the caller's doing
             self.original_guards.rebase()
         return result
 
     @property
     def guards(self) -> FunctionGuards | None:
-        """The guards of a variant's replacements, once its model has been built."""
+        """The purity checks on a variant's functions, or None until its model has been built."""
         if "compiled" not in vars(self):
             return None
         return getattr(self.compiled[1].algorithms, "guards", None)
@@ -326,7 +333,10 @@ class ScenarioBuilder(ModelBuilder):
 
     @cached_property
     def original_guards(self) -> FunctionGuards:
-        """For the globals of a variant's own modules. `guards` sees only the model's copies."""
+        """The purity checks on the globals of a variant's own modules.
+
+        The model runs copies of the variant's functions, and `guards` sees only those.
+        """
         from roamcheck.nodes.guards.functions import FunctionGuards
 
         variant = self.system.config.variant
@@ -405,8 +415,9 @@ class ScenarioReview(Review):
         """
         yield from self.input_warnings
         if self.guards is not None:
-            yield from dict.fromkeys(self.guards.warnings())  # other processes repeat them
-        # Hypothesis begins with a trivial scenario, so a warning there would fail every test.
+            yield from dict.fromkeys(self.guards.warnings())  # drop duplicates from workers
+        # Do not warn of unused variant code in a scenario that Hypothesis drew. It begins with a
+        # trivial scenario, so the warning would fail every test.
         if self.usage is not None and not self.system.config.scenario.is_drawn:
             if exploration is None:
                 yield from self.usage.warnings(f"{OTHER_SCENARIO}, or raise --examples")
@@ -494,20 +505,23 @@ class ScenarioDeployment(Deployment):
         return SCENARIO_MANIFEST, comment + to_toml(scenario)
 
     def alternatives(self) -> Iterator[tuple[str, ScenarioSystem]]:
-        """Yield (description, system) for variants that each change one network assumption."""
+        """Yield (description, system) for copies that each change one network assumption."""
         variants = {
             f"{name.replace('_', '-')} = {value}": self.system.assuming(**{name: value})
             for name, value in ALTERNATIVES
         }
         variants["radio = silent"] = self.allowing_losses(ALTERNATIVE_LOSSES)
         for difference, variant in variants.items():
-            # Skip a variant that the system already assumes.
+            # Skip a change that the system already assumes.
             if variant.config.assume != self.system.config.assume:
                 yield difference, variant
 
 
 def node_config(system: ScenarioSystem) -> NodeConfig:
-    """Return the configuration for running the nodes as processes, without auxiliary state."""
+    """Return the configuration for running the nodes as processes.
+
+    The bookkeeping that only the checker needs (`notes`) is turned off.
+    """
     layout = system.new_layout()
     layout.family = replace(layout.family, notes=False)  # notes exist only in the checker
     state = zip(layout.names, initial_state(layout), strict=True)

@@ -1,7 +1,8 @@
-"""The file formats `roamcheck-trace/1` and `/2`: a scenario's trace, self-contained and data only.
+"""Write and read the files that store one execution (a *trace*) of a scenario.
 
-It is JSON Lines: a header with everything that the execution depends on, then one line per step.
-Reading runs no code, and reports a malformed file in one line.
+The formats, `roamcheck-trace/1` to `/4`, are JSON Lines: a header with everything that the
+execution depends on, then one line per step. Reading runs no code, and reports a malformed file in
+one line. A *legacy* trace is one in the earliest form; see `trace_migration.py`.
 """
 
 from __future__ import annotations
@@ -149,7 +150,7 @@ class TraceError(LocatedError):
 
 @dataclass(frozen=True)
 class RecordedVariant:
-    """What a trace says about the variant that it was recorded with. It holds none of its code."""
+    """The name and hashes of the user's changed protocol (variant) that a trace was made with."""
 
     name: str
     file: str | None  # only for messages: reading a trace never runs code
@@ -166,8 +167,8 @@ class Header(RecordedHeader):
     readings: Readings
     assume: Assumptions  # with in_flight filled in
     version: str  # of roamcheck
-    is_legacy: bool = False  # recorded before worlds existed; see trace_migration.py
-    variant: RecordedVariant | None = None  # of `protocol`
+    is_legacy: bool = False  # its assumptions name no preset (`world`)
+    variant: RecordedVariant | None = None  # the user's changes to `protocol`, if any
     needs_version_4: bool = False
 
     def config(self, path: str = "the file") -> ScenarioConfig:
@@ -232,7 +233,7 @@ class ScenarioRecording(Recording):
     def has_message(self, step: TraceStep) -> bool:
         """Return whether a replayed step consumed the message that the file records for it."""
         recorded = self.steps[step.number - 1].message
-        if self.header.variant is not None:  # its own messages are read without their classes
+        if self.header.variant is not None:  # a variant's message classes are not in the file
             return to_data(step.message) == to_data(recorded)
         return bool(self.as_recorded(step.message) == self.as_recorded(recorded))
 
@@ -251,7 +252,7 @@ class ScenarioRecording(Recording):
 
 
 def record(config: ScenarioConfig, trace: Trace) -> ScenarioRecording:
-    """Return the data of the trace's file."""
+    """Return the header and steps to write to a file for `trace`."""
     is_open = config.variant is not None and config.variant.is_open
     has_overwritten = any(is_overwritten(value) for state in trace.vectors for value in state)
     digest = Digester()
@@ -272,7 +273,7 @@ def record(config: ScenarioConfig, trace: Trace) -> ScenarioRecording:
         variant=recorded_variant(config),
         needs_version_4=trace.has_rising_numbers or is_open or has_overwritten,
     )
-    # A run that violates two properties is saved twice.
+    # Cache the digests, since a run that violates two properties is saved twice.
     digests = trace.remembered("digests", lambda: [digest(s.after) for s in trace.steps])
     steps = tuple(
         RecordedStep(s.number, s.action, s.step.arguments, s.message, after)
@@ -355,8 +356,8 @@ def _header_data(header: Header) -> dict[str, JSON]:
 def _readings_data(header: Header) -> dict[str, JSON]:
     """Return the readings (interpretations of ambiguous pseudocode) to store in the header.
 
-    One added in a later release is omitted if it follows the paper, so that older traces
-    round-trip.
+    A reading that a later release added is omitted if it follows the paper, so that an older trace
+    is written back unchanged.
     """
     late = {reading.name: reading.printed for reading in ALL_READINGS if reading.omit_if_printed}
     applicable = header.readings.as_dict(header.protocol, header.scenario.overlay is not None)
@@ -523,11 +524,7 @@ def _read_variant(data: object) -> RecordedVariant:
 
 
 def _check_consistency(header: Header) -> None:
-    """Raise FieldError if the fields of the header contradict each other.
-
-    `breach` is the file's key for the violation. `loop` is the index of the step at which a
-    liveness counterexample starts to repeat.
-    """
+    """Raise FieldError if the fields of the header contradict each other."""
     name = header.property
     config = header.base_config()
     if (name is None) != (header.violation is None):
@@ -565,11 +562,9 @@ def _check_consistency(header: Header) -> None:
 
 
 def _check_size(header: Header) -> None:
-    """Reject a header whose model would take too long to build; a small file can describe one.
+    """Reject a header whose model would take too long to build, as even a small file's can.
 
-    `work` estimates that cost. It counts the pairs of brokers, once more for each subscriber and
-    each kind of unscripted move between two brokers. It adds the square of each broker's possible
-    neighbours and clients.
+    `work` estimates that cost from the pairs of brokers, and from each broker's possible peers.
     """
     scenario = header.scenario
     brokers = len(scenario.brokers)
@@ -618,8 +613,10 @@ def _read_readings(data: object, protocol: str, by_messages: bool) -> Readings:
 
 
 def _read_assumptions(table: Table, scenario: Scenario) -> Assumptions:
-    """Parse the header's network assumptions. A legacy header names no preset (`world`), and has
-    `notice` only if a link's ends notice its failure separately (`apart`).
+    """Parse the header's network assumptions.
+
+    A legacy header names no preset (`world`). It has the key `notice` only for the value "apart",
+    which means that each end of a link notices a failure separately.
     """
     values = {
         name.replace("-", "_"): table.choice(name, choices)
@@ -663,7 +660,7 @@ def _read_step(data: dict[str, object], number: int, is_legacy: bool) -> Recorde
     kind = table.choice("kind", ARGUMENTS)
     # Of the valid argument lists, take the one that the line comes closest to.
     required = max(ARGUMENTS[kind], key=lambda names: sum(name in data for name in names))
-    # An environment step may name the scripted move of the scenario that it performs.
+    # An environment step may name its scripted move.
     optional = () if kind in NON_MOVE_ACTIONS else ("move",)
     table.reject_unknown_keys(("step", "kind", *required, *optional, "message", "digest"))
     stored_number = _read_integer(table, "step")

@@ -1,12 +1,14 @@
-"""Migration of legacy scenario traces: those whose header names no `world` (release e5db5db).
+"""Keep trace files from old releases replayable.
 
-Two things are translated, so that steps keep their numbers and digests are still verified:
+A *legacy* trace is one whose header names no preset of assumptions (`world`), as in release
+e5db5db. Two things are translated, so that steps keep their numbers and digests are still verified:
 
-* `notice = apart` applied only to links between brokers. The reader maps it to `BROKERS_APART`.
-* In mft-pubsub-r, TURN listed subscribers without arrival numbers, and brokers stored none.
-  Messages and states are compared with those numbers removed.
+* The assumption `notice = apart` (each end notices a link's failure separately) applied only to
+  links between brokers. The reader maps it to `BROKERS_APART`.
+* In the protocol mft-pubsub-r, TURN messages and brokers lacked each subscriber's sequence number
+  at arrival. Messages and states are compared with those numbers removed.
 
-Where a later correction changes the effect of a step, `find_correction` names it. One correction,
+If a later fix of the model changes the effect of a step, `find_correction` names the fix. One fix,
 `REPEATED_UNS`, also concerns the traces of all releases up to 0.4.
 """
 
@@ -59,8 +61,9 @@ def with_legacy_keys(data: Any) -> Any:
 
 
 def legacy_value(value: Any) -> Any:
-    """Return a state or message without the subscribers' sequence numbers at arrival, which legacy
-    traces lack, so that it can be compared with one.
+    """Return a state or message in the form that a legacy trace stores, for comparison.
+
+    That form lacks the subscribers' sequence numbers at arrival.
     """
     # A legacy route reversal (TURN) lists bare names instead of (subscriber, number) pairs.
     if isinstance(value, Turn):
@@ -81,8 +84,7 @@ def legacy_value(value: Any) -> Any:
 def find_correction(assume: Assumptions, step: Step, message: Message | None) -> str | None:
     """Describe the later model fix that may make a legacy trace diverge at `step`, if any.
 
-    A legacy trace is one recorded by an earlier release. `message` is the one that the step
-    consumes. `bounce` is "later" if undelivered messages return to their sender in a separate step.
+    `message` is the message that the step consumes.
     """
     is_volatile_crash = step.action == "crash" and ("state", "volatile") in step.arguments
     if is_volatile_crash and assume.bounce == "later":
@@ -98,8 +100,8 @@ def find_correction(assume: Assumptions, step: Step, message: Message | None) ->
 def may_repeat_uns(before: State, after: State) -> bool:
     """Return whether a subscriber that had dropped all its filters sent a message in a step.
 
-    The step's own message does not tell: on an instant link, FILTERS is answered within the step
-    that sends it.
+    The states are compared because the step's own message does not show this: on a link without
+    delay, the subscriber answers a FILTERS message within the step that sends it.
     """
     return any(
         old.asked and not old.wants and not new.wants and new.sent > old.sent

@@ -1,4 +1,4 @@
-"""What a `Runtime` may add to sweeps."""
+"""Define the hook by which support for asyncio programs provides `sweep --deviations`."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ if TYPE_CHECKING:
 
 class SweepHooks(Hooks):
     def swept_deviations(self) -> Callable[[Store, Callable[[], System]], SweptSearch]:
-        """Return what runs `sweep --deviations`, given a store and a loader of the model.
+        """Return a function that builds the search from a store and a loader of the model.
 
-        Raises UsageError if there is nothing.
+        This default raises UsageError.
         """
         raise UsageError("--deviations needs a network with a Program; leave the option out")

@@ -1,4 +1,8 @@
-"""Jobs, batches of them, and the function that turns a job into a row."""
+"""Define the independent jobs that a sweep runs, locally or on Spark.
+
+A job function turns each `Job` into a *row* of results. A *configuration* is one combination of the
+swept settings.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +28,7 @@ from .schema import JobRow, Row
 DEFAULT_COST = 0.1  # seconds
 BLOCK_JOBS = 256
 T = TypeVar("T")
-# The `attempt` of a row whose shrinking a stop has ended. `--resume` replaces it.
+# The `attempt` that marks a row whose shrinking was cut short. `--resume` replaces such a row.
 PROVISIONAL = 0
 
 
@@ -39,7 +43,7 @@ class Job:
     cost: float = DEFAULT_COST  # estimated seconds
     attempt: int = 1
     loss: Loss | None = None  # if set, the job computes probabilities instead of verdicts
-    is_large: bool = False  # it may take gigabytes, which only the end of its process gives back
+    is_large: bool = False  # the job may take gigabytes, freed only when its process ends
     shrink_until: float = inf  # in seconds since the epoch, which executors share with the driver
 
 
@@ -47,14 +51,14 @@ JobFunction = Callable[[Job], Mapping[str, Any]]  # a JobRow, if the store has t
 
 
 class ReportsDeaths(ABC):
-    """A job function whose error rows name their configuration."""
+    """A job function that can make the error row for a job whose process has died."""
 
     @abstractmethod
     def death_row(self, job: Job, how: str) -> JobRow: ...
 
 
 class KeepsModels(ABC):
-    """A job function that can keep more between its jobs if it has a process to itself."""
+    """A job function that can cache more between jobs if it has a process to itself."""
 
     @abstractmethod
     def take_process(self) -> None: ...
@@ -65,17 +69,17 @@ class SharesSetup(ABC):
 
     @abstractmethod
     def run_together(self, jobs: Iterable[Job]) -> list[Row]:
-        """Return what `run_job` does for each job."""
+        """Run the jobs, and return the row that `run_job` would give for each."""
 
 
 @dataclass(frozen=True, slots=True)
 class Batch:
-    """One job, or the random searches of one configuration for a range of seeds.
+    """One job, or one configuration's random searches for a range of seeds.
 
-    Only the process that runs the searches makes a job of each.
+    The `Job` for each seed is created only in the process that runs it.
     """
 
-    job: Job  # with `seeds`, the pattern for the searches, which has their exploration's key
+    job: Job  # with `seeds`, a template that has the key of the exhaustive search
     seeds: range | None = None  # not empty
     settings: tuple[object, ...] = ()  # what else the key of a search depends on
 
@@ -133,7 +137,7 @@ def signature(*parts: object) -> str:
 
 
 def finding_key(key: str, seed: int, name: str) -> str:
-    """Return that of the job which shrinks a seed of a hunt's configuration for one property."""
+    """Return the key of the job that shrinks one seed's violation of the property `name`."""
     return signature(key, "finding", seed, name)
 
 
@@ -152,7 +156,7 @@ def run_job(execute: JobFunction, job: Job) -> Row:
 
 
 def without_executor_paths(value: Any) -> Any:
-    """No part of a row may depend on the executor that has made it."""
+    """Return `value` with the Spark executor's paths replaced by the driver's in all strings."""
     if isinstance(value, dict):
         return {name: without_executor_paths(part) for name, part in value.items()}
     if isinstance(value, list):

@@ -1,7 +1,8 @@
-"""Show `terminates` in a sweep's text and pages, although its rows store an older name.
+"""Display the built-in property `terminates` under that name, though results store an older one.
 
-A report does not load the model, and a user's own property may have that older name. So the
-manifest records which stored name stands for `terminates`. JSON and files keep the stored names.
+A report does not load the model, and a user's own property may have the older name. So the sweep's
+manifest (its file of settings) records which stored name means `terminates`. JSON and files keep
+the stored names.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ NAME_KEYS = ("property", "properties", "conjunct", "judged_runs", "verdicts")
 
 
 def name_inputs(systems: Iterable[HasStoredNames]) -> dict[str, str]:
-    """Return the entry of the manifest, if the models agree on a stored name."""
+    """Return the manifest entry for the older name of `terminates`, or {} unless all use it."""
     with suppress(ModelError):  # the model's job reports it
         names = {system.stored_name(TERMINATES) for system in systems}
         if len(names) == 1 and TERMINATES not in names:
@@ -43,8 +44,8 @@ def with_shown_names(record: T, asked: Mapping[str, Any]) -> T:
             return shown_name(value, asked) if has_names and isinstance(value, str) else value
         row = {renamed(k, has_names): renamed(each, k in NAME_KEYS) for k, each in value.items()}
         if (stored := value.get("property")) == asked[STORED_NAME]:
-            row["stored_property"] = stored  # which the name of its trace file has
-            if row.get("text"):  # a hunt's cause
+            row["stored_property"] = stored  # the trace file is named after this
+            if row.get("text"):  # the description of a failure's cause
                 row["text"] = row["text"].replace(stored, TERMINATES, 1)
         return type(value)(row)
 

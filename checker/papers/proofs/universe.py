@@ -1,9 +1,12 @@
-"""The symbolic local states and messages over which the inductive step ranges.
+"""Define the broker states and messages that `roamcheck prove` considers.
 
-The universe has three brokers (the one under proof and two possible neighbours), two subscribers,
-one publisher, two filters and two events. Timestamps and hop counts are unbounded symbolic
-integers. Finite values are chosen lazily, when a handler reads them. Steps are considered up to
-symmetry of brokers and subscribers.
+An inductive proof shows that each step preserves an invariant, from any state. The *universe* is
+the small network that supplies those states. It has three brokers (the one under proof and two
+possible neighbours), two subscribers, one publisher, two filters and two events. Of steps that
+differ only in the names of brokers or subscribers, one is checked.
+
+Timestamps and hop counts are unbounded symbolic integers. A value with finitely many options is
+picked by an `Oracle` when a handler first reads it. The step is rerun for every option.
 """
 
 from __future__ import annotations
@@ -63,7 +66,7 @@ S1, S2 = SUBSCRIBERS = (SubscriberId("s1"), SubscriberId("s2"))
 F1, F2 = FILTERS = (FilterId("f1"), FilterId("f2"))
 E1, E2 = EVENTS = (EventId("e1"), EventId("e2"))  # f1 matches both, f2 the second
 
-# Variants of the assumptions; in-flight and radio are fixed.
+# The sets of network assumptions that a proof covers. `in-flight` and `radio` never vary.
 VARIANTS: tuple[Mapping[str, str], ...] = ({}, {"bounce": "later"}, {"client-links": "instant"})
 
 
@@ -100,7 +103,8 @@ SCOPE = (
         " in-flight returned where there are queues"
     ),
 )
-# The lists of a BMIG (C: children, O: others) that contain s1 and s2.
+# A broker-migration message (BMIG) has two lists of subscribers, C (children) and O (others). Each
+# pair gives the lists that contain s1, and the lists that contain s2.
 _BMIG_LISTS = (
     ("C", ""),
     ("O", ""),
@@ -165,7 +169,10 @@ def universe_config(
 
 
 class TrackedReadings:
-    """A proxy that records which readings are accessed; a proof depends on no others."""
+    """A proxy for `Readings` that records which of its attributes are accessed.
+
+    A reading is an interpretation of ambiguous pseudocode. A proof depends only on those accessed.
+    """
 
     def __init__(self, readings: Readings) -> None:
         self._readings = readings
@@ -186,7 +193,9 @@ class LocalStep:
 
 @dataclass(frozen=True)
 class SlotMap:
-    """A layout with its valid identifiers, channel slots and slots for returned messages."""
+    """A lookup table for the parts (slots) of a state: which slots hold channels, which hold
+    returned messages, and which names their values may contain.
+    """
 
     layout: ScenarioLayout
     declared: DeclaredNames
@@ -207,13 +216,10 @@ class StepInput:
 
 @dataclass
 class Universe:
-    """The symbolic states of one protocol under given readings and assumptions.
+    """The symbolic states of one protocol under given assumptions.
 
-    The network has brokers b1 to b3, subscribers s1 and s2, and publisher p1. Readings are
-    interpretations of ambiguous pseudocode. An overlay is a topology of the brokers. An `Oracle`
-    makes every choice, and is rerun until it has made them all.
-
-    With `bounded`, all integers satisfy the induction hypothesis of `timestamp-bound`.
+    `readings` are interpretations of ambiguous pseudocode. With `bounded`, all integers satisfy the
+    invariant `timestamp-bound`.
     """
 
     protocol: Protocol
@@ -247,10 +253,11 @@ class Universe:
         )
 
     def _foci(self, step: Step) -> Sequence[BrokerId | None]:
-        """Return the brokers to give an arbitrary state, one at a time, when checking `step`:
-        (None,) if it involves no broker state, and () to skip it, as for a symmetric duplicate.
+        """Return the brokers that get an arbitrary state, one at a time, when `step` is checked.
 
-        By symmetry, b1 is the acting broker, b2 its peer and s1 the acting subscriber.
+        (None,) means that the step involves no broker's state. () means that the step is skipped,
+        for example because a symmetric step is checked. By symmetry, b1 is the acting broker, b2
+        its peer and s1 the acting subscriber.
         """
         # The nodes or the link that the step names, such as [sender, receiver] for a delivery.
         names = [
@@ -303,11 +310,12 @@ class Universe:
         return tuple(seen)
 
     def overlays_for(self, step: Step) -> tuple[Overlay, ...]:
-        """Return one overlay from each group of overlays that the step treats alike.
+        """Return one broker topology (overlay) from each group that `step` cannot tell apart.
 
-        A group is determined by the slots that the step accesses (its footprint) and by the parent,
-        pending next-hop reversal ("turn") and links of the migrating broker. The rest of the
-        overlay affects only the new overlay. Overlays in which the step is disabled are left out.
+        Two overlays are in one group if the step accesses the same parts of the state in both. For
+        a migration, merge or turn (the reversal of a next hop), b1 must also have the same parent.
+        For a turn, b1 must have the same pending turn and links too. The rest of an overlay affects
+        only the next overlay. Overlays in which the step is disabled are left out.
         """
         migrates = step.action in ("migrate", "merge", "turn")
         # The step cannot tell overlays apart, so any one will do.
@@ -329,11 +337,10 @@ class Universe:
     def step_input(
         self, local: LocalStep, oracle: Oracle, overlays: Sequence[Overlay]
     ) -> StepInput | None:
-        """Return a symbolic input for the step, or None if it is disabled.
+        """Return the symbolic values that the step reads, or None if the step is disabled.
 
-        Broker `local.focus` gets an arbitrary state, and the others are empty. The topology is one
-        of `overlays`. The result's `head` is the message that the step dequeues from the slot
-        `takes`.
+        Broker `local.focus` gets an arbitrary state, and the other brokers are empty. The topology
+        is one of `overlays`. The result's `head` is the message that the step dequeues.
         """
         layout = self.layout
         step = local.step
@@ -347,15 +354,15 @@ class Universe:
         footprint = select(values.get(slot))
         if isinstance(footprint, Disabled):
             return None
-        # A change of topology that does not touch the focused broker is checked under another
-        # focus.
+        # Skip a change of topology that does not touch the broker `local.focus`. The change is
+        # checked when another broker is the focus.
         if (
             step.action in _OVERLAY_ACTIONS
             and local.focus is not None
             and layout.broker[local.focus] not in footprint.reads
         ):
             return None
-        # `channel` is the (sender, receiver) pair that the step dequeues from, if any.
+        # The (sender, receiver) pair that the step dequeues from, if any.
         channel_of = {
             slot: ends for ends, slot in (*layout.channel.items(), *layout.returned.items())
         }
@@ -382,8 +389,10 @@ class Universe:
         return frame
 
     def _client_values(self, step: Step, oracle: Oracle) -> dict[Slot, Any]:
-        """Return symbolic subscribers, and publishers that are detached only if `step` attaches
-        them.
+        """Return the state of each client, by slot.
+
+        Subscribers are symbolic. A publisher is in its initial state, but starts detached if `step`
+        attaches it.
         """
         layout = self.layout
         values: dict[Slot, Any] = {}
@@ -401,9 +410,9 @@ class Universe:
     def _channel_values(
         self, local: LocalStep, footprint: Footprint, oracle: Oracle
     ) -> dict[Slot, tuple[Message, ...]]:
-        """Return the contents of the channels that a step reads, as when their link goes down.
+        """Return the contents of each channel that a step reads, such as a link that goes down.
 
-        All are empty, except that one channel from the focused broker may hold event messages.
+        All are empty, except that one channel from broker `local.focus` may hold event messages.
         """
         layout = self.layout
         queues = [layout.slot[name] for name in (*layout.channels, *layout.return_slots)]
@@ -421,7 +430,7 @@ class Universe:
         return values
 
     def _budget(self) -> ScenarioBudget:
-        """Return an unspent budget, in which every subscriber may move if any may."""
+        """Return an unspent budget. If it allows client moves, all subscribers may move."""
         start = self.model.initial_states[0][self.layout.budget]
         assert isinstance(start, ScenarioBudget)
         roaming = SUBSCRIBERS if "client-moves" in dict(start.left) else ()
@@ -440,10 +449,11 @@ class Universe:
         return oracle.symbol(f"sent({s})") if self.protocol.timestamps else 0
 
     def _footprint_selector(self, step: Step) -> tuple[Slot, Callable[[Any], Footprint | Disabled]]:
-        """Return the slot that determines the step's footprint, and the function that does so.
+        """Return (slot, function): the function maps that slot's value to the step's footprint.
 
-        The footprint is the set of slots that the step accesses. If it is constant, the slot is -1,
-        which does not exist, and the function ignores its argument.
+        A slot is a part of the state, and the footprint is the set of slots that the step accesses.
+        If the footprint is constant, the slot is a dummy (-1) and the function ignores its
+        argument.
         """
         selectors = self.model.hints.dynamic_footprints
         return selectors.get((step.action, step.arguments), (-1, lambda _: step.footprint))
@@ -475,9 +485,9 @@ class Universe:
     def broker(self, b: BrokerId, oracle: Oracle, sender: str | None) -> Broker:
         """Return broker `b` in an arbitrary state in which `sender` is connected to it.
 
-        `sender` is the node whose message `b` is about to receive, if any. s2 is always attached,
-        and s1 may be. If the protocol has timestamps, each is a sequence number `t` and a hop count
-        `h`, and only that of s1 may be absent.
+        `sender` is the node whose message `b` is about to receive, if any. Subscriber s2 is always
+        attached, and s1 may be. If the protocol has timestamps, `b` stores one for s2 and perhaps
+        one for s1. Each is a sequence number `t` and a hop count `h`.
         """
         others = tuple(other for other in BROKERS if other != b)
         neighbours = [
@@ -514,11 +524,12 @@ class Universe:
         return self._tables[others]
 
     def _all_tables(self, others: tuple[BrokerId, ...]) -> tuple[tuple[Entry, ...], ...]:
-        """Return the routing tables that combine any next hop, or none, for each filter of s1 with
-        at most one entry of s2. `others` are the broker's possible neighbours.
+        """Return the routing tables to consider for a broker whose possible neighbours are
+        `others`.
 
-        An entry is (filter, next hop, subscriber). If the protocol's entries name no subscriber,
-        return every set of entries instead.
+        An entry is (filter, next hop, subscriber). For each filter, s1 has any next hop or no
+        entry. s2 has at most one entry. If the protocol's entries name no subscriber, every set of
+        entries is a table.
         """
         hops: tuple[Interface, ...] = (*others, S1)
         # Anonymous entries have no owner, so any set of them is a valid table.
@@ -562,7 +573,6 @@ class Universe:
     def message(self, channel: Channel, oracle: Oracle) -> Message:
         """Return an arbitrary message that the protocol can send on `channel`."""
         u, v = channel
-        # `u` is the sender and `v` the receiver.
         if u in self.layout.publisher:
             return Pub(oracle.pick(EVENTS))
         if v in SUBSCRIBERS:
@@ -638,13 +648,12 @@ class Universe:
     def _timestamp(
         self, s: SubscriberId, prefix: str, oracle: Oracle, minimum: int = 0
     ) -> tuple[Any, Any]:
-        """Return a symbolic sequence number and hop count.
+        """Return a symbolic timestamp of subscriber `s`, as (sequence number, hop count).
 
-        They belong to subscriber `s`, and `prefix` distinguishes the names of their variables. With
-        `bounded`, the number is at most the send counter of `s` and the hop count at least
-        `minimum`.
+        `prefix` starts the names of the two variables. If `self.bounded` is set, the sequence
+        number is at most the send counter of `s`, and the hop count is at least `minimum`.
         """
-        # The message still has both fields, so they get a constant.
+        # Messages have the two timestamp fields even in a protocol that does not use them.
         if not self.protocol.timestamps:
             return 0, 0
         t = oracle.symbol(f"{prefix}.t" if prefix else "t")

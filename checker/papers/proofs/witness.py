@@ -1,4 +1,8 @@
-"""Search the bundled scenarios for a reachable violation of a property that is not inductive."""
+"""Search the bundled scenarios for a real violation of a property whose proof has failed.
+
+An inductive proof may fail on a state that no execution reaches. A *witness* is an execution that
+does violate the property, and so shows that the property is false.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +46,7 @@ class Witness:
 
 @dataclass(frozen=True)
 class NoWitness:
-    """The bounds of a search that found no violation."""
+    """The result of a search that found no violation: how many scenarios and states it covered."""
 
     scenarios: int
     states: int  # total
@@ -65,9 +69,9 @@ def find_witnesses(
     why_skipped: Callable[[ScenarioConfig], str | None] = lambda config: None,
     world: str = "ideal",
 ) -> dict[str, Witness | NoWitness]:
-    """Return each property's first violation in the bundled scenarios, or the search's bounds.
+    """Return, by property, the first violation found in the bundled scenarios, or a `NoWitness`.
 
-    Each scenario is searched once. `mutant` names a fault to inject. `deadline` is a
+    Each scenario is searched once. `mutant` names a bug to inject. `deadline` is a
     `time.monotonic()` value, after which Undecided is raised. `observe` receives the name of each
     scenario before it is searched.
     """
@@ -82,7 +86,7 @@ def find_witnesses(
             protocol=protocol,
             readings="printed",
             reading=readings.as_dict(),
-            # MONOTONE (timestamps never decrease) is not in the registry, and has its own search.
+            # MONOTONE (timestamps never decrease) is not in PROPERTIES, and has its own search.
             properties=tuple(name for name in wanted if name in PROPERTIES),
             world=world,
         )
@@ -117,7 +121,7 @@ def scenarios_by_size() -> tuple[Scenario, ...]:
 def find_state_violations(
     config: ScenarioConfig, mutant: str | None
 ) -> tuple[dict[str, Witness], int]:
-    """Return a violation or raising step for each property that has one, and the states seen."""
+    """Search one scenario. Return a witness for each property that fails, and the state count."""
     system = ScenarioSystem(config, mutant=mutant)
     options = EngineOptions(max_states=MAX_STATES, first=len(config.properties) == 1)
     result = check_system(system, options=options)
@@ -136,10 +140,10 @@ def find_state_violations(
 def find_timestamp_decrease(
     config: ScenarioConfig, mutant: str | None
 ) -> tuple[Witness | None, int]:
-    """Return any step that lowers the sequence number that a broker stores for a subscriber, and
-    the number of states explored.
+    """Search for a step that lowers the sequence number that a broker stores for a subscriber.
 
-    This is an action property, which the engines do not check, so it has its own BFS.
+    Return the witness or None, and the number of states explored. The search engines do not check
+    this property of steps, so the function has its own breadth-first search.
     """
     algorithms: Mapping[str, ModuleType] | None = apply(mutant) if mutant is not None else None
     model = config.model(algorithms)

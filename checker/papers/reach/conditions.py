@@ -1,7 +1,9 @@
-"""Parse `--reach` conditions into monitor automata, and compose a monitor with a model.
+"""Parse the condition of `--reach`, and detect when an execution meets it.
 
 A condition says either that a message is in flight when an event occurs ("a BMIG of b3 is in flight
-when b6 migrates"), or that two related messages reach the same broker.
+when b6 migrates"), or that two related messages reach the same broker. Each condition is a
+*monitor*: an automaton that watches the steps of an execution, and enters `REACHED` once the
+condition is met.
 """
 
 from __future__ import annotations
@@ -88,10 +90,9 @@ class StepPattern:
 
 @dataclass(frozen=True, slots=True)
 class InFlight:
-    """The condition that a matching message is in flight when a matching step fires.
+    """The condition that a matching message is in flight when the step `when` fires.
 
-    `kind`, `sender`, `subscriber` and `channel`, a (sender, receiver) pair, describe the message;
-    None matches anything. `when` describes the step.
+    `kind`, `sender`, `subscriber` and `channel` describe the message. None matches anything.
     """
 
     kind: str
@@ -387,8 +388,9 @@ def _validate_names(layout: ScenarioLayout, text: str, names: dict[str | None, s
 def steps_until_reached(
     layout: ScenarioLayout, model: Model, goal: Condition, steps: tuple[int, ...]
 ) -> int | None:
-    """Replay `steps` from the first initial state; return after how many the goal is met, if
-    ever.
+    """Replay `steps` from the first initial state, and return how many it takes to meet `goal`.
+
+    Return None if the goal is never met.
     """
     state = model.initial_states[0]
     memory = goal.initial_state()
@@ -406,10 +408,9 @@ def steps_until_reached(
 def advance_monitor(
     layout: ScenarioLayout, goal: Condition, memory: MonitorState, step: Step, state: State
 ) -> MonitorState:
-    """Return the monitor's state after `step` fires in `state`.
+    """Return the state of the monitor for `goal` after `step` fires in `state`.
 
-    The monitor is an automaton that watches for `goal`, and `memory` is its current state. It sees
-    the message that the step dequeues from the slot `takes`, and the channels without that message.
+    `memory` is the monitor's current state.
     """
     slots = goal.observed_slots(layout, step)
     takes = step.footprint.takes
@@ -454,12 +455,7 @@ def with_monitor(layout: ScenarioLayout, model: Model, goal: Condition) -> Model
 
 
 def _watched_step(layout: ScenarioLayout, goal: Condition, monitor_slot: Slot, step: Step) -> Step:
-    """Wrap a step so that it also advances the monitor.
-
-    The monitor watches for `goal` and keeps its state in `monitor_slot`. The wrapped step also
-    reads the slots that the monitor observes. `footprint.takes` is the channel from which the step
-    dequeues.
-    """
+    """Return a copy of `step` that also advances the monitor for `goal` in `monitor_slot`."""
     slots = goal.observed_slots(layout, step)
     footprint = step.footprint
     if slots is None:

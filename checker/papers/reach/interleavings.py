@@ -1,10 +1,12 @@
-"""Predictive trace analysis: use Z3 to reorder the events of an execution so that it meets a goal.
+"""Use the Z3 solver to reorder the steps of an execution so that it meets a `--reach` condition.
 
-A concrete run provides the events and their happens-before relation. Z3 orders a subset of them so
-that sends precede receives, channels are FIFO, moves respect their dependencies and the goal holds.
+This is predictive trace analysis. A random run, called a *seed*, provides the events (its steps)
+and their happens-before relation. Z3 orders a subset of the events so that sends precede receives,
+channels are FIFO, moves respect their dependencies and the condition (the *goal*) is met.
+
 A broker's behaviour can depend on the order, so each solution is replayed on the model. If the
-replay diverges or misses the goal, equivalent prefixes are blocked and the resulting run becomes a
-new seed.
+replay diverges or misses the goal, Z3 is forbidden orderings that start the same way, and the
+replayed run becomes a new seed.
 """
 
 from __future__ import annotations
@@ -95,16 +97,11 @@ class InterleavingResult:
 
     steps: tuple[int, ...] | None  # an execution whose last step meets the goal
     solutions: int  # orderings proposed by Z3
-    replayed: int  # those that were valid executions
+    replayed: int  # the proposed orderings that were valid executions
 
 
 class InterleavingSearch:
-    """The search for an execution of one model that meets one goal.
-
-    It records concrete runs (seeds), and asks Z3 for a reordering of their events that meets the
-    goal. An event is one step of a run, identified by its index. For event e, `included[e]` says
-    whether the reordering contains it, and `position[e]` where.
-    """
+    """A search for an execution of one model that meets one goal."""
 
     def __init__(
         self, layout: ScenarioLayout, model: Model, goal: Condition, seed: int = 0
@@ -123,10 +120,10 @@ class InterleavingSearch:
     def search(
         self, solutions: int = 200, starts: int = 8, stop: Callable[[], bool] = lambda: False
     ) -> InterleavingResult:
-        """Try up to `solutions` orderings of `starts` random seed runs, or until `stop()`.
+        """Search for an execution that meets the goal, by reordering `starts` random runs.
 
-        A seed run that meets the goal by chance is returned only if no ordering does, since Z3
-        looks for the fewest events.
+        At most `solutions` orderings are tried. A random run that meets the goal by chance is only
+        a fallback, since Z3 looks for the fewest events.
         """
         tried = replayed = 0
         fallback: RecordedRun | None = None  # the shortest seed run that already meets the goal
@@ -294,7 +291,7 @@ class InterleavingSearch:
         for message, other in self.same_channel_pairs(run):
             solver.add(*self.fifo_constraints(reorderings, message, other))
         alternatives = [*self.goal_formulas(reorderings)]
-        # Without any, no reordering of this run can meet the goal.
+        # If there is no alternative, no reordering of this run can meet the goal.
         if alternatives:
             solver.add(z3.Or(*alternatives))
             self.runs.append(reorderings)
@@ -397,12 +394,11 @@ class InterleavingSearch:
         return None if event.consumed is None else kind(run.sent[event.consumed].message)
 
     def can_break_link(self, goal: InFlight, event: RunEvent, channel: tuple[str, str]) -> bool:
-        """Return whether the event can take down the goal's link.
+        """Return whether the event can take down the link that the goal requires to fail.
 
-        This over-approximates, because the link that a migration leaves depends on the order.
-
-        The goal may name a link, or require that the link of `channel`, which carries its message,
-        goes down. If it does neither, the result is True.
+        The goal may name a link, or require the failure of the link of `channel`, which carries its
+        message. If it does neither, the result is True. The result may be a false positive, because
+        the link that a migration leaves depends on the order of events.
         """
         step = self.model.steps[event.step]
         links = [
@@ -417,9 +413,10 @@ class InterleavingSearch:
     def same_timestamp_formulas(
         self, reorderings: Reorderings, goal: SameTimestamp
     ) -> Iterator[z3.BoolRef]:
-        """Yield formulas under which two related messages reach one broker.
+        """Yield formulas under which the goal's two kinds of message reach one broker with equal t.
 
-        The last one admits any reordering, since that may produce messages that this run lacks.
+        The last formula accepts any swap of two events, since a new order may produce messages that
+        this run lacks.
         """
         run, _, included, position = reorderings
         arrivals: dict[tuple[str, int], list[tuple[str, int]]] = {}  # (broker, t): (kind, event)

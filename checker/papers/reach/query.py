@@ -1,4 +1,8 @@
-"""Decide a `--reach` query: find a witness trace, prove it unreachable, or report the bounds."""
+"""Answer a `--reach` query, which asks whether a condition can come true in a scenario.
+
+The answer is a trace that meets the condition, a proof by exhaustive search that none exists, or
+"not found" within the limits of the search.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +37,7 @@ class ReachResult:
     method: str  # the search that gave the verdict, and its bounds
     trace: Trace | None
     solutions: int  # orderings proposed by Z3
-    replayed: int  # those that were valid executions
+    replayed: int  # the proposed orderings that were valid executions
 
     @property
     def exit_code(self) -> ExitCode:
@@ -57,11 +61,9 @@ def reach(
 ) -> ReachResult:
     """Search for an execution that meets the condition `text`.
 
-    Tries Z3-guided reordering first, then explores up to `max_states` states exhaustively. Raises
-    ReachConditionError or KeyboardInterrupt.
-
-    Z3 proposes at most `solutions` orderings of randomly sampled executions, or fewer if `stop()`
-    becomes true. `observe` receives the progress of the exhaustive search.
+    First Z3 proposes up to `solutions` reorderings of random executions, until `stop()` is true.
+    Then up to `max_states` states are explored exhaustively, with progress sent to `observe`.
+    Raises ReachConditionError or KeyboardInterrupt.
     """
     layout = config.layout()
     goal = parse_condition(text, layout)

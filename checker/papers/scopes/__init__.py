@@ -1,11 +1,15 @@
-"""Scopes: check all networks of some small sizes, under any number of moves.
+"""Check a publish/subscribe protocol on all small networks, under any number of moves.
 
-A scenario bounds the number of moves, but deep bugs need many, of which only a few overlap. So a
-*scope* bounds the sizes of the network and the overlap of moves, and not their number. With the
-normal form of `papers/normal/`, a scope has finitely many states. It is *closed* once a search has
-found them all, and the premises of that form have passed their tests.
+A *move* is an action of the environment, such as a broker's migration. Deep bugs need many moves,
+of which only a few overlap. So a *scope* bounds the size of the network and the overlap of moves,
+but not their number.
 
-Read `scopes.py`, then `model.py` for the steps, and `search.py` for the search of one scope.
-`check.py` closes the scopes that a user names, and `rungs.py` picks scopes for a hunt. A failure
-becomes a run of a hunt (`replay.py`), and is shrunk and confirmed like one.
+Each state is rewritten to a *normal form* (`papers/normal/`), for example by renumbering its
+sequence numbers, which makes the states finite. This relies on *premises* about the protocol's
+code, such as "sequence numbers are only compared". A scope is fully explored once all its states
+are found and the premises have passed their tests.
+
+Read `scopes.py`, then `model.py` for the steps, and `search.py` for the search. `check.py` searches
+the scopes that a user names, `rungs.py` adds scopes to a random search, and `replay.py` confirms
+failures.
 """

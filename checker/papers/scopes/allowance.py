@@ -1,9 +1,13 @@
-"""What the environment of a scope may still do. A step spends it, and the normal form renews it.
+"""Limit how many moves may overlap in the exhaustive search of small networks (a *scope*).
 
-Publications are normally free, since few events can be in play. But a variant may answer an event
-with a message that does not name it, such as a credit. That event is finished while its *echo*
-still travels, so endless publications would fill a channel. They are then counted too, apart from
-the moves.
+A move is an action of the environment, such as a migration. Each move spends part of an `Allowance`
+that is stored in the state. The allowance is renewed once the network is idle or, with `--pending`,
+once few messages are pending.
+
+Publications usually cost nothing, since only a few events can be unfinished at a time. But a user's
+protocol may answer an event with an *echo*: a message, such as a credit, that does not name the
+event. The event can then be published again while its echo still travels, which would fill a
+channel without end. In that case publications are counted too, separately from moves.
 """
 
 from __future__ import annotations
@@ -22,7 +26,7 @@ from .scopes import Scope
 
 @dataclass(frozen=True, slots=True)
 class Allowance:
-    """The value of the budget slot."""
+    """The number of moves and publications that the environment may still make."""
 
     moves: int
     publications: int | None  # None: any number
@@ -42,7 +46,11 @@ NOTHING = Allowance(moves=0, publications=0)
 
 
 class AllowanceRules:
-    """Renews the allowance in a state that is not LOADED."""
+    """The rules that rewrite a state's allowance after each step.
+
+    A state is LOADED if too much is pending for a renewal. Any other state gets the full allowance.
+    With `counts_pending`, a LOADED state gets none.
+    """
 
     def __init__(self, scope: Scope, max_publications: int | None, mark: Marks) -> None:
         self.counts_pending = scope.counts_pending
@@ -68,12 +76,15 @@ class AllowanceRules:
 
 
 def first_echo(calls: Iterable[tuple[LocalCall, Reaction]], events: Sequence[str]) -> str | None:
-    """Return the kind of a message that answers one with an event, and names no event itself."""
+    """Return the kind of the first echo that the handler `calls` have sent, or None.
+
+    An echo names no event, but is sent by a handler whose input names one.
+    """
     for call, reaction in calls:
         if not events_in(call.arguments, events):
             continue
         for _, message in reaction.sends:
-            # The sender of a frame keeps its event in play until the ACK has arrived.
+            # An ACK is no echo: the event stays unfinished until its sender has the ACK.
             if not isinstance(message, Ack) and not events_in(message, events):
                 return kind(message.message if isinstance(message, Frame) else message)
     return None

@@ -1,4 +1,8 @@
-"""`check` with sizes and no scenario: close each scope, and give each property one verdict."""
+"""Run `roamcheck check --brokers N`, which checks a protocol on all networks of the given sizes.
+
+A *scope* is all networks of one size, with a bound on how many moves (such as migrations) overlap.
+The scopes are searched in turn, and each property gets one verdict for all of them.
+"""
 
 from __future__ import annotations
 
@@ -43,16 +47,17 @@ def check_scopes(
     on_finding: Callable[[SeedFinding], None] = lambda finding: None,
     limit: TimeLimit | None = None,
 ) -> ResultOfScopes:
-    """Search the scopes in order. After Ctrl-C, the result holds what was found so far.
+    """Search the scopes in order, and return the result. After Ctrl-C, the result is partial.
 
-    `limit` is as in `CheckSetup`. Raises TimeLimitReached.
+    `limit` is the timer for `options.seconds`, if the caller has already started one. Raises
+    TimeLimitReached.
     """
     if options.seconds is not None:
         unlimited = replace(options, seconds=None)
         check = partial(check_scopes, system, unlimited, progress, on_finding)
         return in_time(limit or TimeLimit(options.seconds), check)
     validate(options)
-    from .search import ScopeSearch  # which needs the extension
+    from .search import ScopeSearch  # imported late, as it needs the compiled extension
 
     review_mutants([system.hunt])
     began = monotonic()
@@ -64,7 +69,8 @@ def check_scopes(
 
     search = ScopeSearch(system.hunt, keep, options, observe=progress)
     recorders: list[VariantLines] = []
-    usage: VariantUsage | None = None  # of all scopes so far, since they get one verdict
+    # Which code of the user's protocol has run, merged over scopes as they share one verdict.
+    usage: VariantUsage | None = None
     is_interrupted = False
     try:
         with defer_interrupts():
@@ -125,7 +131,8 @@ def statistics(
     system: ScopesSystem, scopes: Sequence[ScopeResult], is_interrupted: bool, seconds: float
 ) -> ScopesStats:
     stats = stats_of(system.scopes, scopes, is_interrupted, seconds)
-    # Two states collide if any renaming of the one has the fingerprint of the other.
+    # States are stored as 64-bit hashes. Two states collide if their hashes are equal under any
+    # renaming of the brokers.
     pairs = sum(each.states**2 / 2 * factorial(each.scope.sizes.brokers) for each in scopes)
     return replace(
         stats,
@@ -168,7 +175,10 @@ def caveats(scopes: Sequence[ScopeResult]) -> list[CodedWarning]:
 
 
 def unfired_caveats(system: ScopesSystem, unfired: Sequence[str]) -> Iterator[CodedWarning]:
-    """Warn of the moves that the user has asked for. Small networks lack some default ones."""
+    """Yield a warning for each kind of move that the user asked for, but that never happened.
+
+    Default kinds get no warning, since some of them cannot happen in a small network.
+    """
     for kind in unfired:
         if kind == "lose":
             yield CodedWarning(

@@ -1,4 +1,9 @@
-"""The events of a scope, whose few names are used again and again."""
+"""Name the events that are published in the exhaustive search of small networks (a *scope*).
+
+A scope allows any number of publications, but must have finitely many states. So it reuses a few
+event names. An event is *in play* from its publication until it has been delivered and nothing
+holds it. It is then *finished*, and its name may be published again.
+"""
 
 from __future__ import annotations
 
@@ -37,9 +42,10 @@ LAST_NAME_IN_PLAY = "e9"  # in the order of strings
 
 
 class EventNames:
-    """The events of a scope: for each set of filters that one can match, as many as are in play.
+    """The event names of a scope.
 
-    An event's number decides what it matches; see `MATCHED`.
+    The number in a name decides which filters the event matches (`MATCHED`). Each such set of
+    filters gets as many names as there can be events in play.
     """
 
     def __init__(self, scope: Scope) -> None:
@@ -49,7 +55,8 @@ class EventNames:
         self.alike = [[*islice(same_matching(f"e{n}"), sizes.events)] for n in sorted(numbers)]
         self.in_play = sizes.events
         self.names = sorted(e for events in self.alike for e in events)
-        # For the tests of premises.
+        # Spare names, for testing that handlers depend neither on an event's name (`aliases`) nor
+        # on past events (`finished`).
         fresh = self.fresh_names(Counter(self.names), above=LAST_NAME_IN_PLAY)
         self.aliases = {e: names[0] for e, names in fresh.items()}
         highest = max(int(e[1:]) for e in self.aliases.values())
@@ -61,7 +68,10 @@ class EventNames:
 
     @staticmethod
     def fresh_names(uses: Mapping[str, int], above: str = "") -> dict[str, list[str]]:
-        """Return a new name for each use of each event. They sort as the events do."""
+        """Return `uses[e]` distinct names for each event e, which match the same filters as e.
+
+        All names sort after `above`, and in the same order as the events that they replace.
+        """
         fresh = {}
         for e in sorted(uses):
             fresh[e] = [*islice(filter(above.__lt__, same_matching(e)), uses[e])]
@@ -74,9 +84,10 @@ def same_matching(event: str) -> Iterator[str]:
 
 
 def memory_property(layout: ScenarioLayout, events: EventNames, config: ScenarioConfig) -> Property:
-    """Return the property that at rest, nodes have only the events that wait for a subscriber.
+    """Return the property that quiescent nodes hold no event, unless it waits for a subscriber.
 
-    Any other event may never be finished, and is then never published again.
+    An event that a node keeps for another reason may never finish, so that the search never
+    publishes it again.
     """
 
     def remembered(nodes: tuple[Any, ...]) -> Violation | None:
@@ -92,15 +103,16 @@ def memory_property(layout: ScenarioLayout, events: EventNames, config: Scenario
 
     brokers = tuple(layout.broker.values())
     groups: list[tuple[int, ...]] = [(slot,) for slot in layout.subscriber.values()]
-    # Custody rightly keeps an event that waits at another broker, and so may a variant. Without
-    # either, one broker at a time takes fewer entries in the tables.
+    # With custody (a copy is kept until the subscriber's receipt) or a user's broker class, a
+    # broker may rightly keep an event that waits at another broker. Otherwise each broker is
+    # checked alone, which needs fewer memoized results.
     if layout.family.in_custody or layout.protocol.has_own_broker:
         groups.append(brokers)
     else:
         groups += [(slot,) for slot in brokers]
     predicates = [Predicate(slots, remembered) for slots in groups]
     if config.variant is not None and NOT_STRANDED not in config.properties:
-        # Nothing else would notice an event that waits for a subscriber within reach.
+        # No other property would notice an event that stays queued for a reachable subscriber.
         for prop in build(layout, (NOT_STRANDED,)).properties:
             if prop.name == NOT_STRANDED:
                 predicates += with_views(layout, prop).predicates

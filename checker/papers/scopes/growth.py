@@ -1,4 +1,8 @@
-"""Notice that a scope's states will not end, and say which part of them grows."""
+"""Detect that an exhaustive search of small networks is unlikely ever to end.
+
+The sign is a number or collection in the state that keeps growing. If it is a plain int in the
+user's code, the advice is to declare it with `counter()`, which lets the search renumber it.
+"""
 
 from __future__ import annotations
 
@@ -16,15 +20,21 @@ from roamcheck.spec.messages import INFINITE
 from roamcheck.spec.own import own_fields
 from roamcheck.spec.state import Broker, Subscriber
 
-LARGE = 20  # as a number or a length; the scopes that close stay below half of it
-SAMPLE = 50  # of the newest values, which are the largest
-# A search that is stopped early has only small numbers. Advice changes no verdict, so it may guess.
+# A number or length above this counts as growing. Searches that end stay below half of it.
+LARGE = 20
+SAMPLE = 50  # how many of the newest values are inspected; those are the largest
+# Advice is given for a field with MANY_VALUES distinct ints among the newest ADVICE_SAMPLE values.
+# Size is no guide, since a search that stops early has only small numbers. A wrong guess changes no
+# verdict.
 ADVICE_SAMPLE = 2_000
 MANY_VALUES = 3
 
 
 def growing_part(layout: ScenarioLayout, tables: Tables) -> str | None:
-    """Return a name such as "b1.timestamps.h", if a new value has a large number or length."""
+    """Return the path of a large number or collection in the newest values, or None.
+
+    An example is "b1.timestamps.h".
+    """
     for slot, value in zip(tables.slots[-SAMPLE:], tables.values[-SAMPLE:], strict=True):
         for path in large_parts(value):
             return slot_label(layout, layout.names[slot]) + path
@@ -46,13 +56,13 @@ def large_parts(value: Any) -> Iterator[str]:
 
 
 def counter_advice(tables: Tables) -> str | None:
-    """Say how to declare those of a variant's fields that have had many plain ints."""
+    """Return advice to use `counter()` for the user's fields that have held many ints, or None."""
     seen: defaultdict[tuple[type, str], set[int]] = defaultdict(set)
     for value in tables.values[-ADVICE_SAMPLE:]:
         for place, n in own_ints(renumbered(value, lambda owner, n: 0)):
             seen[place].add(n)
     places = [place for place, numbers in seen.items() if len(numbers) >= MANY_VALUES]
-    # The mark travels with the value, so the fields that copy it need no declaration.
+    # A copy of a counter is a counter too, so only fields with an int default need declaring.
     lines = sorted(
         f"`{name}: int = counter({field.default})` in {kind.__name__}"
         for kind, name in places

@@ -1,11 +1,12 @@
-"""`ScopeLayout`: the scenarios' layout, with smaller tables and one more test of symmetry.
+"""Adapt the execution of steps to the exhaustive search of all small networks (a *scope*).
 
-A broker that is joined only adds the link. So a move *appends* that call, and need not be evaluated
-for each state of that broker.
+`ScopeLayout` differs from a scenario's layout in two ways:
 
-A crash takes its links down in the order of their names. The handlers may treat all names alike,
-and the result still depend on that order, for example by the order of the returned events. So each
-crash is also tried in the other orders.
+* It memoizes less. When broker A links to broker B, B only records the link. So the step *appends*
+  the call `link_up` to B without reading B, and is not evaluated once for each state of B.
+* It tests whether broker names matter in a crash, since the search treats renamed networks as
+  equal. A crash takes its links down in the order of their names, which may affect, for example,
+  the order of returned events. So each crash is also tried in the other orders.
 """
 
 from __future__ import annotations
@@ -27,7 +28,8 @@ from roamcheck.spec.messages import BrokerId
 
 
 class ScopeLayout(RecordingLayout):
-    ordered_crash: str | None = None  # the first broker whose crash has depended on the order
+    # The first broker whose crash gave different results for different orders of its links.
+    ordered_crash: str | None = None
 
     def __init__(self, plain: ScenarioLayout) -> None:
         super().__init__(plain)
@@ -47,9 +49,9 @@ class ScopeLayout(RecordingLayout):
 
     def change_accesses(self, change: Change, move_input: Any = None) -> Accesses:
         reads, appends = super().change_accesses(change, move_input)
-        # The user's `linked` may raise, which only a step can report.
+        # A user's broker is still read: its `linked` may raise, which only a step can report.
         for _, joined, _ in () if self.protocol.has_own_broker else change.opens:
-            reads.remove(joined)  # it stays if there is another reason to read it
+            reads.remove(joined)  # removes one mention; the step may have another reason to read it
             appends.append(joined)
         return reads, appends
 

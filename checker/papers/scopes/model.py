@@ -1,7 +1,11 @@
-"""The model of all networks of some sizes: the scenarios' own steps, and moves that never run out.
+"""Build the model that stands for all broker networks of one size (a *scope*).
 
-The bound on moves is a matter of the normal form (`allowance.py`). So the scopes of one size differ
-only in that form, and share their tables.
+The model has a scenario's protocol steps, an initial state for each network, and moves (such as
+migrations) that may happen any number of times.
+
+After each step, the search rewrites the state to a *normal form*, which represents all states that
+behave alike. That rewriting also bounds how many moves overlap (`allowance.py`), so scopes that
+differ only in this bound share one model.
 """
 
 from __future__ import annotations
@@ -51,17 +55,18 @@ from .publishing import publication_steps
 from .scopes import Scope, Sizes, moves_of
 from .views import with_views
 
-# A link that acknowledges, or leaves its sender in doubt, may return an event that has arrived. So
-# each failure of a link can double the copies of an event, and the states never end.
+# No further move is made once a queue has more copies of one event than this. A failing link may
+# return an event that did arrive, if the link uses acknowledgements or leaves its sender in doubt.
+# So each failure can duplicate events, and the states would never end.
 MAX_COPIES = 1
-KINDS_BY_ACTION = {"detach": "client-move", "attach": "join"}  # the others are named alike
+KINDS_BY_ACTION = {"detach": "client-move", "attach": "join"}  # other actions keep their name
 
 
 def needs_leaders(hunt: Hunt, protocol_reroots: bool) -> bool:
-    """Return whether the model must know the leader of each tree.
+    """Return whether the model must know the leader (root) of each tree of brokers.
 
-    Without leaders, a broker may leave any neighbour, and not only its parent. That is a real
-    execution only if the failure of the link and a merge can take its place.
+    Without leaders, a migrating broker may leave any neighbour, and not only its parent. That is a
+    real execution only if a link failure followed by a merge can do the same.
     """
     kinds = set(hunt.kinds)
     if "migrate" in kinds and not {"link-down", "merge"} <= kinds:
@@ -71,22 +76,25 @@ def needs_leaders(hunt: Hunt, protocol_reroots: bool) -> bool:
 
 
 class ModelKey(NamedTuple):
-    """All that the steps of a scope depend on, besides the hunt."""
+    """The settings that determine a scope's steps, besides the protocol settings in `Hunt`."""
 
     sizes: Sizes
     varies_events: bool
     has_leaders: bool
-    publisher_stays: bool  # it can be attached between two steps
-    renumbers: bool = False  # the counters of a variant
+    publisher_stays: bool  # whether the publisher can remain attached between steps
+    renumbers: bool = False  # whether the counters in the user's code are renumbered
 
 
 class ScopeModel:
-    """The steps of one size. Fire them within `guarded`."""
+    """The model of all networks of one size. Execute its steps only within `with guarded()`."""
 
     def __init__(
         self, hunt: Hunt, scope: Scope, key: ModelKey, ledger: Ledger | None = None
     ) -> None:
-        """The bound of `scope` does not matter. `ledger` is used only if there are counters."""
+        """Build the steps for the sizes of `scope`, ignoring its bound on overlapping moves.
+
+        `ledger` records operations on counters, and is used only if the protocol may have some.
+        """
         self.hunt = hunt
         self.sizes = sizes = scope.sizes
         self.has_leaders = key.has_leaders
@@ -143,7 +151,7 @@ class ScopeModel:
 
     @property
     def is_exact(self) -> bool:
-        """Whether each operation on a counter has had a certain answer."""
+        """Whether renumbering has kept enough detail to decide every operation on a counter."""
         return self.ledger is None or self.ledger.is_exact
 
     @contextmanager
@@ -159,10 +167,13 @@ class ScopeModel:
         return [] if self.guards is None else [*self.guards.warnings()]
 
     def is_kept(self, step: Step) -> bool:
-        """Return whether a step of the scenario is the protocol's, or a loss that is a move."""
+        """Return whether the model keeps this step of the scenario.
+
+        Protocol steps are kept, and so are losses if they are among the selected moves.
+        """
         nodes = dict(step.arguments).values()
         if PUBLISHER in nodes:
-            # A publication has the rest.
+            # The publisher's other steps are folded into the one step that publishes.
             return step.action == "notice" and self.key.publisher_stays
         if step.kind is StepKind.LOSS:
             return step.action in moves_of(self.hunt)
@@ -196,7 +207,10 @@ class ScopeModel:
                 yield without_leaders(moves.migrate(layout, b, new), leaving=(b, old))
 
     def setups(self, is_symmetric: bool) -> list[Setup]:
-        """Return every network at rest in which a run can start, or one for each renaming."""
+        """Return every quiescent network in which a run can start.
+
+        With `is_symmetric`, many that differ only in the names of brokers are left out.
+        """
         kinds = self.hunt.kinds
         brokers = [*self.layout.broker]
         filters = FILTER_NAMES[: self.sizes.filters]
@@ -218,7 +232,7 @@ class ScopeModel:
     def state_of(self, setup: Setup) -> State:
         layout = self.layout
         slots = initial_slots(layout, setup)
-        slots[BUDGET] = NOTHING  # the normal form grants the moves
+        slots[BUDGET] = NOTHING  # normalizing the state fills the budget of moves
         if not self.has_leaders:
             slots[ENVIRONMENT_SLOT] = leaderless(slots[ENVIRONMENT_SLOT])
         state = tuple(
@@ -234,7 +248,7 @@ class ScopeModel:
         properties: Collection[str],
         max_publications: int | None = None,
     ) -> NormalForm:
-        """Return the normal form that has these reductions, and preserves these properties."""
+        """Return the rules that rewrite states by `reductions`, while preserving `properties`."""
         mark = Marks()
         allowance = AllowanceRules(scope, max_publications, mark)
         former = FormerBrokerRules(reductions, mark)
@@ -259,7 +273,10 @@ class ScopeModel:
         )
 
     def load(self, limit: int, slot: Slot, value: Any) -> int:
-        """Return how much is pending in a slot. Too many copies count as all that is allowed."""
+        """Return the number of pending items, such as messages, in one part (slot) of the state.
+
+        A broker with too many copies of an event counts as `limit`, which stops further moves.
+        """
         if type(value) is tuple:
             return len(value)
         return limit if self.has_many_copies(value) else int(not is_idle(self.layout, slot, value))
@@ -283,7 +300,7 @@ def kind_of(step: Step) -> str:
 def forests(
     brokers: Sequence[str], may_be_split: bool, up_to_renaming: bool
 ) -> Iterator[Mapping[str, str | None]]:
-    """Yield the parent of each broker, for each forest."""
+    """Yield each forest of `brokers`, as a mapping from a broker to its parent or None."""
     orders = [brokers] if up_to_renaming else permutations(brokers)
     seen = set()
     for order in orders:
@@ -299,7 +316,10 @@ def forests(
 
 
 def with_timer_hint(layout: ScenarioLayout, step: Step) -> Step:
-    """A retransmission asks only whether its two channels are empty, which saves table entries."""
+    """Return `step`, marked as reading only whether its channels are empty if it is a timeout.
+
+    A retransmission needs no more than that, and the hint saves memoized results.
+    """
     if step.action != "timeout":
         return step
     channels = tuple(slot for slot in step.footprint.reads if slot in layout.channel.values())
@@ -307,7 +327,10 @@ def with_timer_hint(layout: ScenarioLayout, step: Step) -> Step:
 
 
 def delivery_hints(layout: ScenarioLayout, steps: Sequence[Step]) -> Iterator[tuple[StepKey, Any]]:
-    """Nothing arrives over a failed link, which need not be found out for each receiver."""
+    """Yield hints that disable a delivery whenever its link has failed.
+
+    The search then need not find that out again for each state of the receiver.
+    """
 
     def footprint(step: Step, has_failed: bool) -> Footprint | Disabled:
         return Disabled("the link is up") if has_failed else step.footprint
@@ -323,7 +346,10 @@ def leaderless(overlay: Overlay) -> Overlay:
 
 
 def without_leaders(move: ScenarioAction, leaving: tuple[Any, Any] | None = None) -> ScenarioAction:
-    """Return the same move in a forest without leaders. `leaving` is a broker and its parent."""
+    """Return `move` adapted to a topology that stores no leaders, and hence no parents.
+
+    For a migration, `leaving` is (broker, the neighbour to treat as its parent).
+    """
 
     def effect(overlay: Overlay) -> Any:
         trees = [*overlay.trees()]

@@ -1,9 +1,10 @@
-"""The one step in which an event of a scope is published.
+"""Make publishing an event a single step, in the exhaustive search of small networks (a *scope*).
 
-An event that waits on the publisher's link is an event that is published later. So one step is
-composed of the publisher's real steps, until the broker has handled the event. A publisher that is
-not attached *visits*: that step also has its arrival and its departure. Unless a broker can tell
-whether the publisher is there, visits are enough, which saves most of the states.
+An event that waits on the publisher's link is equivalent to one that is published later. So one
+step runs the publisher's real steps until the broker has handled the event.
+
+A detached publisher *visits*: it attaches, publishes and detaches within that step. Visits alone
+are enough unless a broker can tell whether the publisher is attached, and they save most states.
 """
 
 from __future__ import annotations
@@ -40,7 +41,11 @@ VISITOR = "visitor"
 def publication_steps(
     layout: ScenarioLayout, base: Model, events: EventNames, visits: bool, stays: bool
 ) -> Iterator[Step]:
-    """Yield the step for each broker and event. Unless it `visits`, the publisher is there."""
+    """Yield a publishing step for each broker and event.
+
+    With `visits`, the step attaches and detaches the publisher, which otherwise must be at that
+    broker already. `stays` says that the model lets the publisher remain attached.
+    """
     cost = layout.budget, Allowance.after_publication
     for b in layout.broker:
         link = PublisherLink(layout, base, b, visits, stays)
@@ -56,7 +61,7 @@ def publication_steps(
 
 
 class PublisherLink:
-    """Fires the steps between the publisher and one broker, on a state that has little else."""
+    """The link from the publisher to broker `b`, which runs a publication on a scratch state."""
 
     def __init__(
         self, layout: ScenarioLayout, base: Model, b: str, visits: bool, stays: bool
@@ -73,7 +78,8 @@ class PublisherLink:
         appends = [*appends, *(("back", *c) for c in layout.return_channels if c[0] == b)]
         appends = [name for name in appends if name not in reads and PUBLISHER not in name]
         self.footprint: Footprint = layout.factory.footprint(([PUBLISHER, *reads, *flags], appends))
-        # A slot that is only appended to starts as an empty queue, and so collects its items.
+        # In the scratch state, a part (slot) that the step only appends to starts as an empty
+        # queue. Afterwards it holds exactly the appended items.
         slots = list(base.layout.slots)
         self.blank = list(base.initial_states[0])
         for slot in self.footprint.appends:
@@ -89,7 +95,11 @@ class PublisherLink:
     def footprint_for(
         self, earlier: Sequence[str], in_play: int, publisher: Any
     ) -> Footprint | Disabled:
-        """`earlier` are the names with the same filters, which are used first."""
+        """Return the parts of the state that publishing an event accesses, or why it is disabled.
+
+        At most `in_play` events may be unfinished. `earlier` are the event names that match the
+        same filters, and must be used before this one.
+        """
         if len(publisher.published) >= in_play or not set(earlier) <= set(publisher.published):
             return Disabled("few events are in play")
         if self.visits and publisher.attached:
@@ -125,7 +135,10 @@ class PublisherLink:
         return None
 
     def tell(self, context: StepContext, node: str, *call: object) -> None:
-        """The link is empty before and after a visit, so its ends only call their handlers."""
+        """Call a handler of `node` to say that the link has come up or gone down.
+
+        Nothing else is needed, since the link is empty before and after a visit.
+        """
         slot = self.layout.slot[node]
         context[slot] = self.layout.append_to_node(node, context[slot], (call,))
 

@@ -1,6 +1,8 @@
-"""Take a path of a scope's model in a hunt's network, with real numbers and a new event each time.
+"""Confirm a failure from the exhaustive search of small networks (a *scope*) by replaying it.
 
-Nothing is reported that has not failed there, so a wrong reduction cannot raise a false alarm.
+That search renumbers sequence numbers and reuses event names. The replay runs on the network that
+random runs (hunts) use, with real numbers and a new event for each publication. Only a failure that
+happens there is reported, so a wrong simplification cannot raise a false alarm.
 """
 
 from __future__ import annotations
@@ -21,12 +23,15 @@ from .publishing import VISITOR
 
 
 class RealRun:
-    """The run with these steps, checked for these properties. It ends at its first failure."""
+    """A replay of `steps` that checks `properties`, and ends at its first failure."""
 
     def __init__(
         self, model: ScopeModel, steps: Sequence[Step], properties: Collection[str], renames: bool
     ) -> None:
-        """`renames` is false if no event is published twice, and its name may matter."""
+        """Prepare the replay. With `renames`, each publication gets a new event name.
+
+        Pass False if no event is published twice and the names may matter.
+        """
         self.model = model
         self.steps = steps
         uses = Counter(dict(step.arguments)["event"] for step in steps if step.action == "publish")
@@ -40,7 +45,7 @@ class RealRun:
                 config=replace(hunt.config, properties=checked),
                 brokers=range(1, model.sizes.brokers + 1),
                 subscribers=range(1, model.sizes.subscribers + 1),
-                moves=range(1, last_event + 1),  # which is also the number of its events
+                moves=range(1, last_event + 1),  # this also sets the number of events
                 limits_moves=True,
             )
         )
@@ -55,7 +60,10 @@ class RealRun:
         return network
 
     def parts(self, step: Step, network: RunningBrokers) -> Iterator[RunStep]:
-        """Yield the real steps for one of the model. Each is taken before the next is chosen."""
+        """Yield the steps of `network` that correspond to one `step` of the scope's model.
+
+        The caller must execute each before asking for the next, which depends on the new state.
+        """
         arguments = dict(step.arguments)
         if step.action == "publish":
             event = self.names[arguments["event"]].pop(0)
@@ -76,7 +84,7 @@ class RealRun:
             b, old = arguments["broker"], arguments["from"]
             if dict(network.overlay.parents).get(b) == old and b not in network.overlay.tops:  # type: ignore[call-overload]
                 yield run_step(step)
-            else:  # it leaves a child
+            else:  # `old` is not the broker's parent, so this cannot be a real migration
                 yield "link-down", b, old
                 if self.model.layout.detects_separately:
                     yield "notice", b, old
@@ -88,6 +96,6 @@ class RealRun:
 
 
 def pending(network: RunningBrokers, *words: str) -> Iterator[RunStep]:
-    """Yield an enabled step with this action or these nodes, for as long as there is one."""
+    """Keep yielding an enabled step that has all `words` as its action or nodes, while any does."""
     while not network.is_over and (steps := [*filter({*words}.issubset, network.enabled)]):
         yield steps[0]

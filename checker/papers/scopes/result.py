@@ -1,4 +1,9 @@
-"""What the search of each scope has shown, and the result that lists them."""
+"""Hold the results of checking a protocol on all small networks.
+
+A *scope* is all networks of one size. Its search uses *reductions*, which merge states that behave
+alike. Each reduction is sound only if the protocol's code meets a *premise*, such as "no handler
+depends on the names of brokers".
+"""
 
 from __future__ import annotations
 
@@ -17,22 +22,26 @@ from .scopes import Scope
 
 @dataclass
 class ScopeResult(SearchedScope[Scope]):
-    """The counts are those of the last search of the scope."""
+    """The outcome for one scope. If it was searched several times, the counts are from the last."""
 
     rest_states: int = 0
     reductions: Collection[Reduction] = ()
-    refuted: dict[Reduction, str] = field(default_factory=dict)  # with the call that shows it
-    fired: Collection[str] = ()  # the kinds of move
+    # The reductions whose premise failed, each with the reason, such as a handler call.
+    refuted: dict[Reduction, str] = field(default_factory=dict)
+    fired: Collection[str] = ()  # the kinds of move that happened
     has_owed_event: bool = False
     without_subject: Collection[str] = ()  # the variant's properties that match no nodes
-    echo: str | None = None  # the kind of message for whose sake publications are counted
-    max_publications: int | None = None  # between two moments of rest
-    max_copies: int | None = None  # of an event in a queue, if that bound has held a move back
-    remembers: str | None = None  # which node keeps a finished event
-    warnings: Collection[CodedWarning] = ()  # of a variant's guards
+    # The kind of message, if any, that answers an event without naming it. Such messages could pile
+    # up, so the search then limits publications.
+    echo: str | None = None
+    max_publications: int | None = None  # the limit between two idle states
+    # The limit on copies of one event in a queue, if the search has met a state that exceeds it.
+    max_copies: int | None = None
+    remembers: str | None = None  # a warning that a node holds on to an event while idle
+    warnings: Collection[CodedWarning] = ()  # from the purity checks on the user's code
 
     def despite(self, doubts: Mapping[Reduction, str]) -> ScopeResult:
-        """Return this result as a pass that rests on doubtful premises."""
+        """Return a copy that counts as fully explored, but warns of each doubtful premise."""
         warnings = [
             CodedWarning(
                 Code.UNSAFE_REDUCTION,

@@ -1,4 +1,9 @@
-"""The ladder of scopes in a hunt of a bundled protocol or a variant."""
+"""Add exhaustive searches of small networks to a time-limited hunt (a search by random runs).
+
+A *scope* is all networks of one size, with a bound on how many moves overlap. The *ladder* is a
+fixed list of ever more costly scopes, its *rungs*. Their search takes turns with the random runs,
+and finds deep bugs that those miss.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +25,8 @@ from .check import caveats
 from .result import ResultOfScopes
 from .scopes import Scope, Sizes
 
-# The cheapest first, by the times of the repair. Neighbours of one size share their tables.
+# The scopes, cheapest first, as timed on the repaired protocol. Consecutive scopes of one size
+# share their memoized results.
 RUNGS = (
     Scope(Sizes(1), 2),
     Scope(Sizes(2), 3),
@@ -39,11 +45,16 @@ RUNGS = (
     Scope(Sizes(3), 3),
     Scope(Sizes(4, filters=2), 1, varies_events=False),
 )
-DOUBTFUL_STATES = 200_000  # fewer than in a check, since a later scope may have the bug
+# How many more states a search gets once it may be endless. This is fewer than in `check`, since a
+# later scope may have the bug.
+DOUBTFUL_STATES = 200_000
 
 
 def run_hunt(system: HuntSystem, **options: Any) -> HuntResult:
-    """Hunt, with a ladder if only `seconds` limits it. `options` are those of `HuntSearch`."""
+    """Run a hunt and return its result. Scopes are searched too if only time limits the hunt.
+
+    `options` are passed to `HuntSearch`.
+    """
     search = HuntSearch(system, **options)
     scopes = rungs_within(system.hunt)
     if search.max_runs is not None or not scopes or not native.is_built():
@@ -65,7 +76,10 @@ def run_hunt(system: HuntSystem, **options: Any) -> HuntResult:
 
 
 def rungs_within(hunt: Hunt) -> list[Scope]:
-    """Return the scopes whose networks a hunt can draw. None has a limited number of moves."""
+    """Return the scopes in `RUNGS` whose sizes the hunt allows.
+
+    Return none if the hunt limits the number of moves, which a scope cannot do.
+    """
     if hunt.limits_moves:
         return []
     return [
@@ -77,16 +91,17 @@ def rungs_within(hunt: Hunt) -> list[Scope]:
 
 
 class BrokerLadder(Ladder):
-    """Each turn is a level of a search. It stops at its first failure."""
+    """The search of a hunt's scopes, one breadth-first level per turn, up to the first failure."""
 
     search: HuntSearch
 
     def __init__(self, search: HuntSearch, scopes: list[Scope]) -> None:
-        from .search import ScopeSearch  # which needs the extension
+        from .search import ScopeSearch  # imported late, as it needs the compiled extension
 
         super().__init__(search)
         self.scopes = scopes
-        self.inherited: str | None = None  # with `regressions`, what the base violates in a scope
+        # With `--regressions`, the property that the unchanged protocol also violates in a scope.
+        self.inherited: str | None = None
         hunt = search.system.hunt
         if hunt.limits_losses:  # a scope would lose any number of messages
             scenario = hunt.config.scenario
@@ -96,7 +111,11 @@ class BrokerLadder(Ladder):
         self.scope_search = ScopeSearch(hunt, self.keep, options, doubtful_states=DOUBTFUL_STATES)
 
     def keep(self, finding: SeedFinding) -> None:
-        """A scope cannot be searched beyond a failure, so one of the base's ends the ladder."""
+        """Pass a finding to the hunt, unless `--regressions` excludes it.
+
+        That option excludes failures that the unchanged protocol has too. Such a failure still ends
+        the ladder, since a scope cannot be searched beyond it.
+        """
         if self.search.regressions and finding.blame == "inherited":
             self.inherited = finding.name
         else:

@@ -1,12 +1,17 @@
-"""Search one scope until it is closed, or until it is clear why it cannot be.
+"""Search all broker networks of one size (a *scope*) until that is done or proves impossible.
 
-A search with all reductions comes first, even if an earlier scope has refuted a premise: it is the
-quickest way to a failure, and a failure is confirmed with real numbers. The premises matter only
-for a pass. If one fails, the scope is searched again without its reduction. If that cannot close
-it, a premise that was merely in `PremiseWarning` leaves the earlier pass, with a warning.
+*Reductions* keep the states few, by merging those that behave alike. Each is sound only if the
+protocol's code meets a *premise*, such as "no handler depends on the names of brokers".
 
-A variant's counters start at the coarsest resolution. The search begins again whenever an operation
-needs a finer one, or ints do not repeat a failure. If none will do, they are searched as ints.
+The first search uses all reductions, even if a premise failed in an earlier scope. That is the
+quickest way to a failure, and failures are confirmed by a replay without reductions. Premises are
+tested before a pass. If one fails, the scope is searched again without its reduction. If that
+search cannot finish and the premise was only in *doubt* (a `PremiseWarning`), the earlier pass
+stands with a warning.
+
+Counters in the user's code are renumbered, at first keeping the least detail. The search restarts
+with more detail if an operation needs it, or if a failure does not recur with real ints. As a last
+resort, counters are searched as plain ints.
 """
 
 from __future__ import annotations
@@ -51,28 +56,30 @@ from .scopes import Scope, Sizes
 
 # A search that may be endless gets this many more states, unless the user has set a limit.
 DOUBTFUL_STATES = 500_000
-# Without these, the states are still finite, but more numerous by about this factor.
+# Without one of these reductions, the states are still finite, but grow by about this factor.
 STATES_SAVED = {Reduction.NAMES: 24, Reduction.LEADERS: 8, Reduction.VISITS: 32}
 NUMBERED = {Reduction.RANKS, Reduction.COUNTERS}
-TURNS = 3  # of a cycle, in the run that shows it
+TURNS = 3  # how often a cycle is repeated in the run that shows it
 Path = tuple[int, tuple[int, ...]]  # an initial state and steps, by their indices
 
 
 @dataclass
 class ScopeSearch:
-    """What the searches of several scopes share: their settings, and what they have found."""
+    """A search of several scopes in turn, with its settings and what it has found so far."""
 
     hunt: Hunt
     on_finding: Callable[[SeedFinding], None]
-    options: EngineOptions = UNREDUCED  # `reduce` stands for those that only save states
+    # `options.reduce` enables the optional reductions: of broker names, leaders and former brokers.
+    options: EngineOptions = UNREDUCED
     doubtful_states: int = DOUBTFUL_STATES
     observe: Callable[[Scope, Progress], object] = lambda scope, progress: None
     deadline: float = float("inf")  # by `monotonic`
     failed: set[str] = field(default_factory=set)  # the properties that have a finding
     results: list[ScopeResult] = field(default_factory=list)  # the last may be unfinished
     disagreements: list[str] = field(default_factory=list)
-    latest: tuple[ScopeModel, RenumberingSearch | None] | None = None  # for its tables
-    finer: Ledger | None = None  # for the next model
+    # The latest model and search, kept so that their memoized results can be reused.
+    latest: tuple[ScopeModel, RenumberingSearch | None] | None = None
+    finer: Ledger | None = None  # the more detailed renumbering of counters for the next model
 
     @property
     def is_over(self) -> bool:
@@ -87,7 +94,10 @@ class ScopeSearch:
         return [name for name in names if name not in self.failed]
 
     def close(self, scope: Scope) -> Iterator[None]:
-        """Search a scope, and add its result. Between two yields, no variant's guard is active."""
+        """Search a scope and append its result to `results`, yielding after each level.
+
+        The purity checks on the user's code are off at each yield, so the caller may do other work.
+        """
         result = ScopeResult(scope)
         self.results.append(result)
         began = monotonic()
@@ -100,7 +110,11 @@ class ScopeSearch:
             result.seconds = monotonic() - began
 
     def attempts(self, result: ScopeResult, in_doubt: list[ScopeResult]) -> Iterator[None]:
-        """Update `result`. Add a copy to `in_doubt` whenever only doubts keep it open."""
+        """Search the scope, again with other settings if need be, and update `result` each time.
+
+        Whenever only doubtful premises prevent a pass, append a passing copy of `result` to
+        `in_doubt`.
+        """
         scope = result.scope
         reductions = self.reductions(scope.sizes)
         extra_states = self.doubtful_states if self.failed else None
@@ -117,7 +131,7 @@ class ScopeSearch:
             if attempt.reads_former_broker is not None:
                 result.refuted[Reduction.FORMER] = attempt.reads_former_broker
                 reductions.remove(Reduction.FORMER)
-                self.latest = None  # its calls and warnings are not those of real runs
+                self.latest = None  # drop the model: real runs do not have its calls and warnings
                 continue
             if attempt.echo is not None:
                 result.echo = attempt.echo
@@ -127,7 +141,7 @@ class ScopeSearch:
                 return
             refuted = attempt.refuted_premises()
             is_too_coarse = attempt.unconfirmed and attempt.has_counters and not refuted
-            if is_too_coarse or not attempt.model.is_exact:  # the tests run handlers too
+            if is_too_coarse or not attempt.model.is_exact:  # testing premises can make it inexact
                 if not self.refine(attempt, result, reductions):
                     extra_states = self.doubtful_states
                 continue
@@ -135,7 +149,7 @@ class ScopeSearch:
                 each: why for each, why in refuted.items() if not isinstance(why, PremiseWarning)
             }
             if certain:
-                refuted = certain  # the doubts will come up again
+                refuted = certain  # the next attempt finds the doubtful premises again
             elif refuted and Reduction.EVENTS in reductions and not attempt.unconfirmed:
                 in_doubt.append(result.despite(refuted))
             if refuted:
@@ -147,7 +161,9 @@ class ScopeSearch:
                 self.disagreements += [f"{scope}: {why}" for why in attempt.unconfirmed]
                 return
             elif self.failed & READS_RECORDS.intersection(attempt.properties):
-                extra_states = self.doubtful_states  # its event has kept others out of play
+                # Search again without the failed property. The event that violated it never
+                # finished, and so blocked later publications.
+                extra_states = self.doubtful_states
             elif Reduction.EVENTS not in reductions:
                 result.why_open = "each event was published only once"
                 return
@@ -156,10 +172,13 @@ class ScopeSearch:
                 return
 
     def refine(self, attempt: Attempt, result: ScopeResult, reductions: set[Reduction]) -> bool:
-        """Choose a finer resolution for the counters, or else give them up and return False."""
+        """Make the next search keep more detail of the counters, and return True.
+
+        If that is impossible, drop the renumbering of counters from `reductions` and return False.
+        """
         ledger = attempt.model.ledger
         assert ledger is not None
-        self.latest = None  # a memoized call would not ask again
+        self.latest = None  # drop the model, or memoized calls would keep their coarse answers
         if not ledger.refused:
             self.finer = ledger.sharpened() if ledger.is_exact else ledger.refined()
         if self.finer is None:
@@ -171,7 +190,8 @@ class ScopeSearch:
         config = self.hunt.config
         protocol = config.definition
         reduces = self.options.reduce and sizes.brokers > 1
-        # The published protocols route MIG by the former broker. A property may compare several.
+        # Only the repaired protocol may forget a subscriber's former broker, since the published
+        # ones route MIG messages by it. A user's property might compare former brokers.
         may_forget = issubclass(protocol.broker, ArrowBroker) and not protocol.properties
         applies = {
             Reduction.RANKS: True,
@@ -197,7 +217,7 @@ class ScopeSearch:
             renumbers=Reduction.COUNTERS in reductions,
         )
         if self.latest is None or self.latest[0].key != key:
-            self.latest = None  # which frees its tables first
+            self.latest = None  # free the old model's memory before building the next
             ledger = (self.finer or Ledger(COARSEST)) if key.renumbers else None
             self.finer = None
             self.latest = ScopeModel(self.hunt, scope, key, ledger), None
@@ -221,9 +241,11 @@ class Attempt:
         self.reductions = frozenset(reductions)
         self.model, previous = scopes.model_for(scope, reductions)
         self.tested = self.reductions
-        if not self.model.layout.is_variant:  # no bundled handler asks, as our own tests show
+        # Our own tests show that no bundled handler depends on whether the publisher is attached.
+        if not self.model.layout.is_variant:
             self.tested -= {Reduction.VISITS}
-        # The user's `fresh` and `settled` may give renamed networks different first states.
+        # A user's broker class builds its own initial state (`fresh`, `settled`), which may depend
+        # on names. Renamed networks are then not left out.
         has_own_start = self.model.layout.protocol.has_own_broker
         self.setups = self.model.setups(Reduction.NAMES in reductions and not has_own_start)
         self.properties = scopes.remaining()
@@ -231,7 +253,8 @@ class Attempt:
         with self.model.guarded():
             starts = tuple(map(self.model.state_of, self.setups))
         ledger = self.model.ledger
-        self.workers = scopes.options.workers if ledger is None else 1  # it serves one thread
+        # A ledger is not thread-safe.
+        self.workers = scopes.options.workers if ledger is None else 1
         with counting(ledger):
             self.search = RenumberingSearch(
                 replace(self.model.model, initial_states=starts),
@@ -247,13 +270,14 @@ class Attempt:
             self.search.active[index] = name not in scopes.failed
         self.examined: set[int] = set()  # the violated properties, by index
         self.unconfirmed: list[str] = []
-        self.lasso: Path | None = None  # with several turns of its cycle
+        self.lasso: Path | None = None  # a path into a fair cycle, and several times around it
         self.is_complete = False
         self.why_stopped = "the search was interrupted"
         self.doubt: str | None = None  # why the search may be endless
         self.publishes_freely = max_publications is None and not scope.counts_pending
         self.calls_without_echo = 0
-        # Either ends the attempt at once, since its search would be endless or meaningless.
+        # Setting `echo` or `reads_former_broker` ends the attempt, since the search would be
+        # endless or meaningless.
         self.echo: str | None = None
         self.reads_former_broker: str | None = None
         if extra_states is not None:
@@ -294,7 +318,8 @@ class Attempt:
             if self.lasso is not None:
                 self.examine(self.lasso, NEVER_AT_REST, is_endless=True)
         elif search.states == search.max_states and self.checks_termination:
-            # A flood makes the states endless, and cycles are sought only among all of them.
+            # A protocol that sends messages for ever may have endless states, and the search for
+            # cycles needs them all. So test whether the newest state becomes quiescent.
             self.examine(search.path(search.states - 1), NEVER_AT_REST, settles=True)
 
     def must_restart(self) -> bool:
@@ -311,7 +336,7 @@ class Attempt:
         return self.echo is not None or self.reads_former_broker is not None
 
     def advance(self, work: Callable[[], None]) -> bool:
-        """Do some of the search under the guards. Return False if a limit has stopped it."""
+        """Call `work` with the purity checks on. Return False if it was cut short."""
         search = self.search
         try:
             with (
@@ -328,7 +353,7 @@ class Attempt:
         except (StoreError, MemoryError) as error:
             self.why_stopped = str(error) or NO_MEMORY
         except ModelError:
-            if self.model.is_exact:  # otherwise a guess may have caused it
+            if self.model.is_exact:  # otherwise a guessed counter value may have caused the error
                 raise
         else:
             return True
@@ -363,10 +388,10 @@ class Attempt:
         return any(name in NEVER_AT_REST for name in self.scopes.remaining())
 
     def find_lasso(self) -> None:
-        """Look for a fair cycle of the protocol's steps.
+        """Look for a fair cycle of protocol steps, and store a path that shows it in `self.lasso`.
 
-        Fairness is by slot, and a renaming mixes the slots. So the states that may lie on a cycle
-        are searched again, without symmetry and without moves.
+        Fairness applies to each channel or node, but the symmetry reduction renames those. So the
+        states that may lie on a cycle are searched again, without symmetry and without moves.
         """
         search = self.search
         if not self.checks_termination:
@@ -391,10 +416,10 @@ class Attempt:
     def examine(
         self, path: Path, names: Sequence[str], is_endless: bool = False, settles: bool = False
     ) -> None:
-        """Turn a path into a finding for the properties `names`, if it fails with real numbers.
+        """Replay `path` without reductions, and report a finding if it violates one of `names`.
 
-        If it `is_endless`, it ends with some turns of a fair cycle. If it `settles`, it is only a
-        guess, and fails if the network does not come to rest afterwards.
+        `is_endless` says that the path ends by repeating a fair cycle. `settles` says that the path
+        is only a guess, which fails if the network does not become quiescent afterwards.
         """
         scopes = self.scopes
         names = [name for name in names if name not in scopes.failed]
@@ -448,7 +473,7 @@ class Attempt:
         return refuted
 
     def report(self, result: ScopeResult) -> None:
-        """Write what the search has covered into the result, which stays open for now."""
+        """Write what this attempt has covered into `result`, without marking it fully explored."""
         search = self.search
         model = self.model
         result.reductions = self.tested if self.has_counters else self.tested - {Reduction.COUNTERS}
@@ -457,7 +482,8 @@ class Attempt:
         result.transitions = int(search.fired.sum())
         result.depth = search.deepest_level()
         why = "it has a failure" if self.scopes.is_over else self.why_stopped
-        # A number that grows for lack of its reduction has its own advice.
+        # Suggest `counter()` only if both renumberings are still on. If one was dropped, that
+        # explains the growth, and is reported elsewhere.
         may_grow = not (self.is_complete or self.scopes.is_over) and self.tested >= NUMBERED
         advice = counter_advice(search.tables) if may_grow and model.layout.is_variant else None
         result.why_open = "; ".join(filter(None, (why, self.doubt, advice)))

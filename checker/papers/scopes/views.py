@@ -1,8 +1,11 @@
-"""Tell the engine which parts of the slots a property reads.
+"""Speed up the exhaustive search by declaring which fields each built-in property reads.
 
-A property of two brokers would otherwise be evaluated for each pair of their states, which is most
-of the entries in the tables. A wrong view could hide a violation, so a test compares each with its
-predicate on the states of faulty protocols.
+A *view* is a function that extracts those fields from a node or channel (a *slot* of the state). A
+property's result is memoized by the extracts. Otherwise a property of two brokers would be
+evaluated for each pair of their states.
+
+A wrong view could hide a violation, so a test compares each view with its property on the states of
+faulty protocols.
 """
 
 from __future__ import annotations
@@ -24,7 +27,7 @@ ROUTES = attrgetter("neighbours", "routing")
 WANTS = attrgetter("attached", "broker", "wants")
 QUEUES = attrgetter("queues")
 DEBTS = attrgetter("attached", "broker", "owed", "received")
-# The views of the subscriber and of each broker.
+# For each property of quiescent states: (view of the subscriber, view of each broker).
 AT_REST = {
     "routing-converged": (WANTS, ROUTES),
     "no-routing-loop": (WANTS, ROUTES),
@@ -68,7 +71,11 @@ def views_of(
 
 
 def on_whole_states(predicate: Predicate, slots: int) -> Predicate:
-    """The engine looks a lazy predicate up by its own views alone, and not by those of all."""
+    """Return `predicate` as a lazy predicate, which is passed the whole state of `slots` slots.
+
+    The engine memoizes a lazy predicate by its own views alone, and not by the views of all
+    predicates together.
+    """
     return Predicate(
         tuple(range(slots)),
         lambda state: predicate.check(tuple([state[slot] for slot in predicate.reads])),

@@ -1,6 +1,7 @@
-"""A user's variant of a bundled protocol: the same protocol with some functions replaced.
+"""Let users check a *variant*: a bundled protocol with some functions replaced by their own.
 
-A configuration keeps the name of the base protocol, which decides its moves, readings and
-properties, and carries the `Variant` beside it. Each model gets its own copy of the protocol's
-modules (`coverage/substitution.py`), in which guarded copies of the replacements are linked.
+The unchanged protocol is the *base*. A configuration holds the base's name, which decides the
+available moves, options and properties, and also the `Variant`. Each model gets its own copy of the
+protocol's modules (`coverage/substitution.py`). The user's functions are linked into that copy,
+wrapped in checks that they are pure.
 """

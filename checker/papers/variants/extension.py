@@ -1,4 +1,7 @@
-"""Validate what a variant adds to its base, and derive its `Protocol`."""
+"""Validate the messages, node classes and properties that a user adds to a bundled protocol.
+
+The user's protocol is a *variant*, and the bundled one is its *base*.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,7 @@ from .records import kind_of, mentions_event, require_message, require_state, un
 
 NODE_PARAMETER = re.compile(r"[bsp]\d+")  # as scenarios and hunts name their nodes
 Functions = dict[Function, Callable[..., Any]]
-# By the first word of an own function's name: its parameters, and the type of its result.
+# The parameters and result type of each function that a variant adds, by its name's first word.
 ROLES = {
     "receive": (("i", "z", "m", "rules"), "Reaction"),
     "returned": (("i", "y", "m", "rules"), "Reaction"),
@@ -35,11 +38,11 @@ KEYWORDS = {"receive": "handlers", "returned": "returned", "subscriber": "subscr
 
 @dataclass(frozen=True)
 class Extension:
-    """The classes and properties that a variant adds. Its functions are with the replacements."""
+    """The classes and properties that a variant adds. Added functions are stored elsewhere."""
 
     received: tuple[type, ...] = ()
-    returned: tuple[type, ...] = ()  # they carry an event
-    dropped: tuple[type, ...] = ()  # they name an event, but do not carry it
+    returned: tuple[type, ...] = ()  # message classes that carry an event
+    dropped: tuple[type, ...] = ()  # message classes that name an event, but do not carry it
     to_subscribers: tuple[type, ...] = ()
     broker: type[Broker] | None = None
     subscriber: type[Subscriber] | None = None
@@ -59,7 +62,7 @@ class Extension:
         return [*self.messages, *filter(None, (self.broker, self.subscriber))]
 
     def annotations(self) -> list[str]:
-        """Return how the fields are declared, which decides what a search may rewrite."""
+        """Return the added classes' annotations, which decide what a search may rewrite."""
         bases = (base for cls in self.classes for base in cls.__mro__)
         return [repr(getattr(base, "__annotations__", None)) for base in bases]
 
@@ -183,7 +186,8 @@ def require_consistent(base: Protocol, new: Extension) -> None:
                 " send each event in a message of its own"
             )
     for cls in new.messages:
-        # A wrong guess would either lose events that the author returns, or charge a payload.
+        # The user must say whether the message carries its event. A wrong guess would lose events
+        # that should come back from a failed link, or count the cost of an absent payload.
         if has_event(cls) and cls not in (*new.returned, *new.dropped):
             raise UsageError(f"variant: {undeclared_event(cls)}")
 
@@ -220,7 +224,10 @@ def takes(function: Any, parameters: Iterable[str]) -> bool:
 
 
 def declare(function: Any, is_invariant: bool, classes: Mapping[str, type]) -> OwnProperty:
-    """Read a property's signature, as a `Network` does. `classes` are those of the nodes."""
+    """Return the `OwnProperty` for a user's function, with the nodes that each parameter takes.
+
+    The signature is read as for a `Network`. `classes` maps a role, such as "broker", to its class.
+    """
     from roamcheck.model.compiler.predicates import properties as network  # slow to import
 
     try:
@@ -245,7 +252,7 @@ def declare(function: Any, is_invariant: bool, classes: Mapping[str, type]) -> O
     if not roles or not takes(function, parameters):
         raise UsageError(f"variant: {label} needs a positional parameter, such as `broker: Broker`")
     return OwnProperty(
-        # It becomes a part of file names.
+        # The name becomes a part of file names.
         name=re.sub(r"\W+", "_", label, flags=re.ASCII).strip("_") or "lambda",
         description=printable(network.description(function).rstrip(".")),
         is_invariant=is_invariant,

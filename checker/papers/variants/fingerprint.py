@@ -1,7 +1,8 @@
-"""Hash what functions compute: their code, and the values and functions that it names.
+"""Hash a user's functions, to tell whether a changed protocol (a variant) is still the same.
 
-Source files do not say that. A function may come from a notebook, close over a parameter, or use
-a constant that was read from the environment.
+The hash covers their bytecode, and the values and functions that they refer to. Hashing source
+files would not do: a function may come from a notebook, close over a parameter, or use a constant
+that was read from the environment.
 """
 
 from __future__ import annotations
@@ -21,7 +22,10 @@ SCALARS = (type(None), bool, int, float, complex, str, bytes)
 
 
 class Fingerprinted(ABC):
-    """An object whose pickle contains its fingerprint, which so cannot come from the pickle."""
+    """An object that lists its own parts for `fingerprint` to hash.
+
+    Other objects are hashed by their pickled state, but this one's contains the hash itself.
+    """
 
     @abstractmethod
     def _hashed_parts(self) -> list[Any]: ...
@@ -38,7 +42,7 @@ def _parts(value: Any, seen: dict[int, tuple[int, object]]) -> Iterator[str]:
     elif id(value) in seen:
         yield f"@{seen[id(value)][0]}"
     else:
-        # The value is kept, so that no temporary object takes its address.
+        # `seen` keeps the value alive, so that no later object gets the same id.
         if not isinstance(value, tuple | frozenset):
             seen[id(value)] = len(seen), value
         yield f"{type(value).__name__}("

@@ -1,7 +1,9 @@
-"""Record the calls of a variant's replacements, to tell later whether they changed anything.
+"""Tell cheaply whether a user's changes to a protocol made any difference in one run.
 
-Most replacements differ from their originals only in a rare case. A run without that case is a run
-of the base too. To call the originals again costs much less than to repeat the run with the base.
+The user's *variant* replaces some functions of a bundled protocol, its *base*. Most replacements
+differ from their originals only in a rare case, and a run without that case is a run of the base
+too. So each call is recorded, and later repeated on the original function. That costs much less
+than repeating the run with the base.
 """
 
 from __future__ import annotations
@@ -17,12 +19,12 @@ from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.nodes.values.identity import is_copy, is_same
 from roamcheck.spec.protocols import MODULES
 
-MAX_CALLS = 50_000  # each keeps the states of a node alive
-Call = tuple[Function, tuple[Any, ...], Mapping[str, Any], Any]  # the last is the result
+MAX_CALLS = 50_000  # limits memory, since each recorded call keeps node states alive
+Call = tuple[Function, tuple[Any, ...], Mapping[str, Any], Any]  # ends with the call's result
 
 
 class Journal:
-    """The calls of one run. A call that has raised, or has found no room, is only counted."""
+    """The calls of replacements in one run. Calls that raise or exceed the cap are only counted."""
 
     def __init__(self) -> None:
         self.started = 0
@@ -39,7 +41,8 @@ class Journal:
 
 def matches_original(call: Call) -> bool:
     (module, name), arguments, keywords, result = call
-    # A list or an iterator may have changed since the call, also as the sends of a `Reaction`.
+    # Give up on a mutable argument or result, such as a list of sends inside a `Reaction`. It may
+    # have changed since the call.
     parts = result if isinstance(result, tuple) else ()
     if not all(map(is_frozen, map(type, (*arguments, *keywords.values(), result, *parts)))):
         return False

@@ -1,11 +1,12 @@
-"""Keep the record that the properties read out of the hands of a variant's clients.
+"""Stop a user's subscriber code from changing the facts by which properties judge it.
 
-A `Subscriber` holds the protocol's state, and also the truth: where the application is, what it
-asked for, is owed and has received. A function that emptied `wants` would lose a subscription, and
-the evidence with it. So a variant's function only gets a copy, and the truth follows the
-application's requests alone. If the copy comes back different, the difference is kept in
-`overwritten`, and the function gets it again next time. Otherwise the state is the same as without
-a ledger, so a variant and its base have the same states for as long as they act alike.
+A `Subscriber` holds the protocol's state, and also the *truth*: where the application is, and what
+it has asked for, is owed and has received. If a function in the user's protocol (the *variant*)
+emptied `wants`, it would lose a subscription and also the evidence of that loss.
+
+So the variant's functions get only a copy, and the truth follows the application's requests alone.
+Their changes to those fields are kept in `overwritten`, and put into the next copy. While they
+change none, the states equal those of the unchanged protocol.
 """
 
 from __future__ import annotations
@@ -25,11 +26,11 @@ from roamcheck.spec.state import Publisher, Subscriber, as_overwritten
 from .supervision import Supervisor, storable
 
 OVERWRITABLE = ("me", "broker", "attached", "wants", "asked", "received")
-GHOSTS = ("owed", "unwanted", "published")  # what a function writes to these is dropped
+GHOSTS = ("owed", "unwanted", "published")  # only the checker may write these fields
 
 
 class Ledger:
-    """Stands for the module `clients` of a variant, and has the functions that the nodes call."""
+    """A stand-in for the variant's module `clients`, which calls it and protects the truth."""
 
     def __init__(self, clients: ModuleType, supervisor: Supervisor) -> None:
         self.clients = clients
@@ -72,7 +73,11 @@ class Ledger:
     def step(
         self, function: Callable[..., ClientReaction], s: Subscriber, truth: Subscriber, *given: Any
     ) -> ClientReaction:
-        """Call a function whose first two arguments are the subscriber and what it reacts to."""
+        """Call the variant's `function` on a copy of `s`, and return the new state and the sends.
+
+        `given` starts with the input that the subscriber reacts to, and the rules. `truth` has the
+        correct values of the protected fields after this step.
+        """
         subject, rules, *_ = given
         seen = copy_for_variant(s)
         written, sends = function(seen, *given)
@@ -84,11 +89,15 @@ class Ledger:
     def entered(
         self, seen: Subscriber, written: Any, truth: Subscriber, subject: object
     ) -> Subscriber:
-        """Return the state after a function has turned `seen` into `written`."""
+        """Return the subscriber to store, after the variant has turned its copy `seen` into
+        `written`.
+
+        The protected fields come from `truth`. `subject` is the input that the variant reacted to.
+        """
         written = self.supervisor.checked_state(seen, written)
         values = {name: getattr(truth, name) for name in (*OVERWRITABLE, *GHOSTS)}
         if handed := handed_over(seen, written):
-            # It can hand over only an event that it has: one that has just come, or that it kept.
+            # An event counts as received only if it has just arrived, or the subscriber kept it.
             kept = tuple(getattr(seen, name) for name, _ in own_fields(seen))
             present = {*strings_in((subject, kept)), *map(unwrapped, truth.received)}
             values["received"] += tuple(e for e in handed if unwrapped(e) in present)
@@ -101,12 +110,15 @@ class Ledger:
 
 
 def uncounted(rules: Rules) -> Rules:
-    """Sequence numbers are the protocol's business, so the ledger computes none."""
+    """Return `rules` with timestamps off, since the truth includes no sequence numbers."""
     return replace(rules, timestamps=False)
 
 
 def copy_for_variant(s: Subscriber) -> Subscriber:
-    """No real subscriber could know what it is owed."""
+    """Return the copy of `s` that the variant's functions get.
+
+    It has their earlier writes. It omits the owed events, which no real subscriber could know.
+    """
     return replace(as_overwritten(s), owed=(), unwanted=())
 
 
@@ -120,6 +132,6 @@ def handed_over(seen: Subscriber, written: Subscriber) -> Sequence[EventId]:
 
 
 def with_truth(written: Publisher, truth: Publisher) -> Publisher:
-    """A publisher has no state of the protocol's, except in the link layer."""
+    """Return the publisher `written` with all but its link-layer state taken from `truth`."""
     names = ("me", "broker", "attached", "published")
     return replace(written, **{name: getattr(truth, name) for name in names})

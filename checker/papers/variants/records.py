@@ -1,4 +1,7 @@
-"""Refuse a message or a local state whose class the checker could not store, copy or compare."""
+"""Validate the message and node classes that a user adds to a bundled protocol (a *variant*).
+
+A class is refused if the checker could not store, copy or compare its instances.
+"""
 
 from __future__ import annotations
 
@@ -14,13 +17,13 @@ from roamcheck.spec.state import Subscriber
 
 STORABLE = "use int, str, bool, None, Enum, tuple, frozenset, NamedTuple or a frozen dataclass"
 UNSTORABLE = (list, dict, set, float, bytes)
-# The checker copies and compares states all the time, and not under the guards.
+# Methods that the user must not define, since the checker calls them without purity checks.
 GENERATED = ("__eq__", "__hash__", "__getattribute__", "__getattr__")
 GENERATED_IN_STATES = (*GENERATED, "__init__", "__new__", "__post_init__")
 
 
 def kind_of(cls: type) -> str:
-    """Return the name in traces and costs: a class variable `KIND`, or else that of the class."""
+    """Return a message class's name in traces and costs: its `KIND`, or its name in capitals."""
     return getattr(cls, "KIND", cls.__name__.upper().strip("_"))
 
 
@@ -84,7 +87,7 @@ def require_record(cls: Any, role: str, generated: tuple[str, ...]) -> None:
         for method in generated:
             function = vars(base).get(method)
             code = getattr(getattr(function, "__func__", function), "__code__", None)
-            if code is not None and code.co_filename != "<string>":  # as `dataclass` compiles it
+            if code is not None and code.co_filename != "<string>":  # "<string>": from `dataclass`
                 raise UsageError(f"variant: {name} is {role}, and cannot have its own {method}")
     for where, hint in parts(cls, name, seen=set()):
         if (kind := get_origin(hint) or hint) in UNSTORABLE:
@@ -118,10 +121,10 @@ def parts(hint: Any, where: str, seen: set[type]) -> Iterator[tuple[str, Any]]:
 
 
 def resolved_annotations(cls: type) -> dict[str, Any]:
-    """Return the annotations, and store them in place of their strings.
+    """Return the evaluated annotations of `cls`, and store them in place of string annotations.
 
-    A string is looked up in the user's module, which is not in `sys.modules` during a search, and
-    which an executor does not have at all.
+    A string could not be evaluated later. That needs the user's module, which is not in
+    `sys.modules` during a search, and which a Spark executor lacks entirely.
     """
     try:
         hints = get_type_hints(cls, include_extras=True)

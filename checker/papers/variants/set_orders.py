@@ -1,11 +1,10 @@
-"""Give a variant's sets one order, which is the same in every process.
+"""Make a user's variant of a protocol iterate over sets in the same order in every process.
 
-The order of a built-in set follows PYTHONHASHSEED, which the API, pytest and an executor cannot
-choose. A step of a scenario has one outcome, so the other orders cannot be explored either.
+The order of a built-in set follows PYTHONHASHSEED, which cannot be chosen under the API, pytest or
+Spark. The search cannot try all orders either, since a step of a scenario has only one outcome.
 
-The analysis of users' nodes finds the places where an order may matter, and each gets a warning.
-If there is one, the variant's functions are compiled again, so that they iterate in sorted order.
-Any other variant runs exactly as it was written.
+A static analysis finds the places where the order may matter, and warns of each. If it finds any,
+the variant's functions are recompiled to iterate in sorted order. Otherwise they run as written.
 """
 
 from __future__ import annotations
@@ -36,21 +35,24 @@ from roamcheck.spec.rules import Rules
 from roamcheck.spec.state import with_entries
 
 IN_ORDER = "__in_order__"  # the global under which recompiled code finds `in_order`
-# Stands for `rules`, the only bundled argument that holds sets.
+# A sample of `rules` for the analysis. No other bundled argument of a handler holds sets.
 RULES = SimpleNamespace(matching={"e1": frozenset({"f1", "f2"})})
 # The functions of the protocols that take any iterable, and sort it.
 SORTING = (Rules.pub, mftr_alg1_turns.pub, ArrowBroker.with_filters, with_entries)
 
 
 class SetOrder(NamedTuple):
-    """What the source shows of a variant's sets. An executor has no source, so it is sent this."""
+    """The analysis of a variant's sets. It is sent to Spark executors, which lack the source."""
 
     warnings: tuple[CodedWarning, ...] = ()
-    recompiled: Mapping[CodeType, CodeType] = {}  # by the user's code
+    recompiled: Mapping[CodeType, CodeType] = {}  # keyed by the user's original code object
 
 
 class VariantScope(Scope):
-    """A function that is not analysed counts as using the order, so this adds `SORTING`."""
+    """The set of functions to analyse: the variant's, and those of `SORTING` that they call.
+
+    A function that is not analysed would be assumed to depend on the order of its argument.
+    """
 
     def triage(self, functions: list[Function]) -> tuple[list[Function], list[str]]:
         names = {name for function in functions for name in function.code.co_names}
@@ -63,9 +65,9 @@ class VariantScope(Scope):
 
 
 def with_sample_sets(cls: type) -> SimpleNamespace:
-    """Stands for a message or a state of the user's, whose fields may hold sets too."""
+    """Return a sample instance of a user's class for the analysis, with a set in each set field."""
     names = [name for name, hint in field_hints(cls) if frozenset in (hint, get_origin(hint))]
-    # An `EventRecord` is a set only by its default.
+    # Only its default value shows that a field of type `EventRecord` is a set.
     names += [f.name for f in fields(cls) if frozenset in (type(f.default), f.default_factory)]
     return SimpleNamespace(**dict.fromkeys(names, frozenset({"b1", "b2"})))
 
@@ -80,7 +82,7 @@ def fix_set_order(replacements: Iterable[object], classes: Sequence[type] = ()) 
         inputs=[RULES, *map(with_sample_sets, classes)],
         properties=(),
         keeps_sets=True,
-        observes_sends=True,  # their order changes the schedule that a seed draws
+        observes_sends=True,  # the order of sends changes a seed's schedule
         scope=VariantScope(),
     )
     if not (found := tuple(holes)):
@@ -96,7 +98,10 @@ def fix_set_order(replacements: Iterable[object], classes: Sequence[type] = ()) 
 
 
 def recompile(source: str, codes: list[CodeType]) -> Iterator[tuple[CodeType, CodeType]]:
-    """Yield those code objects of one file that this is the source of, each with its new form."""
+    """Yield (old, new) for each of `codes`, where the new code iterates over sets in sorted order.
+
+    `source` is the text of their file. Code that no longer matches that text is skipped.
+    """
     flags = codes[0].co_flags & __future__.annotations.compiler_flag
 
     def compiled(tree: ast.Module) -> Iterator[CodeType]:
@@ -118,16 +123,16 @@ def recompile(source: str, codes: list[CodeType]) -> Iterator[tuple[CodeType, Co
 
 
 def is_compiled_from(code: CodeType, fresh: CodeType) -> bool:
-    """Return whether running code has the source that gives `fresh`, and not an earlier one."""
-    if any("@pytest_ar" in part.co_names for part in nested_code(code)):  # it rewrites `assert`
+    """Return whether the loaded `code` has the same source as the newly compiled `fresh`."""
+    if any("@pytest_ar" in part.co_names for part in nested_code(code)):  # pytest rewrote it
         return (code.co_qualname, code.co_firstlineno) == (fresh.co_qualname, fresh.co_firstlineno)
     return code == fresh
 
 
 class Rewriter(ast.NodeTransformer):
-    """Passes a value through `in_order` where a set may be new, or is about to be iterated.
+    """Wraps `in_order(...)` around each expression that may create a set, or is iterated.
 
-    `in_order` copies a built-in set. Anywhere else, that could part a set from its other names.
+    Other expressions are left alone: `in_order` copies a set, which would break aliasing.
     """
 
     def visit(self, node: ast.AST) -> Any:
@@ -136,7 +141,7 @@ class Rewriter(ast.NodeTransformer):
             case ast.Set() | ast.SetComp() | ast.Call(ast.Name("set" | "frozenset")):
                 return wrapped(node)
             case ast.BinOp(op=operator) if isinstance(operator, SET_OPERATORS):
-                return wrapped(node)  # as of `table.keys() - done`
+                return wrapped(node)  # for example, `table.keys() - done` creates a set
             case ast.For() | ast.comprehension():
                 node.iter = wrapped(node.iter)
             case ast.Starred(ctx=ast.Load()) | ast.YieldFrom():
@@ -159,7 +164,7 @@ def in_order(value: Any) -> Any:
 
 
 def sorted_class(base: Any) -> type:
-    """Return a subclass of set or frozenset. Unlike a view, it needs no running call to ask."""
+    """Return a subclass of `base` (set or frozenset) that always iterates in sorted order."""
 
     def members(self: Any) -> Iterator[Any]:
         found = [*base.__iter__(self)]

@@ -1,4 +1,8 @@
-"""Write the source of a variant that copies one algorithm, for a user to edit."""
+"""Generate the file that `roamcheck init --variant` writes, for a user to edit.
+
+This *starter* defines a variant of a bundled protocol, in which the functions of one algorithm are
+replaced by copies of themselves.
+"""
 
 from __future__ import annotations
 
@@ -9,10 +13,11 @@ from roamcheck.checker.papers.coverage.instrumentation import source, used_funct
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.protocols import ALGORITHMS, PROTOCOLS
 
-# The base of a starter is the first of these that uses the algorithm.
+# A starter varies the first of these protocols that uses its algorithm.
 BASES = ("mft-pubsub", "mft-pubsub-r", "modular", "modular-2016", *PROTOCOLS)
-# The arguments of a check that the base passes in strict mode, and that calls as many functions of
-# the algorithm as a small scenario can. The printed algorithms fail most scenarios with a move.
+# The scenario and options of the check that a starter suggests. The unchanged protocol must pass it
+# in strict mode, though the published algorithms fail most scenarios with a move. It should also
+# call as many of the algorithm's functions as a small scenario can.
 USUAL_CHECK = "client-to-fresh-partition"
 CHECKS = {
     "alg6_bmig": "broker-migration-publish --world ideal",
@@ -22,7 +27,7 @@ CHECKS = {
     "mftr_alg2_events": "publish-while-cut",
     "single_matching": "publisher-roams",
 }
-READINGS = {"single_matching": "matching=first-broker"}  # without which nothing calls the module
+READINGS = {"single_matching": "matching=first-broker"}  # needed for the module to be called
 HEADER = '''\
 """A variant of {base}, with a copy of {module}. Edit any function below, and then run:
 
@@ -92,7 +97,7 @@ def starter(module: str) -> str:
             blocks.append("\n".join(lines[node.lineno - 1 : node.end_lineno]))
             if (module, node.name) in used:
                 pairs.append(f"        {module}.{node.name}: {node.name},\n")
-        # A second definition of a class would be another type, so that is imported.
+        # Import a class instead of copying it, since a copy would be a different type.
         elif isinstance(node, ast.ClassDef):
             imports.append(f"from {package}.{module} import {node.name}")
         elif not isinstance(node, ast.Expr) and not lines[node.lineno - 1].startswith("NOT_MOD"):

@@ -1,10 +1,10 @@
-"""Notice a *stray*: a message that a broker addresses to a node to which it has no link.
+"""Warn if a broker in a user's protocol sends a message to a node to which it has no link.
 
-Such a message changes no slot. So a trace would not show it, and a design that relies on it would
-pass without its handler ever running.
+Such a message, a *stray*, changes nothing in the state. So a trace would not show it, and a design
+that relies on it could pass although its handler never runs.
 
-Not every stray is a mistake. An answer may find the link of its question closed, and the bundled
-algorithms follow routes whose link has failed. A variant that copies them does no worse.
+Two kinds of stray get no warning. One is an answer over a link that has just closed. The other is a
+bundled message that follows a route whose link has failed, as in the bundled algorithms.
 """
 
 from __future__ import annotations
@@ -35,10 +35,13 @@ def strays_of(step: Step, before: State) -> list[tuple[str, Send]]:
 def report_stray(
     protocol: Protocol, i: Broker, send: Send, is_answer: bool, warn: Callable[[CodedWarning], None]
 ) -> None:
-    """Record and judge a send without a link. `i` is the broker before its handler ran."""
+    """Record a message sent without a link, and warn if it looks like a mistake.
+
+    `i` is the sending broker before its handler ran. An event that will come back to it is ignored.
+    """
     to, m = send
     follows_route = any(hop == to for _, hop, _ in i.routing)
-    # A PUB names no subscriber, so only a route tells for whom it has come back.
+    # A returned PUB names no subscriber, so the broker needs a route to know whom to queue it for.
     is_understood = type(m) is not Pub or Pub in protocol.returns or follows_route
     if protocol.queues and protocol.carries_event(m) and is_understood:
         return

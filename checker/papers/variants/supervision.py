@@ -1,8 +1,9 @@
-"""Check each call from a node into a variant, and what comes out of it.
+"""Check the states and messages that a user's variant of a bundled protocol produces.
 
-`linking.py` guards the user's functions one by one. That is not enough: a bundled handler may call
-a method of the user's class, and only a whole handler's result says what is stored and sent. The
-checker, hunts and the simulator all call the protocol through its `Behaviour`, so this wraps that.
+`linking.py` wraps each of the user's functions in *guards*, which check that it is pure. That is
+not enough: a bundled handler may call a method of the user's class, and only a whole handler's
+result shows what is stored and sent. So this module wraps the handlers in the protocol's
+`Behaviour`, the table through which all searches and the simulator call it.
 """
 
 from __future__ import annotations
@@ -31,7 +32,10 @@ LINKS = ("neighbours", "subscribers", "publishers")
 
 
 class Supervisor:
-    """`run` calls a function under the guards, as the functions in `guarded` do by themselves."""
+    """Wraps the handlers of one variant, and validates what they return.
+
+    `run` calls a function under the guards. The functions in `guarded` are already wrapped in them.
+    """
 
     def __init__(
         self,
@@ -53,7 +57,10 @@ class Supervisor:
         self.messages = {*KINDS, *protocol.handlers, *protocol.subscriber_handlers}
 
     def warn_of_gap(self, cause: str) -> None:
-        """An event is owed only if it meets a route, so a variant could evade `delivered`."""
+        """Warn that the variant may drop a route, in the way that `cause` describes.
+
+        The property `delivered` demands only events that had a route, so it could then miss a loss.
+        """
         if not self.owes_by_routes:
             return
         text = f"{cause}; no event is owed without a route, so `delivered` may miss a loss"
@@ -62,10 +69,10 @@ class Supervisor:
     def handler(
         self, function: Any, keeps_filters: bool, receives: bool = False
     ) -> Callable[..., Reaction]:
-        """Wrap a function of (broker, peer, subject, rules).
+        """Wrap a handler of (broker, peer, subject, rules), so that its result is validated.
 
-        With `keeps_filters`, the call brings no news of what a subscriber wants. With `receives`,
-        the subject is a message from the peer.
+        `keeps_filters` says that the handler has no reason to drop a subscription. `receives` says
+        that the subject is a message from the peer.
         """
         call = self.guarded(function)
 
@@ -90,7 +97,7 @@ class Supervisor:
         return lambda i, z, rules: self.checked_broker(i, call(i, z, rules), keeps_filters=True)
 
     def guarded(self, function: Any) -> Callable[..., Any]:
-        """Return a function under the guard, if it may call the user's methods outside of it."""
+        """Return `function`, wrapped in the guards if it may call unguarded user methods."""
         if not self.protocol.has_own_broker or function in self.already_guarded:
             return function  # type: ignore[no-any-return]
         where = f"a method of {self.protocol.broker.__name__}"
@@ -109,7 +116,7 @@ class Supervisor:
         return result
 
     def change(self, i: Any, name: str, *arguments: Any) -> Broker:
-        """Call a method by which the network creates a broker, or changes its links."""
+        """Call and check the method `name`, which creates a broker or changes its links."""
         after = self.call_method(i, name, *arguments)
         plain = (
             Broker.fresh(*arguments) if name == "fresh" else getattr(Broker, name)(i, *arguments)
@@ -121,9 +128,9 @@ class Supervisor:
         return self.observe(where, held_events, (i, s))  # type: ignore[no-any-return]
 
     def property_function(self, own: OwnProperty, function: Any) -> Callable[..., Any]:
-        """Return a function that takes the arguments of several calls of a property.
+        """Return a function that evaluates the user's property on several tuples of arguments.
 
-        For each, it gives True, False or the text of a violation.
+        For each tuple, it gives True, False or the text of a violation.
         """
         from roamcheck.nodes.analysis.none_results import OtherResults  # slow to import
 
@@ -137,7 +144,7 @@ class Supervisor:
             except AssertionError as error:
                 result = str(error).strip().partition("\n")[0]
             if isinstance(result, str) and (ledger := COUNTING.value) is not None:
-                ledger.texts.clear()  # whatever the text of a number has decided, it was no pass
+                ledger.texts.clear()  # a violation's text may show a counter without harm
             if isinstance(result, bool | str):
                 return result
             return other_results.meaning(result, lambda: function(*arguments))
@@ -146,8 +153,9 @@ class Supervisor:
             return [decide(*arguments) for arguments in calls]
 
         def guarded(*calls: tuple[Any, ...]) -> Any:
-            # The guards cost more than most properties, so calls share them where that is safe.
-            # With state, the call for one direction of a link could undo the other's change.
+            # The guards cost more than most properties, so a batch of calls is checked only once.
+            # That is unsafe if the property can reach mutable state: the call for one direction of
+            # a link could undo a change by the call for the other.
             if len(calls) > 1 and self.is_stateless():
                 return self.observe(where, decide_each, calls)
             return [self.observe(where, decide, arguments) for arguments in calls]
@@ -155,7 +163,10 @@ class Supervisor:
         return guarded
 
     def observe(self, where: str, function: Callable[..., Any], arguments: tuple[Any, ...]) -> Any:
-        """Run code that only looks at a state. Its exceptions are no fault of the protocol."""
+        """Call user code that only reads a state, such as a property, and return its result.
+
+        An exception becomes a ModelError, since it is no failure of the protocol.
+        """
         try:
             return self.run(where, function, arguments)
         except RoamcheckError:
@@ -164,7 +175,7 @@ class Supervisor:
             raise ModelError(f"{where} raises {type(error).__name__}: {error}") from error
 
     def checked_broker(self, before: Broker, after: Any, keeps_filters: bool) -> Broker:
-        """Return the new state. `before` has the links that are really up."""
+        """Validate and return a broker's new state, `after`. `before` has the real links."""
         if after is before:
             return before  # type: ignore[no-any-return]
         i: Broker = self.checked_state(before, after)
@@ -183,9 +194,9 @@ class Supervisor:
         return i if i.unreached is before.unreached else replace(i, unreached=before.unreached)
 
     def checked_state(self, before: Any, after: Any) -> Any:
-        """Return a broker or subscriber whose own fields can be stored. Raises ModelError."""
+        """Return the state `after` with the user's fields made storable, or raise ModelError."""
         cls = self.protocol.broker if isinstance(before, Broker) else type(before)
-        # The test of an `EventRecord` passes a subclass, which watches that field.
+        # `before` may be of a subclass, which the checker makes to watch an `EventRecord` field.
         if type(after) not in (cls, type(before)) or not isinstance(after, cls):
             raise ModelError(
                 f"the new state of {before.me} is a {type(after).__name__}, not a {cls.__name__};"
@@ -201,7 +212,7 @@ class Supervisor:
         return after if is_same else replace(after, **changes)
 
     def declared(self, sender: str, m: Any, to_subscriber: bool, rules: Rules) -> Any:
-        """Return a message that can be sent. Raises ModelError, with what the variant must add."""
+        """Return `m` in storable form. Raise ModelError if the variant has not declared it."""
         cls = type(m)
         if cls in KINDS:
             return m
@@ -210,14 +221,14 @@ class Supervisor:
         is_declared = cls in self.protocol.returns or cls in self.protocol.name_events
         texts: list[str] = []
         m = storable(m, cls.__name__, texts)
-        # An annotation such as `str` does not tell.
+        # Look for event names in the values, since a field annotated `str` may hold one.
         if not is_declared and not rules.matching.keys().isdisjoint(texts):
             raise ModelError(undeclared_event(cls))
         return m
 
 
 def require_no_sends(where: str, result: object) -> None:
-    """Raise ModelError if a hook that only gives a new state has answered like a handler."""
+    """Raise ModelError if a function that must return only a state has returned sends too."""
     match result:
         case (Broker() | Subscriber() | Publisher(), _):
             raise ModelError(
@@ -237,15 +248,15 @@ def frozen_fields(kind: Any) -> tuple[str, ...] | None:
 
 
 def storable(value: Any, where: str, texts: list[str] | None = None) -> Any:
-    """Return the value with built-in sets; see `set_orders.py`. Raises ModelError if no trace
-    could store it.
+    """Return `value` in a form that a trace can store, or raise ModelError if there is none.
 
-    Its strings are added to `texts`, which saves a second walk over each message.
+    The sorted sets of `set_orders.py` become plain frozensets. All strings in `value` are appended
+    to `texts`, which saves a second walk over each message.
     """
     kind: Any = type(value)
     names = None
-    # A `Number` is an `int` only to `isinstance`. Costs and the radio tag
-    # an event with a subclass of `str`.
+    # This needs `isinstance`: a counter (`Number`) only poses as an int, and the cost count and
+    # radio simulation tag events with a subclass of `str`.
     if kind is not tuple and (value is None or isinstance(value, (str, int, Enum))):
         if texts is not None:
             texts += strings_in(value)

@@ -1,4 +1,7 @@
-"""The lines of a variant that no step has run. A pass says nothing about them."""
+"""Find the lines of a user's variant of a protocol that no step of a search has run.
+
+A passing check says nothing about those lines, so they are listed with the result.
+"""
 
 from __future__ import annotations
 
@@ -13,11 +16,12 @@ from roamcheck.nodes.handler_code import handler_functions
 from roamcheck.nodes.recording import Recorder
 from roamcheck.spec.own import OWN
 
-OUTSIDE_OF_STEPS = ("fresh", "settled", "held")  # for first states and properties
+# Methods that only build initial states or serve properties, and so run in no step.
+OUTSIDE_OF_STEPS = ("fresh", "settled", "held")
 
 
 class VariantLines(Recorder):
-    """Records the variant of one layout. Each layout has its own copies of the user's functions."""
+    """A record of which of the variant's lines have run in one model's copies of its functions."""
 
     def __init__(self, layout: ScenarioLayout) -> None:
         self.functions = handler_functions(

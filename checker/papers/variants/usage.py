@@ -1,9 +1,10 @@
-"""Which functions of a variant a scenario or a scope has run.
+"""Report which functions of a user's variant of a protocol never ran in a check.
 
-If it has run none, its pass is that of the base, and gets a warning. Few scenarios need all of
-them, so the others only get a note. A hunt can reach each one, and is stricter: `hunts/reach.py`.
+If none of them ran, the check has tested only the unchanged protocol, which gives a warning.
+Otherwise each unused function gets just a note, since few scenarios need them all. Random runs can
+reach every function, so `hunts/reach.py` is stricter.
 
-Memoization hides no call, since each layout links the variant anew and starts with empty tables.
+Memoization hides no call, since each model links the variant anew and starts with empty caches.
 """
 
 from __future__ import annotations
@@ -40,10 +41,11 @@ class OwnFunction(NamedTuple):
 
 
 class VariantUsage:
-    """The calls in one layout. Properties do not count: they run whatever the protocol does.
+    """A record of which of the variant's functions have been called in one model.
 
-    A replacement reports its own calls. The user's classes are not copied, so their methods are
-    traced: by the `recorder` that the layout already has, or else by one that is installed here.
+    Properties do not count, since they run whatever the protocol does. A replaced function reports
+    its own calls. Methods of the user's classes are traced instead, by `recorder` or else by a new
+    `Recorder`.
     """
 
     def __init__(self, layout: ScenarioLayout, recorder: Recorder | None = None) -> None:
@@ -57,18 +59,20 @@ class VariantUsage:
         for name in step_functions(layout):
             code = getattr(variant.replacements[name], "__code__", None)
             self.functions[".".join(name)] = OwnFunction(variant.shown_name(name), code)
-        self.called_elsewhere: set[str] = set()  # in another scope or process
+        self.called_elsewhere: set[str] = set()  # in another model or process
 
     def watch(self, function: Callable[..., T], *arguments: Any) -> T:
         return cast(T, recorded(self.recorder, traced, function, *arguments))
 
     def called(self) -> set[str]:
-        """Return the keys of the functions that have run. One may serve under several keys."""
+        """Return the keys of the functions that have run. One function may have several keys."""
         replacements = self.variant.replacements
         addresses = {id(replacements[name]) for name in self.variant.called}
         keys = {".".join(name) for name, f in replacements.items() if id(f) in addresses}
         keys.update(key for key, _ in self.recorder.lines)
-        if self.recorder.has_gaps:  # a debugger must not change the exit code of a sound check
+        # Tracing was disturbed, as by a debugger. Count all methods as called, so that a sound
+        # check does not fail for that reason.
+        if self.recorder.has_gaps:
             keys.update(method.key for method in self.methods)
         return self.functions.keys() & (keys | self.called_elsewhere)
 
@@ -77,7 +81,7 @@ class VariantUsage:
         return [*calls, *self.variant.gauge.observations()]
 
     def merge(self, observations: Iterable[Sequence[str]]) -> None:
-        """Add those of another scope or process."""
+        """Add the `observations()` from the search of another model, or from another process."""
         for observation in observations:
             match observation:
                 case "called", key:
@@ -99,8 +103,12 @@ class VariantUsage:
     def notes(
         self, listed: Sequence[Unreached] = (), *, is_one_example: bool = False
     ) -> Iterator[Unreached]:
-        """Name the far limits, and the uncalled functions that no warning or `listed` line does."""
-        # Only `VariantLines` tells the lines of a function apart.
+        """Yield a note for each limit in the user's code that no state came near, and for each
+        function that never ran.
+
+        A function is left out if `warnings` names it, or if `listed` already has its first line.
+        """
+        # Only `VariantLines` records single lines. Other recorders see only that a method ran.
         watched = self.recorder.functions if isinstance(self.recorder, VariantLines) else ()
         yield from map(far_limit, self.variant.gauge.far(executed_lines(watched, self.recorder)))
         places = {(each.file, each.line) for each in listed}
@@ -115,7 +123,7 @@ class VariantUsage:
 
 
 def gauge_limits(layout: ScenarioLayout) -> None:
-    """From now on, hold each state of a broker or subscriber against the variant's limits."""
+    """Start measuring how near nodes come to the variant's limits, such as a window size."""
     variant = cast(LinkedVariant, layout.algorithms)
     classes = filter(None, (layout.protocol.broker, layout.protocol.subscriber))
     variant.gauge = Gauge(read_limits([*classes, *variant.replacements.values()]))

@@ -1,4 +1,4 @@
-"""`variant` and `Variant`: declare one, load it from a file, and send it to other processes."""
+"""Declare, load and pickle a *variant*: a bundled protocol with a user's changes."""
 
 from __future__ import annotations
 
@@ -53,9 +53,9 @@ class Variant(Fingerprinted):
     file: str | None = None  # "FILE.py[:NAME]", if it was loaded from there
     sources: str | None = None  # the hash of that file and of the user's files that it imports
     project: Project | None = None  # in which its imports are found
-    shipped_code: str | None = None  # `code` in the process that sent it
-    shipped_set_order: SetOrder | None = None  # likewise
-    # What was last sent to another process, by the digest that it had.
+    shipped_code: str | None = None  # `code()`, as the sending process computed it
+    shipped_set_order: SetOrder | None = None  # `set_order()`, from the sending process
+    # The latest pickle of this variant, by `digest()`.
     pickles: dict[str, PickledObject] = field(default_factory=dict, init=False)
 
     def __post_init__(self) -> None:
@@ -130,7 +130,7 @@ class Variant(Fingerprinted):
         )
 
     def __reduce__(self) -> tuple[Any, ...]:
-        """Carry the user's code along, because an executor may be unable to import it."""
+        """Pickle the variant with the user's code, which a Spark executor may lack."""
         if _is_shipping.get():  # the code being shipped names a variant, perhaps its own
             return object.__new__, (Variant,), vars(self) | {"project": None, "pickles": {}}
         digest = self.digest()
@@ -154,7 +154,7 @@ class Variant(Fingerprinted):
         return restore_variant, (digest, self.pickles[digest])
 
 
-_restored: dict[str, Variant] = {}  # the last few, since every job of a sweep brings its variant
+_restored: dict[str, Variant] = {}  # a cache, since every job of a sweep brings its variant
 MAX_RESTORED = 16
 
 

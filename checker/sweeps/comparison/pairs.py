@@ -1,7 +1,8 @@
-"""Hunt two protocols in lockstep, and match their rows by seed.
+"""Compare two protocols, a base and its variant, on random runs with the same moves.
 
-The sweep has the columns of any hunt. In a seed's row, `quiescent` counts the rests that the run
-has survived, `sent` counts its delivered messages, and `digest` is a hash of its moves.
+Each seed gives a *pair* of runs, with one stored row each. In a row, `quiescent` counts the
+quiescent states that the run reached without failing, `sent` counts its delivered messages, and
+`digest` is a hash of its moves.
 """
 
 from __future__ import annotations
@@ -27,13 +28,14 @@ from roamcheck.checker.sweeps.stores.store import Store
 from .result import Failures, Trend
 
 BASE, VARIANT = SIDES = 0, 1  # the numbers of the two configurations
-SHRUNK = {BASE: 2, VARIANT: 4}  # seeds for each property; to miss a break is worse than a fix
+# How many failing seeds to shrink per property. Missing a break is worse than missing a fix.
+SHRUNK = {BASE: 2, VARIANT: 4}
 SIGNIFICANCE = 0.05
 COLUMNS = ("number", "seed", "error", "failed_property", "quiescent", "sent", "digest")
 
 
 class PairedHunter(ScenarioHunter):
-    """Shrinks a failure only to scripts that the other protocol survives."""
+    """Runs one protocol, and shrinks its failures to moves that the other survives, if it can."""
 
     def __init__(self, hunts: Sequence[Hunt], side: int) -> None:
         super().__init__(LockstepHunter(hunts[side]))
@@ -60,7 +62,7 @@ class PairedHunter(ScenarioHunter):
 
 class PairedWorker(HuntWorker):
     def protocol(self, number: int, records_lines: bool) -> ScenarioHunter:
-        """Keep both sides' hunters, since their seeds take turns."""
+        """Return the hunter of protocol `number`. Both are cached, since their seeds alternate."""
         if (number, False) not in self.hunters:
             self.hunters[number, False] = PairedHunter(self.hunts, number)
         return self.hunters[number, False]
@@ -77,7 +79,7 @@ class PairedWorker(HuntWorker):
 
 
 def in_lockstep(plan: HuntPlan) -> HuntPlan:
-    """Return the paired form of a hunt of two protocols, on the properties that both have."""
+    """Return a copy of `plan` in which both protocols get the same moves and properties."""
     assert isinstance(plan.execute, HuntWorker)
     base, variant = plan.execute.hunts
     shared = tuple(name for name in base.config.properties if name in variant.config.properties)
@@ -88,13 +90,13 @@ def in_lockstep(plan: HuntPlan) -> HuntPlan:
 
 @dataclass
 class Pairs:
-    """The seeds that both protocols have run."""
+    """Statistics of the seeds that both protocols have run."""
 
-    # By whether the base fails and whether the variant does.
+    # The number of seeds, by (base fails, variant fails).
     outcomes: Counter[tuple[bool, bool]] = field(default_factory=Counter)
     # The seeds, by the side that fails first and by its property.
     first: dict[tuple[int, str], list[int]] = field(default_factory=dict)
-    messages: list[tuple[int, int]] = field(default_factory=list)  # where both survive
+    messages: list[tuple[int, int]] = field(default_factory=list)  # counts, if neither run fails
     other_moves: int = 0
 
     def add(self, seed: int, base: JobRow, variant: JobRow) -> None:

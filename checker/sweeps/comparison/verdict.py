@@ -1,4 +1,8 @@
-"""Judge the stored rows of a comparison. Figures can withhold a pass, but never grant one."""
+"""Decide from stored results whether a changed protocol (the variant) is better than its base.
+
+The verdict depends on which scenarios the variant fixes or breaks. Statistics, such as delivery
+rates, can only turn a pass into "undecided".
+"""
 
 from __future__ import annotations
 
@@ -120,7 +124,7 @@ def saved(stages: Stages, checked: Checked, kind: str, shown: Sequence[Violation
 
 
 def measures_of(pairs: Pairs, delivery: Stage) -> Iterator[Measure]:
-    """Yield the rows of the table that have enough pairs for an interval."""
+    """Yield each statistic that has enough paired runs for a confidence interval."""
     failing = [(100 * base, 100 * variant) for base, variant in pairs.outcomes.elements()]
     differing = sum(base != variant for base, variant in failing)
     for measure in paired_means("failing", "runs that fail", "%", sorted(failing)):
@@ -153,7 +157,7 @@ def paired_means(
 
 
 def worse_figures(measures: Sequence[Measure]) -> Iterator[str]:
-    """Yield a doubt for each figure that is significantly worse. Messages are only a price."""
+    """Yield a sentence for each measure, except message counts, that is significantly worse."""
     for each in measures:
         loss = each.difference if each.key == "failing" else -each.difference
         if each.key != "messages" and loss > each.margin:
@@ -161,17 +165,17 @@ def worse_figures(measures: Sequence[Measure]) -> Iterator[str]:
 
 
 def tested(sweeps: dict[str, Stage], has_break: bool) -> tuple[HuntTotals, list[CodedWarning]]:
-    """Return what the pairs and the hunt have together tested of the variant, and the warnings."""
+    """Return the totals of the variant's random runs in both stages, and their warnings."""
     paired = tally(sweeps["pairs"].store).totals[VARIANT]
     hunted = tally(sweeps["hunt"].store).totals[0] if "hunt" in sweeps else HuntTotals()
     totals = HuntTotals()
     totals.merge(paired)
     totals.merge(hunted)
-    # The pairs leave out the variant's own properties, so they cannot have judged those.
+    # Only the stage "hunt" checks the properties that the variant adds.
     of_base = sweeps["pairs"].plan.asked["configurations"][BASE]["properties"]
     own = [hunted.if_never_judged[name] for name in hunted.never_judged() if name not in of_base]
     warnings = totals.warnings(of_guards=() if has_break else own, excuses_unjudged=has_break)
-    # A hunt's own advice names options that a comparison lacks.
+    # Reword the advice that names options of `hunt`, which `compare` lacks.
     return totals, [
         each.reworded(f"no run has judged {each.subject}; raise --seeds or --brokers")
         if each.code is Code.NEVER_JUDGED

@@ -1,1 +1,1 @@
-"""Turn a question into jobs, and a job into a row. Begin with `SweepPlan` in `sweep.py`."""
+"""Turn a sweep's options into jobs, and run each job. Begin with `SweepPlan` in `sweep.py`."""

@@ -1,4 +1,7 @@
-"""A sweep shows its verdicts long after their models are gone, so it stores what they assume."""
+"""Turn a model's assumptions, such as "FIFO links", into phrases to store with a sweep's results.
+
+A report is made later, without loading the model.
+"""
 
 from __future__ import annotations
 
@@ -19,15 +22,15 @@ STORED_NOUNS = (
 
 
 def stated_phrases(record: Mapping[str, Any]) -> list[str] | None:
-    """Return all that the JSON of a result assumes, for a sweep to store; None if it is unknown."""
+    """Return the assumptions listed in a result's JSON `record`, or None if they are unknown."""
     faults = record.get("fault_model")
     return faults and [*faults, *record.get("program_assumptions", ())]
 
 
 def fact_pairs(lines: Iterable[str], default: str = "bounds") -> list[list[str]]:
-    """Return a label and a text for each phrase of a heading, for a sweep to store as "facts".
+    """Return [label, text] for each phrase in the `lines` of a result's heading.
 
-    A line that does not show its label goes under `default`, unless it continues the row before.
+    A line that shows no label gets `default`, unless it continues the previous line.
     """
     pairs = []
     label = default
@@ -40,7 +43,7 @@ def fact_pairs(lines: Iterable[str], default: str = "bounds") -> list[list[str]]
 
 
 def in_words(fault_model: Iterable[str]) -> Iterator[str]:
-    """Yield the phrases of a stored fault model, with words in place of its list of keywords."""
+    """Yield the phrases of a fault model, with "order=fifo, losses=1, …" spelled out in words."""
     for phrase in fault_model:
         match = STORED_CHANNELS.fullmatch(phrase)
         if match is None:

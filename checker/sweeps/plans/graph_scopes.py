@@ -1,4 +1,8 @@
-"""The sweep of a model's scopes: a job for each size, set of parameters and world."""
+"""Plan the jobs that check a user's model on all small graphs.
+
+There is one job for each graph size (*scope*), set of parameters and preset of link assumptions
+(*world*).
+"""
 
 from __future__ import annotations
 
@@ -60,7 +64,7 @@ def plan_graph_scopes(
     max_states: int | None,
     bounds: Mapping[str, Any],
 ) -> ScopePlan:
-    """Return the plan. `bounds` are keywords of `load_graph_scopes`. Raises RoamcheckError."""
+    """Return the jobs' plan. `bounds` are passed to `load_graph_scopes`. Raises RoamcheckError."""
     require_python_model(target)
     options = EngineOptions(max_states)
     options.validate("tabled")

@@ -1,4 +1,4 @@
-"""Expands the values of parameters into every combination of them."""
+"""Expand a sweep's parameter values, such as `--set n=1..4`, into all their combinations."""
 
 from __future__ import annotations
 
@@ -84,10 +84,9 @@ def split_values(text: str) -> list[str]:
 
 
 def as_axis(name: str, values: Any) -> list[Any]:
-    """Return the items of a collection. A string, a mapping or a scalar is a single item.
+    """Return the list of values that the parameter `name` takes, or raise UsageError.
 
-    These are the values that the parameter `name` takes in a sweep. A set is sorted, so that the
-    order is reproducible. Raises UsageError for no values or too many.
+    A string, mapping or scalar is a single value. A set is sorted, for a reproducible order.
     """
     values = from_numpy(values)
     if isinstance(values, str | bytes | Mapping) or not isinstance(values, Iterable):
@@ -108,7 +107,7 @@ def value_text(name: str, value: object) -> str:
     # A string needs no quotes unless it would be read back as a boolean or another literal.
     if type(value) is str and value.lower() not in BOOLEANS and parse_literal(value) == value:
         return StoredText(value)
-    if isinstance(value, Enum):  # the annotation turns its name back into it
+    if isinstance(value, Enum):  # the parameter's annotation turns the name back into the member
         return value.name
     text = param_texts({name: value})[name]
     if text.startswith("<object "):

@@ -1,1 +1,1 @@
-"""A sweep without scenarios, in which each seed is one run on a network of its own."""
+"""Plan and run sweeps of random runs (*hunts*), in which each seed draws its own network."""

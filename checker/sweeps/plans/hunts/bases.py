@@ -1,4 +1,4 @@
-"""Tells which configuration of a hunt is the base of another, from the sweep's manifest."""
+"""Find, among a sweep's configurations, the unchanged protocol (*base*) of a changed one."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ SETTINGS: Final = ("readings", "radio", "world", "in_flight", "bounce", "client_
 
 
 def base_number(entries: Sequence[Row], number: int) -> int | None:
-    """Return the configuration that has a variant's or mutant's settings, but not its change."""
+    """Return the index of the base of `entries[number]` with equal settings, or None."""
     own = entries[number]
     for other, entry in enumerate(entries):
         is_base = other != number and entry["protocol"] == own["base"] and not entry["mutant"]

@@ -1,4 +1,9 @@
-"""Counts the seeds of a hunt in bounded memory, and writes the files of its findings."""
+"""Summarize the stored rows of a sweep of random runs (a *hunt*), in bounded memory.
+
+Each seed's run has a row, and so has each shrunk failure (a *finding*). A row's `number` identifies
+its configuration: the protocol or model, with its settings. This module also writes the findings'
+files.
+"""
 
 from __future__ import annotations
 
@@ -36,14 +41,14 @@ COLUMNS = (
     *("longest_queue", "highest_version", "filters", "events"),
     *("fails_with", "passes_with", "still_growing"),
 )
-# Each block of so many seeds offers one more failure of each kind for shrinking, which costs about
-# as much as fifty seeds.
+# The number of seeds in a block. Each block offers one more failure of each kind for shrinking,
+# which costs about fifty runs.
 BLOCK_SEEDS = 2048
 OLD_FACTS = ["number", "seed", "warnings", "unjudged", "supported", "refuted"]
 
 
 class Kind(NamedTuple):
-    """What the failures of a configuration must share to be counted together."""
+    """A group of failures with the same configuration, property and violated condition."""
 
     number: int
     property: str
@@ -63,28 +68,28 @@ class Tally:
     outcomes: Counter[tuple[int, str]] = field(default_factory=Counter)  # seeds, by configuration
     steps: Counter[int] = field(default_factory=Counter)  # by configuration
     cut_short: Counter[int] = field(default_factory=Counter)  # failing seeds, by configuration
-    # Those of them that `--regressions` has set aside. The counts below leave them out.
+    # Failures that the unchanged protocol has too (`--regressions`). The counts below omit them.
     inherited: Counter[int] = field(default_factory=Counter)
-    has_violation: bool = False  # whether a seed's own exit code says so
-    failures: Counter[Kind] = field(default_factory=Counter)  # a seed counts for all of its own
+    has_violation: bool = False  # whether some seed has the exit code VIOLATED
+    failures: Counter[Kind] = field(default_factory=Counter)  # one seed may have several kinds
     first_seeds: dict[Kind, int] = field(default_factory=dict)
-    lowest: dict[Kind, list[int]] = field(default_factory=dict)  # to shrink, by leading failure
-    # Likewise, the lowest seed of each block, by `seed // BLOCK_SEEDS`.
+    lowest: dict[Kind, list[int]] = field(default_factory=dict)  # seeds to shrink, by main failure
+    # By main failure, the lowest seed in each block (`seed // BLOCK_SEEDS`).
     block_firsts: dict[Kind, dict[int, int]] = field(default_factory=dict)
     # The lowest seed with an error, by configuration and exit code.
     errors: dict[tuple[int, int], SeedError] = field(default_factory=dict)
     slowest: dict[int, Convergence] = field(default_factory=dict)  # by configuration
-    # Of the seeds without an error, by configuration.
+    # What the seeds without an error have tested, by configuration.
     totals: dict[int, HuntTotals] = field(default_factory=partial(defaultdict, HuntTotals))
     notes: set[tuple[int, str]] = field(default_factory=set)  # each with its configuration
-    # By configuration and attribute, the most repeats after which the attribute still grew.
+    # By configuration and node attribute: the most repeats of a move after which it still grew.
     still_growing: Counter[tuple[int, str]] = field(default_factory=Counter)
     has_old_rows: bool = False  # whether some seed has no facts that this release can read
     findings: list[JobRow] = field(default_factory=list)
 
     @property
     def exit_code(self) -> ExitCode:
-        """That without strict mode. It is never HOLDS, since random runs prove nothing."""
+        """The exit code without strict mode. It is never HOLDS, since random runs prove nothing."""
         codes = [ExitCode.UNDECIDED]
         codes += [ExitCode(code) for _, code in self.errors]
         codes += [ExitCode(row["exit_code"]) for row in self.findings]
@@ -93,7 +98,7 @@ class Tally:
         return worst(codes)
 
     def warnings(self, number: int, entry: Row) -> list[CodedWarning]:
-        """Return those that `hunt` gives for a configuration. `entry` is from the manifest."""
+        """Return the warnings for configuration `number`, whose stored settings are `entry`."""
         totals = self.totals[number]
         failed = {kind.property for kind in self.failures if kind.number == number}
         if "network" not in entry:
@@ -127,7 +132,8 @@ class Tally:
     def notes_on(self, number: int) -> list[str]:
         notes = sorted(text for owner, text in self.notes if owner == number)
         has_failed = any(kind.number == number for kind in self.failures)
-        if (growing := self.growing_in(number)) and not has_failed:  # it only qualifies a pass
+        # The note matters only to a pass.
+        if (growing := self.growing_in(number)) and not has_failed:
             notes.append(growth_note(growing, min(growing.values())))
         return notes
 
@@ -181,7 +187,7 @@ class Tally:
             self.add_time(row["number"], time)
 
     def add_facts(self, seeds: pa.Table) -> None:
-        """Most seeds have the same facts as many others, so each text is read once."""
+        """Add the warnings, notes and coverage of `seeds`, parsing equal texts only once."""
         import pyarrow.compute as pc
 
         groups = seeds.group_by(["number", "gate_facts"], use_threads=False)
@@ -246,7 +252,7 @@ class Tally:
 
 
 def old_facts(row: Row) -> RunFacts:
-    """Return as much as a row without `gate_facts` can tell, so that its report loses nothing."""
+    """Return the facts that can be recovered from an old row, which lacks `gate_facts`."""
     old = partial(CodedWarning, Code.OLD_RESULT)
     supported = [*map(old, row["supported"] or ())]
     return RunFacts(
@@ -275,17 +281,23 @@ def tally_tables(tables: Iterable[pa.Table]) -> Tally:
 
 
 def stored_threshold(row: JobRow) -> Row | None:
-    """Return a finding's `Threshold` as JSON, or None if the finding needs no long burst."""
+    """Return how many repeats of one move make a finding fail, and how many let it pass.
+
+    Return None if the failure needs no long series of repeats.
+    """
     if row.get("fails_with") is None:
         return None
     return {"fails_with": row["fails_with"], "passes_with": row["passes_with"]}
 
 
 def finding_files(row: JobRow) -> dict[str, str]:
-    """Return a finding's scenario and traces by file name. A suspect or mutant has no trace."""
+    """Return the texts of a finding's scenario and traces, by file name.
+
+    An unproven failure has no trace, nor has one of a protocol with an injected bug.
+    """
     files = {}
-    if row["scenario_text"] is not None:  # a network's trace has its graph
-        stem = safe_stem(row["scenario"])  # the folder may be someone else's
+    if row["scenario_text"] is not None:  # a user's model needs none: its trace has the graph
+        stem = safe_stem(row["scenario"])  # the stored name may be untrusted
         files[f"{stem}.toml"] = row["scenario_text"]
     for entry in row["traces"] or ():
         if entry["trace"]:
@@ -305,7 +317,7 @@ def export_findings(store: LocalStore) -> None:
 
 
 def write_findings(store: LocalStore, files: Mapping[str, str]) -> None:
-    """Write the missing files. The user may have edited the others. Raises FileError."""
+    """Write those of `files` that do not exist, keeping any user's edits. Raises FileError."""
     for name, text in files.items():
         if not (path := store.path / FINDINGS / name).exists():
             write_text(path, text)

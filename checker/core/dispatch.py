@@ -1,4 +1,7 @@
-"""The interface of an engine, the two that the core has, and how a check runs one."""
+"""Define the interface of an exhaustive search engine, and run an engine for a check.
+
+The two built-in engines are `ReferenceEngine` and the faster default, `TabledEngine`.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +38,7 @@ class Engine(ABC):
     def running(
         self, builder: ModelBuilder, options: EngineOptions
     ) -> AbstractContextManager[None]:
-        """Return the context of all searches of one check."""
+        """Return a context manager that stays open during all searches of one check."""
         return nullcontext()
 
     @abstractmethod
@@ -51,7 +54,7 @@ def explore(
     progress: Observer | None,
     context: SearchContext,
 ) -> Exploration:
-    """Explore `model`, the latest one of `builder`."""
+    """Search `model` with `engine`. It must be the model that `builder` built last."""
     bound = engine.bound(builder, model, options)
     model, context = builder.with_symmetry(model, context)
     search = partial(
@@ -65,7 +68,7 @@ def explore(
     if context.symmetry is not None:
         from roamcheck.checker.engines.symmetry.reduction import as_reduced
 
-        # The two reductions are not combined.
+        # Symmetry reduction is not combined with partial-order reduction.
         return as_reduced(search(model, reduce=False), model, context.symmetry)
     if model.semantics.declares_premises:
         from roamcheck.checker.verdicts import vacuity
@@ -91,7 +94,7 @@ class ReferenceEngine(Engine):
 
 
 class TabledEngine(Engine):
-    """The default: memoized at first, and compiled once the model is large."""
+    """The default engine. It memoizes steps in Python, and uses native code for large models."""
 
     name = "tabled"
 
@@ -111,7 +114,8 @@ class TabledEngine(Engine):
             from .checkpoints import checkpoint_inputs
             from .networks.observations import Observations
 
-            is_reduced = reduce and model.semantics.declares_independence  # else the kernels do not
+            # The native search reduces only if the model declares which steps are independent.
+            is_reduced = reduce and model.semantics.declares_independence
             inputs = checkpoint_inputs(builder, model, is_reduced, options.fingerprint_bits)
             checkpoint = Checkpoint(
                 Path(options.checkpoint), inputs, options.resume, Observations(model, builder)

@@ -1,13 +1,14 @@
 """Explain a search that does not end: is the model infinite, or only large?
 
-The states of a stopped search cannot tell. Breadth first, every part of a large model is still
-taking new values, and the part with the most is seldom the cause. So the diagnosis runs experiments
-of its own, on a separate build of the model, and is the same for every engine:
+The states found so far cannot answer that. When a breadth-first search stops, every variable is
+still taking new values, and the variable with the most values is seldom the cause. So the diagnosis
+runs its own experiments on a separate build of the model, whichever engine ran the search:
 
-1. `cycles.py` follows sample runs far beyond the depth of the search, and repeats the cycles that
-   they fall into. `parts.py` tells what has grown.
-2. If nothing grows, `sizes.py` counts the states with and without each fault budget and the clocks.
+1. `cycles.py` follows sample runs far deeper than the search, and repeats any cycle of steps that
+   they fall into. `parts.py` finds the queue or attribute that has grown.
+2. If nothing grows, `sizes.py` counts the states with and without each kind of fault, and with and
+   without the clocks.
 
-The work is limited in steps, so the outcome is repeatable. After `--seconds` or Ctrl-C, the clock
-limits it too. It affects no verdict.
+The work is limited to a number of steps, so the outcome is repeatable. After `--seconds` or Ctrl-C,
+a time limit applies too. The diagnosis affects no verdict.
 """

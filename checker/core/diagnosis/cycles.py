@@ -1,12 +1,13 @@
-"""Find a cycle of steps that can be repeated, and that makes the state larger each time.
+"""Find a repeatable cycle of steps that enlarges the state, to explain why a search does not end.
 
-A uniformly random run of concurrent nodes hardly ever repeats a sequence of steps. So after a
-random start, each sample run follows a fixed rule: the same priorities throughout, or taking turns.
-If the model's control is finite, the steps of such a run become periodic, even as its data grows.
+A uniformly random run hardly ever repeats a sequence of steps. So after a random start, each sample
+run picks its steps by fixed priorities, or lets them take turns. If the model's control flow has
+finitely many states, the steps then become periodic, even as the data grows.
 
-The period is then *pumped*: fired again and again. Only one outcome proves the model infinite: the
-nodes are as before and the queues are longer, as in the Karp-Miller construction. A counter may
-have a bound that no number of rounds reveals, so its growth is reported as observed.
+The cycle is then *pumped*, which means executed again and again. Each repetition is a *round*. The
+model is proved infinite only if a round leaves the nodes unchanged and the queues longer, as in the
+Karp-Miller construction. A growing counter proves nothing, since it may have a distant bound. Its
+growth is only reported as observed.
 """
 
 from __future__ import annotations
@@ -45,14 +46,17 @@ MAX_RANDOM_START = 24  # steps
 CHECKPOINTS = (16, 32, 64, 128, 256, 512, 1024)  # the lengths at which a run is tested for a period
 FIRST_ROUNDS = 12
 MAX_ROUNDS = 1_024  # above 1,000, which is a likely bound
-MIN_ROUNDS = 100  # fewer are no evidence, unless the state has become too large to go on
+# Fewer rounds are no evidence of growth, unless the state has become too large to go on.
+MIN_ROUNDS = 100
 MAX_ADDED_SIZE = 20_000  # a value that doubles in every step must not exhaust the memory
-MAX_CONNECTIONS = 24  # to one peer; each adds steps to the model, which must then be built again
-STEPS_PER_SIZE_TEST = 4  # measuring is slow
+# The most connections from a node to one peer. Each adds steps to the model, and forces a rebuild.
+MAX_CONNECTIONS = 24
+STEPS_PER_SIZE_TEST = 4  # measuring the size of a state is slow
 ROUNDS_PER_SIZE_TEST = 32
-SIZE_PER_STEP = 1_000  # a state of this size costs one more step
+SIZE_PER_STEP = 1_000  # measuring a state of this size is charged as one step
 STEPS_PER_EVALUATION = 4  # running a handler costs more than looking up its result
-# A handler may get much slower as its node grows, as a `History` with many abandoned calls does.
+# CPU time is limited too, since a handler may get much slower as its node grows. A `History` with
+# many abandoned calls does.
 MAX_CPU_SECONDS = 10
 NUMBERING = ("connection", "lane")  # the arguments by which a step names one of several connections
 
@@ -63,7 +67,7 @@ class OutOfSteps(Exception):
 
 @dataclass
 class Budget:
-    """The steps that remain. It outlives a rebuild of the model."""
+    """The number of steps that the sample runs may still take, across rebuilds of the model."""
 
     steps: int
     deadline: Deadline
@@ -81,14 +85,14 @@ class Budget:
 
 @dataclass(frozen=True)
 class Candidate:
-    """A cycle that has grown something for a few rounds."""
+    """A cycle of steps that has enlarged the state for a few rounds, but is not yet confirmed."""
 
-    stem: Execution  # the path to its first state
+    stem: Execution  # the path to the cycle's first state
     steps: tuple[int, ...]
-    states: list[State]  # before each round, and after the last
+    states: list[State]  # the state before each round, and after the last round
     part: GrownPart
     is_endless: bool
-    rounds: tuple[int, ...] = ()  # the steps of all rounds, if those differ
+    rounds: tuple[int, ...] = ()  # the steps of all rounds, if the rounds differ
 
     @property
     def key(self) -> tuple[frozenset[int], str]:
@@ -96,7 +100,7 @@ class Candidate:
 
 
 class BriefPresenter(NodePresenter):
-    """Names only the kind of a message. Its content may differ from round to round."""
+    """Describes a step with only the kind of its message, since the content may vary by round."""
 
     def headline(self, step: TraceStep) -> str:
         if step.action == "act" and not isinstance(step.message, str):
@@ -106,7 +110,7 @@ class BriefPresenter(NodePresenter):
 
 
 class CycleSearch:
-    """Sample runs of one build of a model."""
+    """A search for a growing cycle, by sample runs on one build of a model."""
 
     def __init__(self, model: Model, network: Network, budget: Budget) -> None:
         self.model = model
@@ -118,20 +122,21 @@ class CycleSearch:
         self.connection_steps = deque(connection_steps(model))
         self.starts = [*filter(model.satisfies_constraints, model.initial_states)]
         self.max_size = MAX_ADDED_SIZE + 2 * self.parts.size(model.initial_states[0])
-        self.evaluations = 0  # those that the budget has paid for
-        self.ended_runs = 0  # that ran out of new values
-        self.longest_ended = 0  # in steps
-        self.run_length = 0  # of the current run
+        self.evaluations = 0  # the handler calls already charged to the budget
+        self.ended_runs = 0  # the number of runs that stopped finding new values
+        self.longest_ended = 0  # the steps of the longest ended run
+        self.run_length = 0  # the steps of the current run
         self.has_open_run = False  # whether a run or a cycle was given up before its end
-        self.bounded: set[tuple[frozenset[int], str]] = set()  # the keys of cycles that ended
+        self.bounded: set[tuple[frozenset[int], str]] = set()  # keys of cycles that stopped growing
         self.growth: Execution | None = None  # some rounds of the cycle that `run` has returned
 
     def run(
         self, keep: Callable[[Diagnosis], None] | None = None
     ) -> tuple[GrowingCycle | None, int]:
-        """Return a growing cycle if there is one, and the number of runs if all of them ended.
+        """Return (a growing cycle, 0), or else (None, the number of sample runs that ended).
 
-        `keep` gets the first cycle that grows for `MIN_ROUNDS`, which takes a fraction of the time.
+        The number is 0 if too few runs ended, or a run was given up. `keep` is called with an early
+        result: the first cycle that grows for `MIN_ROUNDS`.
         """
         for _ in range(BATCHES if self.starts else 0):
             candidates = []
@@ -161,10 +166,10 @@ class CycleSearch:
     # ---- sample runs -----------------------------------------------------------------------------
 
     def sample(self, takes_turns: bool, neglects: bool) -> Candidate | None:
-        """Follow one run until it falls into a growing cycle, or finds no more new values.
+        """Make one sample run. Return its growing cycle, or None if it ends or is given up.
 
-        Each connection has steps of its own, so chance would soon rank one of them high, and
-        connections would never pile up. A run that `neglects` ranks all of one node's last.
+        With `neglects`, all steps of one node's connections get the lowest priority. Otherwise
+        connections would never pile up: each has its own steps, and chance would soon favor one.
         """
         rng = self.rng
         rank = [rng.random() for _ in self.model.steps]  # the lowest goes first
@@ -228,7 +233,7 @@ class CycleSearch:
 
     @contextmanager
     def tolerating_errors(self) -> Iterator[None]:
-        """Abandon a block in which the user's code raises. Reporting that is up to the search."""
+        """Leave the block silently if the user's code raises. The real search reports errors."""
         try:
             yield
         except (RebuildModel, MemoryError, OutOfSteps, OutOfTime):
@@ -239,12 +244,12 @@ class CycleSearch:
     # ---- pumping ---------------------------------------------------------------------------------
 
     def candidate(self, steps: list[int], rows: list[Row]) -> Candidate | None:
-        """Return the cycle that the second half of a run repeats, if it grows something."""
+        """Return the cycle that the second half of a run repeats, if it enlarges the state."""
         middle = len(steps) // 2
         tail = steps[middle:]
         if (period := period_of(tail)) is None:
             return self.renumbered_candidate(steps, rows)
-        # A timer is where a reader expects a cycle to begin.
+        # Begin the cycle with a timeout if it has one, as a reader expects.
         actions = [self.model.steps[step].action for step in tail[:period]]
         offset = actions.index("timeout") if "timeout" in actions else 0
         loop = tuple(tail[offset : offset + period])
@@ -261,9 +266,10 @@ class CycleSearch:
         return found if found.is_endless or found.key not in self.bounded else None
 
     def renumbered_candidate(self, steps: list[int], rows: list[Row]) -> Candidate | None:
-        """Return a cycle whose every round uses a new connection, and so other steps.
+        """Return a growing cycle whose rounds differ only in the connection that they use.
 
-        It cannot be pumped. Its rounds are those of the run, once that has too many connections.
+        Each connection has its own steps, so the cycle cannot be pumped. Instead its rounds are
+        taken from the run, once the run exceeds `MAX_CONNECTIONS`.
         """
         if self.parts.most_connections(self.tables.state(rows[-1])) <= MAX_CONNECTIONS:
             return None
@@ -280,9 +286,10 @@ class CycleSearch:
         return Candidate(stem, loop, states, part, is_endless=False, rounds=tuple(steps[start:]))
 
     def pump(self, loop: Sequence[int], states: list[State], rounds: int, budget: Budget) -> bool:
-        """Add the state after each further round. Return False if the cycle turns out to end.
+        """Repeat `loop`, and append the state after each round to `states`.
 
-        It stops after `rounds` in all, or sooner if the state gets too large.
+        Return False if a round cannot be completed or leads to an earlier state. Return True after
+        `rounds` rounds in all, or sooner if the state gets too large.
         """
         state = states[-1]
         seen = {*states}
@@ -320,11 +327,11 @@ class CycleSearch:
         return None
 
     def confirm(self, candidate: Candidate, max_rounds: int) -> GrowingCycle | None:
-        """Return the cycle in words, unless more rounds show that its growth ends."""
+        """Pump a candidate further. Return it as a `GrowingCycle`, or None if its growth ends."""
         states = [*candidate.states]
         part: GrownPart | None = candidate.part
         if not candidate.is_endless:
-            # This has its own allowance, so that the sample runs cannot leave it without steps.
+            # Pumping has its own budget, since the sample runs may have spent all steps.
             granted = max(4 * MAX_ROUNDS, 2 * MIN_ROUNDS * len(candidate.steps))
             allowance = replace(self.budget, steps=granted)
             most = min(max_rounds, diagnosis_of(network_runtime(self.network)).max_rounds)
@@ -355,7 +362,10 @@ class CycleSearch:
         return self.with_counter_advice(found, states) if part.queue is None else found
 
     def with_counter_advice(self, found: GrowingCycle, states: Sequence[State]) -> GrowingCycle:
-        """Name the lines to mark, if only numbers grow and a check could renumber them."""
+        """Add the advice to declare growing ints as `roamcheck.counter`, with the lines to edit.
+
+        A check can renumber counters to keep them small. If that cannot help, return `found` as is.
+        """
         network = self.network
         has_overlap = network.concurrent_moves != ALL
         if not network_runtime(network).supports_counters or not (has_overlap or network.may):
@@ -376,7 +386,7 @@ class CycleSearch:
         return replace(found, advice=advice, fixes=lines)
 
     def executed(self, loop: Sequence[int], state: State) -> list[TraceStep]:
-        """Return the steps of a round that is known to be possible."""
+        """Execute one round of `loop`, which must be possible, and return its trace steps."""
         presenter = BriefPresenter(describe=self.parts.message_kind, network=self.network)
         steps = []
         for number, index in enumerate(loop, 1):
@@ -389,8 +399,9 @@ class CycleSearch:
     def is_endless(self, loop: Sequence[int], states: Sequence[State]) -> bool:
         """Return whether these rounds prove that the cycle can be repeated forever.
 
-        They do if only queues change, and every round is bound to receive the same messages. A
-        constraint could cut in at any length, and time makes the waiting messages overdue.
+        They do if only queues change, and every round must receive the same messages. A constraint
+        spoils the proof, since it could exclude a longer queue. So does a clock tick, since it
+        makes waiting messages overdue.
         """
         if self.model.constraints or any(is_tick(self.model.steps[index]) for index in loop):
             return False
@@ -403,14 +414,17 @@ class CycleSearch:
         return True
 
     def only_piles_up(self, slot: Slot, queues: Sequence[Any], steps: list[TraceStep]) -> bool:
-        """Return whether a queue gains the same in each round, and offers `steps` the same."""
+        """Return whether each round adds the same messages to a queue, and can take the same ones.
+
+        `queues` has the queue's content after successive rounds, and `steps` is the last round.
+        """
         contents = [[*map(identity, queue)] for queue in queues]
         counts = [*map(Counter, contents)]
         gain = counts[1] - counts[0]
         if not gain or any(before + gain != after for before, after in pairwise(counts)):
             return False
         taken = [identity(s.before[slot][0]) for s in steps if s.step.footprint.takes == slot]  # type: ignore[index]  # a queue
-        if taken:  # what waits must continue the pattern of what a round takes
+        if taken:  # the queued messages must repeat the sequence that a round takes
             return all(item == wanted for item, wanted in zip(contents[-1], cycle(taken)))
         is_unordered = self.network.order == "any"
         return is_unordered or all(new[: len(old)] == old for old, new in pairwise(contents))
@@ -435,7 +449,7 @@ class CycleSearch:
             is_lifted = self.network.is_scoped and self.network.on_rest is None
             fixes.append(f"limit the `may` moves with {'--moves' if is_lifted else 'at_most='}")
         if part.queue is not None:
-            # A smaller capacity would exclude the initial states, and so everything.
+            # A capacity below the initial queue lengths would exclude every execution.
             initial: Any = self.starts[0]
             capacity = max(2, *(len(initial[slot]) for slot in self.parts.queues))
             fixes.append(f"set capacity={capacity}, which gives a bounded verdict")
@@ -453,12 +467,12 @@ def period_of(items: Sequence[object]) -> int | None:
 
 
 def unnumbered(step: Step) -> tuple[object, ...]:
-    """Return what a step does, apart from the connection on which it does that."""
+    """Return a step's action and arguments, without the number of its connection."""
     return step.action, *(item for item in step.arguments if item[0] not in NUMBERING)
 
 
 def connection_steps(model: Model) -> list[list[int]]:
-    """Return for each node the steps in which it attends to a TCP connection of several."""
+    """Return, for each node, the indices of the steps that handle one of its TCP connections."""
     by_node: dict[str, list[int]] = {}
     for index, step in enumerate(model.steps):
         arguments = dict(step.arguments)

@@ -1,4 +1,4 @@
-"""Limit the work and CPU time of a diagnosis that interrupts a running search."""
+"""Limit the CPU time and handler calls spent on explaining why a running search takes long."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from roamcheck.nodes.errors import RoamcheckError
 
 
 class OutOfTime(RoamcheckError):
-    """The diagnosis is abandoned, because a part of it could mislead."""
+    """The deadline has passed. The diagnosis is abandoned, since a partial result could mislead."""
 
 
 class Deadline:
-    """Expires once this thread has used `seconds` more of CPU time, or after `max_calls`.
+    """A limit that expires after `seconds` of this thread's CPU time, or `max_calls` handler calls.
 
-    Whoever runs handlers adds their number to `calls`.
+    Code that runs handlers must add the number of its calls to `calls`.
     """
 
     def __init__(self, seconds: float, max_calls: float = inf) -> None:
@@ -25,7 +25,7 @@ class Deadline:
         self.calls = 0
 
     def check(self) -> None:
-        """Raise OutOfTime if it has expired, or KeyboardInterrupt after Ctrl-C."""
+        """Raise OutOfTime if the deadline has expired, or KeyboardInterrupt after Ctrl-C."""
         check_interrupt()
         if self.calls >= self.max_calls or thread_time() >= self.end:
             raise OutOfTime

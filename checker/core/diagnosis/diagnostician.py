@@ -1,4 +1,7 @@
-"""Say why a search takes long, or what has stopped it."""
+"""Tell the user why a search takes long, or why it has stopped early.
+
+A running search gets a logged note, and a stopped search gets a `Diagnosis` in its result.
+"""
 
 from __future__ import annotations
 
@@ -23,19 +26,21 @@ if TYPE_CHECKING:
 
 NOTE_WIDTH = 80
 UNFINISHED = "the search did not finish"
-NOTE_EFFORT = 4_000  # states in one count; few, because the search may yet finish
-OVERTIME = 2.0  # seconds after `--seconds` or Ctrl-C, when the user is waiting for the end
-# What the note of each running search has said. A slow model could not repeat that in overtime.
+# The most states that one trial search may count. It is low, since the real search may yet finish.
+NOTE_EFFORT = 4_000
+OVERTIME = 2.0  # the seconds that a diagnosis may take after `--seconds` or Ctrl-C
+# The diagnosis that was logged for each running search. It is reused when the search is
+# interrupted, since a slow model could not be diagnosed again within `OVERTIME`.
 NOTED: WeakKeyDictionary[ModelBuilder, Diagnosis] = WeakKeyDictionary()
 
 
 @record()
 class Diagnostician:
-    """Diagnoses the searches of one check. Only a network can be infinite, so only it is."""
+    """Diagnoses the searches of one check. It skips scenarios: only a network can be infinite."""
 
     builder: ModelBuilder
     options: EngineOptions
-    state_limit: str | None  # in words
+    state_limit: str | None  # the limit on the number of states, in words
     outlook: str  # says where the search will stop
 
     def note(self, progress: Progress, seconds: float) -> str:
@@ -44,7 +49,7 @@ class Diagnostician:
         assert isinstance(self.builder.system, NetworkSystem)
         diagnosis = diagnose(self.builder.system, progress.states, NOTE_EFFORT, seconds)
         total = diagnosis.states
-        # No limit is in the way, so the time goes elsewhere, such as into starting Spark's jobs.
+        # The model fits the state limit, so the delay has another cause, such as starting Spark.
         if total is not None and total <= (self.options.max_states or inf):
             NOTED[self.builder] = diagnosis
             return f"the model has {total:,} state{'s' * (total != 1)} in all"
@@ -82,7 +87,7 @@ class Diagnostician:
         return replace(result, stats=stats)
 
     def explained_briefly(self, result: Result) -> Result:
-        """Return the result of an interrupted search with its diagnosis, if that comes in time."""
+        """Add a diagnosis to the result of an interrupted search, if `OVERTIME` suffices."""
         system = self.builder.system
         if not isinstance(system, NetworkSystem) or self.has_answer(result):
             return result
@@ -93,7 +98,7 @@ class Diagnostician:
         return self.options.first and result.exit_code is ExitCode.VIOLATED
 
     def limit_of(self, result: Result) -> str:
-        """Return the option to raise, for a search that a limit has stopped."""
+        """Return the name of the option whose limit has stopped the search."""
         if result.stats.stopped is not None:
             return "max_memory"
         return "max_states" if self.is_at_state_limit(result) else "max_depth"
@@ -121,7 +126,10 @@ class Diagnostician:
 def brief_diagnosis(
     system: NetworkSystem, searched: int, noted: Diagnosis | None = None
 ) -> Diagnosis | None:
-    """Return what `OVERTIME` reveals about a search that the time limit or a signal has stopped."""
+    """Diagnose, within `OVERTIME` seconds, a search that the time limit or a signal has stopped.
+
+    If `noted`, an earlier diagnosis, is given, it is reused.
+    """
     limit = "seconds" if is_out_of_time() else None
     found = [] if noted is None else [noted]
 

@@ -1,4 +1,8 @@
-"""Find why a search does not end: a cycle that grows, or the factors of its size."""
+"""Find out why a search of a model's states does not end.
+
+First look for a cycle of steps that enlarges the state each time. If there is none, measure which
+features, such as message loss, multiply the number of states.
+"""
 
 from __future__ import annotations
 
@@ -26,8 +30,8 @@ from .sizes import CountingBuilder, count_states, factors
 if TYPE_CHECKING:
     from roamcheck.checker.verdicts.conflict import Conflict
 
-# The effort is the number of states in one count; sample runs get half as many steps. It follows
-# the size of the search, so that a small limit still gives a quick result.
+# The effort is the most states that one trial search may count. Sample runs get half as many steps.
+# It grows with the real search, so that a check with a small state limit ends quickly.
 EFFORT_PER_STATE = 5
 MIN_EFFORT = 2_000
 MAX_EFFORT = 20_000
@@ -41,23 +45,23 @@ def diagnose(
     seconds: float = inf,
     keep: Callable[[Diagnosis], None] | None = None,
 ) -> Diagnosis:
-    """Return why the search of `system` goes on after `searched` states.
+    """Return why the search of `system` has not ended after `searched` states.
 
-    Raises OutOfTime after `seconds` of CPU time. `keep` gets each interim diagnosis, for a caller
-    that may not wait for the last.
+    Raises OutOfTime after `seconds` of CPU time. `keep` is called with each interim diagnosis, in
+    case the caller cannot wait for the final one.
     """
     max_effort = min(max_effort, diagnosis_of(system.runtime).max_effort)
     effort = min(max(EFFORT_PER_STATE * searched, MIN_EFFORT), max_effort)
     deadline = Deadline(seconds)
-    # Merging dict orders is sound only once it is verified, so the sample runs do without.
+    # Treating dicts that differ only in order as equal needs verifying, so sample runs don't.
     exact = replace(system, merges_dicts=False)
     try:
-        # Of a queue, the sample runs can prove that it grows forever.
+        # Leave queues to the sample runs below, which can prove that a queue grows forever.
         cycle = quick_cycle(system, Deadline(min(seconds, MAX_CPU_SECONDS)), counts_queues=False)
         if cycle is not None:
             return Diagnosis(cycle)
         budget = Budget(max(effort // 2, MIN_SAMPLE_STEPS), deadline)
-        # Counters that the search renumbers are not to blame, so they keep their marks here.
+        # If the search renumbers counters, they are not the cause. So don't run them as plain ints.
         network = system.network
         ledger = Ledger() if network.renumbers_counters else None
         with counting(ledger):
@@ -66,7 +70,8 @@ def diagnose(
             cycle, runs = exact.with_model(
                 lambda model: CycleSearch(model, network, budget).run(keep)
             )
-        if cycle is not None or (ledger is not None and ledger.families):  # ints cannot be counted
+        # Counting states would run the counters as plain ints, which may grow forever.
+        if cycle is not None or (ledger is not None and ledger.families):
             return Diagnosis(cycle)
         if keep is not None:
             keep(Diagnosis(runs=runs))
@@ -79,7 +84,7 @@ def diagnose(
         return replace(counted, factors=tuple(factors(builder, whole, searched, effort, deadline)))
     except OutOfTime:
         raise
-    except (RoamcheckError, MemoryError):  # in states that the search may never have reached
+    except (RoamcheckError, MemoryError):  # an error in a state that the search may never reach
         return Diagnosis()
 
 
@@ -88,12 +93,15 @@ def quick_cycle(
 ) -> GrowingCycle | None:
     try:
         return diagnosis_of(system.runtime).quick_cycle(system, deadline, counts_queues)
-    except (RoamcheckError, MemoryError):  # out of time, or as in `diagnose`
+    except (RoamcheckError, MemoryError):  # out of time, or an error in the model
         return None
 
 
 def impossible_growth(system: BuildableNetwork) -> Conflict | None:
-    """Look for a growing cycle in a widened model. If real time rules it out, return why."""
+    """Find a growing cycle, and return the timing conflict that rules it out, if there is one.
+
+    The model is widened: its durations are rounded to coarse ticks, which adds executions.
+    """
     budget = Budget(MIN_SAMPLE_STEPS, Deadline(inf))
 
     def execute_growth(model: Model) -> None:
@@ -106,6 +114,6 @@ def impossible_growth(system: BuildableNetwork) -> Conflict | None:
         replace(system, merges_dicts=False).with_model(execute_growth)
     except ImpossibleTiming as impossible:
         return impossible.conflict
-    except (RoamcheckError, MemoryError):  # as in `diagnose`
+    except (RoamcheckError, MemoryError):  # an error in a state that the search may never reach
         pass
     return None

@@ -1,4 +1,8 @@
-"""A part of a state that has grown, and the arithmetic that tells."""
+"""Describe what keeps growing in a model's state, to explain why a search does not end.
+
+Growth is measured over *rounds*, the repetitions of a cycle of steps. `RuntimeDiagnosis` lets a
+special kind of node, such as an asyncio program, add its own measurements and advice.
+"""
 
 from __future__ import annotations
 
@@ -24,36 +28,39 @@ if TYPE_CHECKING:
 @dataclass(frozen=True, slots=True)
 class GrownPart:
     name: str
-    adds: str | None = None  # in each round
+    adds: str | None = None  # what each round adds, such as "2 items"
     queue: Slot | None = None  # its slot, if it is a queue that got longer
-    advice: str | None = None  # if this kind of part has fixes of its own
-    path: str | None = None  # of an attribute, such as "a.log"
+    advice: str | None = None  # replaces the general advice on how to stop the growth
+    path: str | None = None  # if the part is an attribute, its path, such as "a.log"
 
 
 class RuntimeDiagnosis:
-    """What a `Runtime` can tell about the growth of its nodes, beyond their attributes."""
+    """Hooks by which a `Runtime`, which runs one kind of node, helps to diagnose growth."""
 
     @property
     def timer_advice(self) -> Sequence[str]:
-        """Further ways to keep a timer from filling a queue."""
+        """Extra advice on how to keep a timer from filling a queue."""
         return ()
 
     @property
     def max_effort(self) -> int:
-        """The most states in one count. A runtime whose steps are slow lowers it."""
+        """The most states that one trial search may count. A runtime with slow steps lowers it."""
         return maxsize
 
     @property
     def max_rounds(self) -> int:
-        """The most rounds of a cycle, to confirm that it keeps growing."""
+        """The most repetitions of a cycle that may be run to confirm its growth."""
         return maxsize
 
     def grown(self, values: Sequence[Any], rounds: int) -> list[GrownPart] | None:
-        """Return what grew over three values of a slot, or None to have its attributes compared."""
+        """Return the parts that grew in three successive `values` of a node, `rounds` apart.
+
+        None tells the caller to compare the node's attributes instead.
+        """
         return None
 
     def message_kind(self, message: Any) -> str:
-        """Return the class of a message, or the string that it is or begins with."""
+        """Return a short name for a message: its class, or its tag, as 'ping' in `("ping", 3)`."""
         tag = message[0] if type(message) in (tuple, list) and message else message
         if isinstance(tag, str):
             return repr(tag)
@@ -77,7 +84,10 @@ def is_rising(numbers: Sequence[float]) -> bool:
 
 
 def per_round(amounts: Sequence[int], rounds: int) -> int | None:
-    """Return what each round adds to three amounts that are `rounds` apart, if it is constant."""
+    """Return the increase per round, or None unless it is a constant, nonzero integer.
+
+    `amounts` has three measurements, taken `rounds` apart.
+    """
     first, middle, last = amounts
     step, remainder = divmod(last - middle, rounds)
     return step if step and not remainder and middle - first == last - middle else None

@@ -1,7 +1,10 @@
-"""Measure the channels and attributes of a network's states, and tell which of them grew.
+"""Find which queue or node attribute keeps growing, to explain why a search does not end.
 
-This may run while a search watches the globals, so it calls no `__repr__` of the user's: that of
-`attrs`, for one, changes a global.
+States are compared across *rounds*, the repetitions of a cycle of steps. An attribute is measured
+by the length of its text, and by the sum of the numbers in that text.
+
+The user's `__repr__` is never called. It may change a global variable, as that of `attrs` does,
+while a running search is watching for such changes.
 """
 
 from __future__ import annotations
@@ -30,12 +33,12 @@ from .growth import GrownPart, diagnosis_of, is_rising, per_round
 NUMBER = re.compile(r"\d+(?:\.\d+)?")
 INTEGER = re.compile(r"(?<![\w.'])\d+(?![\w.'])")
 MAX_KINDS_NAMED = 3
-MAX_WORDS = 50_000  # in the text of one value
+MAX_WORDS = 50_000  # the most words in the text of one value
 MAX_DECIMAL_BITS = 2_000  # Python refuses to print much larger integers in decimal
 
 
 class Parts:
-    """The parts of one model's states."""
+    """Measures and compares the queues and node attributes in one model's states."""
 
     def __init__(self, model: Model) -> None:
         self.names = [spec.name for spec in model.layout.slots]
@@ -44,7 +47,7 @@ class Parts:
         requests = (slot for slot, spec in enumerate(model.layout.slots) if spec.requester)
         self.queues = {*links.channels, *links.returns, *links.ended, *requests}
         self.queues.update(*links.lanes)
-        # The slots with an item for each TCP connection, and what their length counts.
+        # For each slot that holds one item per TCP connection, a description of its length.
         self.connections = {
             slot: text.format(node=node, peer=peer)
             for slots, text in (
@@ -55,16 +58,16 @@ class Parts:
             for slot in slots
             for node, peer in filter(None, [links.holder(slot)])
         }
-        self.known_texts: dict[str, dict[str, str]] = {}  # by a node's identity
+        self.known_texts: dict[str, dict[str, str]] = {}  # caches `attribute_texts` for each node
         self.diagnosis = diagnosis_of(state_runtime(model.initial_states[0]))
 
     def message_kind(self, item: Any) -> str:
         return self.diagnosis.message_kind(unpack(payload(item)))
 
     def texts(self, slot: Slot, value: Any) -> dict[str, str]:
-        """Return a node's text by attribute, or any other value's under the empty name.
+        """Return {attribute: text} for a node, or {"": text} for any other value.
 
-        Clocks are left out, since they are bounded. The newest message stands for its queue.
+        Clocks are left out, since they are bounded. For a queue, only the newest message is used.
         """
         if slot in self.queues:
             return {"": plain_text(unpack(payload(value[-1]))) if value else ""}
@@ -87,7 +90,7 @@ class Parts:
         return max((len(state[slot]) for slot in self.connections), default=0)
 
     def grown(self, states: Sequence[State]) -> GrownPart | None:
-        """Return a part that grew in both halves of the rounds between `states`; a queue first."""
+        """Return a part that grew in both the first and second half of `states`. Prefer a queue."""
         half = (len(states) - 1) // 2
         samples = states[-1 - 2 * half], states[-1 - half], states[-1]
         found = [
@@ -98,7 +101,7 @@ class Parts:
         return min(found, key=lambda part: (part.queue is None, part.adds is None), default=None)
 
     def rising_numbers(self, first: State, last: State) -> Iterator[tuple[type, str]]:
-        """Yield the class and name of each attribute in which only the size of ints has grown."""
+        """Yield (node class, attribute name) wherever the only change is that ints have grown."""
         for slot, (old, new) in enumerate(zip(first, last, strict=True)):
             if not isinstance(new, NodeState):
                 continue
@@ -109,7 +112,7 @@ class Parts:
                     yield node_class(new.node), name
 
     def grown_in(self, slot: Slot, values: Sequence[Any], rounds: int) -> Iterator[GrownPart]:
-        """Yield the parts of a slot that grew over three of its values, `rounds` apart."""
+        """Yield the parts of a slot that grew. `values` has three samples of it, `rounds` apart."""
         label = self.names[slot] if slot in self.channels else display_slot(self.names[slot])
         name = f"channel {label}" if slot in self.channels else f"part '{label}' of the state"
         if slot in self.connections and is_rising(counts := [*map(len, values)]):
@@ -149,7 +152,7 @@ def attribute_texts(node: Any) -> dict[str, str]:
 
 
 def plain_text(value: Any) -> str:
-    """Return the numbers and strings in a value, with a mark for everything else."""
+    """Return a text with the numbers and strings in a value, and "·" for every other object."""
     words: list[str] = []
     pending = [value]
     entered = set()  # mutable objects may form cycles
@@ -172,7 +175,7 @@ def plain_text(value: Any) -> str:
 
 
 def magnitude(text: str) -> float:
-    """Return the sum of the numbers in a text, which rises with a counter at any depth."""
+    """Return the sum of the numbers in a text. It rises if any counter does, however nested."""
     return sum(map(float, NUMBER.findall(text)))
 
 

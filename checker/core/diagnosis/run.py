@@ -1,4 +1,8 @@
-"""Run the diagnosis for a check: once if the search takes long, and when it stops early."""
+"""Log a note that explains why a search is taking long, and create the check's `Diagnostician`.
+
+The note comes once, after `SECONDS_BEFORE_NOTE`. The code that finds the cause is imported only
+when needed.
+"""
 
 from __future__ import annotations
 
@@ -21,9 +25,11 @@ if TYPE_CHECKING:
 
 LOG = logging.getLogger("roamcheck")
 SECONDS_BEFORE_NOTE = 10
-# The search may yet finish, so its diagnosis gets only this share of the CPU time used so far.
+# The diagnosis gets only this fraction of the CPU time used so far, since the search may yet
+# finish.
 NOTE_SHARE = 0.08
-RETRY_GROWTH = 3  # if that is too short, it is repeated once the CPU time has grown by this factor
+# A diagnosis that runs out of time is retried once the CPU time has grown by this factor.
+RETRY_GROWTH = 3
 
 
 def watching(
@@ -56,10 +62,11 @@ def with_note(
     outlook: str,
     explain: Callable[[Progress, float], str] | None = None,
 ) -> Callable[[Progress], None]:
-    """Return a progress callback that also logs a note once, if the search takes long.
+    """Return a progress callback that calls `observe`, and logs one note if the search takes long.
 
-    `explain` gives a longer note than `outlook`, and gets the CPU seconds that it may take. If its
-    first attempt needs more, `outlook` is logged for the time being.
+    The default note is `outlook`, which says where the search will stop. `explain(progress,
+    seconds)` returns a longer note. If it runs out of time, `outlook` is logged and `explain` is
+    retried later.
     """
     due = monotonic() + SECONDS_BEFORE_NOTE
     began = process_time()
@@ -92,8 +99,9 @@ def with_note(
 
 
 def log_note(note: str, *, is_only_progress: bool = False) -> None:
-    """A runtime must call this too: what it logs itself is hidden, as the model's output.
+    """Log a "still searching" note.
 
-    A note that `is_only_progress` is left out where a progress line says the same.
+    Runtimes must use this function too, since their own logging is hidden as the model's output.
+    With `is_only_progress`, the note is omitted wherever a progress line is shown.
     """
     LOG.warning("note: still searching: %s", note, extra={"is_only_progress": is_only_progress})

@@ -1,4 +1,7 @@
-"""Measure what multiplies the states of a network: count them with and without it."""
+"""Find which features make a model large, to explain why its search takes long.
+
+A feature, such as message loss or clocks, is measured by counting the states with and without it.
+"""
 
 from __future__ import annotations
 
@@ -24,21 +27,26 @@ from roamcheck.nodes.values.identity import identity
 from .deadline import Deadline
 from .growth import diagnosis_of
 
-# The keywords of `Network` whose steps have an action of their own. Other faults name their budget.
+# Maps a fault step's action to the `Network` keyword that enables it. Other fault steps carry their
+# keyword in the argument `budget`.
 KEYWORDS = {
     "lose": "losses",
     "deliver again later": "duplicates",
     "timeout too early": "early_timeouts",
 }
 SAMPLING_ADVICE = "Random runs get through many ticks sooner: try `roamcheck hunt`."
-MIN_FACTOR = 1.5  # a smaller one is not worth naming
-STATES_PER_EVALUATION = 4  # a count also ends if its handler calls cost more than its states
-STATES_PER_TEST = 100  # of that limit, and of the deadline
+MIN_FACTOR = 1.5  # a feature that multiplies the states by less is not reported
+# A handler call costs as much as this many states. A count also ends if its calls cost too much.
+STATES_PER_EVALUATION = 4
+STATES_PER_TEST = 100  # the states between two tests of the deadline and the handler calls
 MAX_DEPTH = 1_000  # deeper states of a narrow model may be too large to hold
 
 
 class CountingBuilder(NetworkBuilder):
-    """Verifies only complete counts. Verifying merged dict orders may cost more than a count."""
+    """Builds models for counting states, and postpones `verify` until a count is complete.
+
+    Verifying that the order of dicts does not matter may cost more than the count itself.
+    """
 
     def verify(self) -> None:
         return
@@ -54,15 +62,16 @@ class Count:
     states: int
     is_complete: bool
     by_depth: list[int]  # the number of states up to each depth that was fully discovered
-    faults: list[str]  # the keywords of those that the model has
+    faults: list[str]  # the `Network` keywords of the model's faults, such as "losses"
     clocks: Factor | None
-    advice: tuple[str, ...]  # on settings of the nodes that multiply the states
+    advice: tuple[str, ...]  # sentences about node settings that multiply the states
 
 
 def fault_of(step: Step) -> str | None:
     """Return the keyword of `Network` without which the model would not have this step."""
     keyword = dict(step.arguments).get("budget") or KEYWORDS.get(step.action)
-    is_move = step.kind is StepKind.MAY and step.action != "act"  # that is a node's own action
+    # "act" is a node's step, not a move.
+    is_move = step.kind is StepKind.MAY and step.action != "act"
     return keyword or ("may" if is_move else None)
 
 
@@ -71,8 +80,8 @@ def count_states(
 ) -> Count:
     """Count up to `max_states` states as a check would, but without partial-order reduction.
 
-    The steps of the fault `without` are left out. Unlike compiling another network, that lets all
-    counts share the results of handlers, which are most of their cost.
+    `without` names a fault whose steps are left out. The network is not compiled again, so all
+    counts share the memoized handler calls, which are most of the cost.
     """
 
     def next_milestone(search: MemoizedSearch) -> int | None:
@@ -112,9 +121,10 @@ def count_states(
 def factors(
     builder: CountingBuilder, whole: Count, searched: int, max_states: int, deadline: Deadline
 ) -> list[Factor]:
-    """Return what multiplies the states, the largest factor first.
+    """Return the features that multiply the number of states, the largest factor first.
 
-    `whole` is the count of the whole model, which is also known to have `searched` states.
+    `whole` is the count with all features. `searched` is the number of states that the real search
+    found.
     """
     found = [
         *budget_factors(builder, whole, searched, max_states, deadline),
@@ -134,16 +144,17 @@ def budget_factors(
         if total is not None and known >= MIN_FACTOR * total:
             yield Factor(keyword, total, known, total_without=total)
             continue
-        # The whole model's size is unknown, so compare as deep as both counts went.
+        # The full size is unknown, so compare at the greatest depth that both counts reached.
         depth = min(len(whole.by_depth), len(without.by_depth)) - 1
         if depth >= 0 and not whole.is_complete:
             yield Factor(keyword, without.by_depth[depth], whole.by_depth[depth], depth, total)
 
 
 def clock_factor(search: MemoizedSearch) -> Factor | None:
-    """Count the states that differ in more than their clocks. None if the model is not timed.
+    """Return the factor by which clocks multiply the states, or None if the model is not timed.
 
-    Leaving out the latency would measure another model, in which timers fire in any order.
+    States that differ only in their clocks are counted once. Searching again without latency would
+    measure a different model, in which timers fire in any order.
     """
     tick = model_tick(search.model)
     if tick is None:

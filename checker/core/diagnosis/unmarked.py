@@ -1,4 +1,8 @@
-"""Find the lines at which a number that keeps growing should start as a `counter`."""
+"""Suggest edits to the user's code that turn an ever-growing int into a `roamcheck.counter`.
+
+A growing int, such as a sequence number, makes a model infinite. If its starting value is *marked*,
+as in `counter(0)`, the checker can renumber it to keep it small.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,7 @@ from roamcheck.nodes.class_node import Node
 
 
 def lines_to_mark(kind: type, attribute: str) -> Iterator[str]:
-    """Yield texts such as "model.py:7: self.epoch = counter(0)"."""
+    """Yield the suggested edits for an attribute, such as "model.py:7: self.epoch = counter(0)"."""
     for file, definition in class_definitions(kind):
         for statement in ast.walk(definition):
             is_field = statement in definition.body
@@ -26,7 +30,7 @@ def lines_to_mark(kind: type, attribute: str) -> Iterator[str]:
                     continue
                 place = f"{short_path(file)}:{value.lineno}"
                 marked = with_mark(value)
-                if is_field and issubclass(kind, Node):  # a class's own attribute stays an int
+                if is_field and issubclass(kind, Node):  # a class attribute cannot be a counter
                     yield f"{place}: in __init__, self.{name} = {marked or ast.unparse(value)}"
                 elif marked:
                     hint = getattr(statement, "annotation", None)
@@ -60,7 +64,10 @@ def attribute_of(target: ast.expr) -> str | None:
 
 
 def with_mark(value: ast.expr) -> str | None:
-    """Return the expression with its starting value marked. Of several, only the user can tell."""
+    """Return the source of `value` with its int literal wrapped in `counter()`, or None if none.
+
+    If there are several literals, the text asks the user to choose.
+    """
     value = deepcopy(value)
     starts = [*starting_values(value)]
     if len(starts) != 1:
@@ -77,7 +84,10 @@ def with_mark(value: ast.expr) -> str | None:
 
 
 def starting_values(node: ast.expr) -> Iterator[ast.expr]:
-    """Yield the int literals that an expression may store, as opposed to add or compare."""
+    """Yield the int literals that an expression may store, such as the 0 in `[0]`.
+
+    Literals that are only added or compared, as in `n + 1`, are left out.
+    """
     parts: list[ast.expr] = []
     match node:
         case ast.Constant(value) | ast.UnaryOp(ast.USub(), ast.Constant(value)):

@@ -1,6 +1,9 @@
-"""Execute a model one random step at a time, as plain Python does.
+"""Run a model one random step at a time, on ordinary Python objects.
 
-`executor.py` and `networks.py` run a model on objects that are never frozen (`live_nodes.py`), and
-call its properties directly (`properties.py`). `structure.py` compares such an object with a thawed
-one. They know nothing of any engine. The audit checks a search with them, and `search` samples.
+The exhaustive search freezes each node into an immutable snapshot. Here nodes are *live*: handlers
+change them in place. Random searches use this package, and so does the audit, which cross-checks
+the exhaustive search.
+
+`executor.py` and `networks.py` take the steps, `live_nodes.py` holds the nodes, and `properties.py`
+evaluates the properties. `structure.py` compares a live node with one rebuilt from a snapshot.
 """

@@ -1,4 +1,4 @@
-"""Execute a model one random step at a time, with no tables and no reduction."""
+"""Run a model one random step at a time, without the caches and reductions of a full search."""
 
 from __future__ import annotations
 
@@ -9,14 +9,15 @@ from roamcheck.model.interface import Disabled, Model, Property, PropertyKind, S
 
 
 class Unrepeatable(Exception):
-    """The execution cannot go on, for example because a node's inputs led elsewhere this time."""
+    """The run cannot go on, for example because replaying a node's inputs gave another result."""
 
 
 class Executor:
-    """Calls `fire` and the properties on whole states. Steps are indices into `model.steps`.
+    """Takes random steps of a model and evaluates its properties, one state at a time.
 
-    This class serves models whose states are plain values. `NetworkExecutor` adds live objects.
-    Any state that it has returned may be used again, and the user's exceptions propagate.
+    Steps are indices into `model.steps`, and states are plain values. The subclass
+    `NetworkExecutor` handles mutable nodes. Any returned state may be used again, and the user's
+    exceptions propagate.
     """
 
     has_live_objects = False
@@ -31,7 +32,7 @@ class Executor:
         return self.rng.choice(self.model.initial_states)
 
     def candidates(self, state: State) -> list[int]:
-        """Return all enabled steps, and those of which only `successors` can tell."""
+        """Return the steps that may be enabled. Only `successors` can tell for certain."""
         return [
             index
             for index, step in enumerate(self.model.steps)
@@ -65,7 +66,7 @@ class Executor:
         return self.model.quiescent(state)
 
     def is_flagged(self, name: str, state: State) -> bool:
-        """Return whether a property's predicate fails here: a violation, or a goal that is met."""
+        """Return whether the state fails a predicate of the property, or reaches its goal."""
         return any(
             predicate.check(tuple([state[slot] for slot in predicate.reads])) is not None
             for predicate in self.properties[name].predicates

@@ -1,4 +1,4 @@
-"""Call the handlers of one run's live nodes, and count the calls for the report of coverage."""
+"""Call the nodes' handlers during one random run, and count the calls for the coverage report."""
 
 from __future__ import annotations
 
@@ -14,14 +14,16 @@ from roamcheck.nodes.outcomes import HandlerCall
 from .direct import outcomes_of
 from .live_nodes import LiveState
 
-LONG_HISTORY = 10  # inputs; to repeat more of them costs more than to prepare for an undo
+# Beyond this many inputs, replaying a node's history costs more than saving an undo point.
+LONG_HISTORY = 10
 
 
 class HandlerCalls:
     def __init__(self, choose: Chooser) -> None:
         self.choose = choose
         self.counts = defaultdict[tuple[str, str], int](int)  # by node and handler
-        self.of_step: list[Event] | None = None  # collected only if a bound may cut them off
+        # The current step's calls. They are collected only if a bound may exclude the step.
+        self.of_step: list[Event] | None = None
         self.deferring: set[str] = set()  # the nodes that have returned LATER
 
     def count(self, node: str, event: str, arguments: Inputs) -> None:
@@ -30,7 +32,11 @@ class HandlerCalls:
             self.of_step.append((node, event, arguments))
 
     def call_live(self, call: HandlerCall, node: LiveState) -> Sequence[Any]:
-        """A node that defers is built anew from all its inputs, unless the call is undone."""
+        """Call a handler, and return its outcomes, or [] if it defers by returning LATER.
+
+        A deferred call must be undone. A long history is rewound, and a short one is replayed
+        later.
+        """
         point = None
         if call.name in self.deferring and node.history.length > LONG_HISTORY:
             node.restore()

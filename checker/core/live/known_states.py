@@ -1,11 +1,11 @@
-"""Recognize the states that live nodes have been in before, so that no work on them is repeated.
+"""Speed up random runs by recognizing node states that have occurred before.
 
-Executions differ mostly in how they interleave the same few thousand node states. So the result of
-a handler call is frozen once, and looked up by its form. What has been learned about a state, such
-as its reactions, then serves every later execution.
+Runs differ mostly in how they interleave the same few thousand node states. So after each handler
+call the node is frozen into a hashable *form*, and looked up. All runs share such a *known* state,
+and the cached results of its handlers.
 
-A state keeps its object until a handler takes that object on to the next state. Only if the state
-is needed again is another one thawed. Where states hardly ever repeat, the freezing stops.
+A state keeps its mutable node object until a handler changes that object. If the state is needed
+again, a new object is rebuilt (*thawed*) from the form. If states rarely repeat, freezing stops.
 """
 
 from __future__ import annotations
@@ -24,21 +24,23 @@ from .executor import Unrepeatable
 from .live_nodes import LiveObjects, LiveState
 
 MAX_KNOWN_STATES = 50_000  # bounds the memory
-MAX_KNOWN_CALLS = 100_000  # likewise, of handlers and of compiled steps
-GRACE_STATES = 3_000  # at first, all states are new in any model
+MAX_KNOWN_CALLS = 100_000  # the size limit of each cache of handler calls or steps
+# Freeze at most this many states, plus one for each cache hit. At first all states are new.
+GRACE_STATES = 3_000
 
 
 class SampledState(LiveState):
-    """A state with room for what a `DirectExecutor` learns about it.
+    """A node's state, with the results that a `DirectExecutor` has cached for it.
 
-    It is *known* if it has a `number`. Then all executions share it, and it has the tables below.
+    The state is *known* if it has a `number`. Only then does it have `reactions` and
+    `sole_options`.
     """
 
     objects: KnownObjects
     offered: list[int] | None = None  # the steps that its timers and actions may enable
     number: int | None = None
     reactions: dict[Hashable, Any] | None = None
-    sole_options: dict[int, object]  # by step, the timer or action that it always uses here
+    sole_options: dict[int, object]  # for each step, the node's only timer or action in this state
 
     def make_known(self, form: Form, number: int) -> None:
         self.form = form
@@ -56,7 +58,7 @@ class SampledState(LiveState):
         call: HandlerCall,
         choose: Chooser,
     ) -> list[Outcome]:
-        """Return the outcomes from `handle`, or from an earlier such call that made no choice."""
+        """Return the outcomes of `handle`. A known state caches them, unless they used `choose`."""
         if self.number is None:
             return handle(self, call, choose)
         calls = self.objects.calls
@@ -93,15 +95,15 @@ class SampledState(LiveState):
 
 
 class KnownObjects(LiveObjects):
-    """Gives equal states of a node one known state, for as long as that pays."""
+    """Maps equal states of a node to one shared `SampledState`, while cache hits justify that."""
 
     def __init__(self, classes: ClassNodes, choose: Chooser) -> None:
         super().__init__(classes, choose, compares_copies=False)
         self.states: dict[Hashable, SampledState] = {}
-        # The outcomes of a call, and the call, which keeps the addresses in its key in use.
+        # Cached outcomes. Each call is stored too, so that the `id`s in its key stay valid.
         self.calls: dict[Hashable, tuple[list[Outcome], HandlerCall]] = {}
-        self.messages: dict[str, Any] = {}  # the atomic ones, by their `repr`
-        self.hits = 0  # handler calls that a known reaction has saved
+        self.messages: dict[str, Any] = {}  # scalar and tuple messages, by their `repr`
+        self.hits = 0  # the number of handler calls that the caches have saved
 
     def state_of(self, live: LiveNode) -> SampledState:
         count = len(self.states)
@@ -119,15 +121,15 @@ class KnownObjects(LiveObjects):
         if state is None:
             state = self.states[key] = SampledState(self, live)
             state.make_known(frozen.form, count)
-        elif state.live.history is not state.history:  # this object saves thawing one
+        elif state.live.history is not state.history:  # reusing `live` saves a later thaw
             live.history = state.history
             state.live = live
         return state
 
     def shared(self, message: Any) -> Any:
-        """Return one object for equal messages, since reactions are looked up by its address.
+        """Return one shared object for equal messages, since reactions are cached by `id`.
 
-        The packer does that for all but atomic ones.
+        The packer already shares all messages except scalars and tuples of scalars.
         """
         return self.messages.setdefault(repr(message), message) if is_atomic(message) else message
 

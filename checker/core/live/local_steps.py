@@ -1,9 +1,11 @@
-"""Take a plain delivery or timeout in place, which is nearly every step of a hunt.
+"""Speed up random runs by applying ordinary deliveries and timeouts to the state in place.
 
-The compiler's step treats the state as a value, so it copies a slot for each node and busy channel.
-Here only the handler's own slots are touched. This module decides no outcome: `StepExecution`
-routes the sends, and the clock starts the timers. Wherever a fault could have a say, the compiler's
-step is taken instead, and is given the handler's answer if there is one already.
+These are nearly all steps of a run. The general path, `transitions.fire`, copies the state of every
+node and busy channel. Here only the handler's own node and channels are touched, but the same code
+routes the sends and starts the timers.
+
+If a fault could affect the step, the general path is taken. It reuses the handler's result if the
+handler has already run.
 """
 
 from __future__ import annotations
@@ -39,7 +41,7 @@ def has_local_steps(layout: SparseLayout) -> bool:
 def fire_in_place(
     transitions: Transitions, step: StepName, action: SparseAction, state: SparseState
 ) -> SparseState | None:
-    """As `transitions.fire`, but the result may be `state` itself, changed."""
+    """Take a step, and return the next state, or None if disabled. This may modify `state`."""
     layout = transitions.layout
     if (call := plain_call(layout, step, state)) is None:
         return transitions.fire(action, state)
@@ -59,7 +61,7 @@ def fire_in_place(
     execution.record(name, call.event, call.arguments, None)
     if sends:
         execution.send(name, sends)
-    if layout.clock is not None:  # this may raise, so the state is still untouched
+    if layout.clock is not None:  # this may raise, so it comes before `state` is changed
         after = layout.clock.with_timers(name, before, after, execution.events)
     state[name] = after
     transitions.move_messages(state, action.takes, execution.appended)
@@ -67,7 +69,7 @@ def fire_in_place(
 
 
 def plain_call(layout: SparseLayout, step: StepName, state: SparseState) -> HandlerCall | None:
-    """Return the call that a step makes, if nothing could hold it back."""
+    """Return the handler call of a delivery or timeout, or None if it needs the general path."""
     action, ends, timer = step
     name = ends[-1]
     own = state[name]
@@ -86,7 +88,7 @@ def plain_call(layout: SparseLayout, step: StepName, state: SparseState) -> Hand
 
 
 def are_plain(sends: Sequence[Any], name: str, state: SparseState) -> bool:
-    """Return whether they only restart timers, and send over links that work."""
+    """Return whether each item of `sends` is a timer reset, or a message over a working link."""
     links = state[name].links
     for send in sends:
         if type(send) is tuple:

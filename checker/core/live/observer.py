@@ -1,4 +1,10 @@
-"""Evaluate a network's properties along one execution on live objects, repeating little."""
+"""Evaluate a network's properties in each state of a random run, with little repeated work.
+
+A property function with a node chosen for each parameter is an *instance*. Instances that read the
+same nodes form a *group*. A group is evaluated only when one of its nodes changes, and is skipped
+if it has passed on the same node states before. A property that may have failed is a *suspect*, and
+the executor evaluates it in full.
+"""
 
 from __future__ import annotations
 
@@ -15,11 +21,11 @@ from .direct import DirectExecutor
 STATE_KINDS = (PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY)
 FINAL_KINDS = (PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.LEADS_TO)
 CYCLE_KINDS = (*FINAL_KINDS, PropertyKind.TERMINATION)
-MAX_PASSED = 100_000  # per group; bounds the memory
+MAX_PASSED = 100_000  # the largest size of a group's `passed`; bounds the memory
 
 
 class Unobservable(Exception):
-    """The properties cannot be judged without snapshots."""
+    """The properties cannot be judged on mutable nodes, so the caller must use snapshots."""
 
 
 class Instance(NamedTuple):
@@ -27,23 +33,23 @@ class Instance(NamedTuple):
 
     name: str
     function: Callable[..., object]
-    arguments: Callable[[list[Any]], Sequence[Any]]  # selects them from the nodes of its group
-    usual: bool  # its result in a state that is of no interest
+    arguments: Callable[[list[Any]], Sequence[Any]]  # picks the arguments from the group's nodes
+    usual: bool  # the result that needs no report: True, or False for a reachability goal
 
 
 class Group(NamedTuple):
     """The instances that read the same nodes."""
 
     slots: tuple[int, ...]
-    key: Callable[[list[int | None]], Hashable]  # selects these slots from a list by node
+    key: Callable[[list[int | None]], Hashable]  # picks the group's entries from `Observer.numbers`
     instances: list[Instance]
-    passed: set[Hashable]  # the numbers of known states in which no instance is of interest
+    passed: set[Hashable]  # the keys of node states in which every instance gave its `usual` result
 
 
 class Observer:
-    """Judges `properties`. Call `reset`, and then `visit` for each state of an execution.
+    """Judges `properties` along a run. Call `reset`, and then `visit` for each state.
 
-    A cycle is only noticed, in `has_cycle`. Whether it is fair is left to the caller.
+    If a state repeats, `has_cycle` is set. The caller must decide whether that cycle is fair.
     """
 
     def __init__(self, executor: DirectExecutor, properties: Sequence[Property]) -> None:
@@ -53,7 +59,7 @@ class Observer:
             kind: [prop.name for prop in properties if prop.kind is kind] for kind in PropertyKind
         }
         names = [name for kind in STATE_KINDS for name in self.by_kind[kind]]
-        # The model has a step property as an invariant.
+        # Leave out the `every_step` properties, which the model lists as invariants.
         self.of_states = [name for name in names if name not in executor.of_steps]
         self.quiescent = [n for n in self.by_kind[PropertyKind.QUIESCENT] if n in executor.direct]
         self.leads_to = self.by_kind[PropertyKind.LEADS_TO]
@@ -66,8 +72,9 @@ class Observer:
     def reset(self) -> None:
         self.state: Any = None
         self.kinds: tuple[type, ...] = ()
-        self.groups: list[list[Group]] = []  # by node, those that read it
-        self.numbers: list[int | None] = [None] * len(self.slots)  # of the nodes' states
+        self.groups: list[list[Group]] = []  # for each node, the groups that read it
+        # Each node's state number, if any.
+        self.numbers: list[int | None] = [None] * len(self.slots)
         self.general: list[str] = []  # the properties that are evaluated as a whole
         self.reads_only_nodes = False  # whether `groups` is all that `visit` has to evaluate
         self.awaiting: set[tuple[str, int]] = set()  # instances of `leads_to` without a response
@@ -88,7 +95,7 @@ class Observer:
                 changed.append(slot)
                 node = state[slot].node
                 if node.kind is not self.kinds[slot]:
-                    raise Unobservable  # another class needs another model
+                    raise Unobservable  # the node changed its class, which needs a new model
                 self.numbers[slot] = node.number
         if self.seeks_cycles:
             self.remember(state, changed)
@@ -123,7 +130,7 @@ class Observer:
             prop = self.executor.direct[name]
             (function,) = prop.functions
             parameters = function.parameters
-            # Unless properties are trusted, the executor must see which nodes they have had.
+            # An untrusted property may change its nodes, so only the executor may call it.
             is_simple = self.executor.trusts_properties and function.identity is None
             if (
                 not is_simple
@@ -148,7 +155,7 @@ class Observer:
     def suspects(
         self, state: Any, group: Group, only: Sequence[Instance] | None = None
     ) -> list[str]:
-        """Return the properties of a group that need a proper evaluation."""
+        """Evaluate a group's instances, and name the properties that may have failed."""
         suspects = []
         nodes = []
         are_known = True
@@ -187,7 +194,10 @@ class Observer:
         self.seen.add(key)
 
     def require_progress(self, before: Any, state: Any, changed: Sequence[int]) -> None:
-        """Give up if a node seems to idle: a state whose steps change nothing is quiescent."""
+        """Raise Unobservable if a step seems to have changed nothing.
+
+        A state whose steps change nothing is quiescent, but only snapshots can show that.
+        """
         count = len(self.slots)
         if before[count:] != state[count:]:
             return
@@ -201,18 +211,18 @@ class Observer:
     def failures_at_rest(
         self, state: State, untried: Sequence[int], cut_off: Sequence[int] = ()
     ) -> list[str]:
-        """Return the properties that fail because the nodes, or all fair steps, have stopped.
+        """Return the properties that fail because no node can act, or no fair step is enabled.
 
-        `untried` has the steps that may still be enabled, and `cut_off` those that are enabled but
-        leave the bounds.
+        `untried` has the steps that may still be enabled. `cut_off` has the steps that are enabled
+        but would exceed the model's bounds.
         """
         executor = self.executor
         steps = executor.model.steps
         if any(steps[index].kind.is_node_step for index in cut_off):
             return []
         active = [index for index in untried if steps[index].kind.is_node_step]
-        # Trying an enabled step costs a rebuild of its node, so a message counts as deliverable
-        # until some handler has deferred one.
+        # Assume that messages can be delivered, unless some handler has returned LATER. Trying a
+        # delivery would cost a rebuild of its node.
         if not executor.has_deferred and any(index in executor.shortcuts for index in active):
             return []
         failures = self.suspects_at_rest(state)
@@ -230,7 +240,7 @@ class Observer:
         return [name for name in self.quiescent if self.may_fail(name, state)]
 
     def may_fail(self, name: str, state: State) -> bool:
-        """Evaluate a property in a state to which it may not apply, and where it may thus raise."""
+        """Return whether a property fails or raises. It may not apply to this state at all."""
         try:
             return self.executor.is_flagged(name, state)
         except (RebuildModel, MemoryError):
@@ -251,7 +261,7 @@ def form_of(state: Any) -> Hashable:
 
 
 def takes_in_order(function: Callable[..., object], names: Collection[str]) -> bool:
-    """Return whether these are a function's first parameters, and can be passed by position."""
+    """Return whether `names` are the function's first parameters, and can be passed by position."""
     first = [*signature(function, follow_wrapped=False).parameters.values()][: len(names)]
     positional = [p.name for p in first if p.kind is Parameter.POSITIONAL_OR_KEYWORD]
     return bool(names) and positional == [*names]

@@ -1,4 +1,9 @@
-"""The slots of a network that is not compiled, which exist as soon as a step names them."""
+"""Hold the state of a large network in a dict, for random runs that do not compile the network.
+
+A *slot* is one named part of the state, such as a node, a channel or a flag. Slots are not listed
+in advance: each exists as soon as a step names it. The faults that would list their slots,
+partitions and crashes within a handler, are adapted here.
+"""
 
 from __future__ import annotations
 
@@ -19,9 +24,10 @@ STANDING: dict[str, Value] = {**Tcp.standing_slots, **Partitions.standing_slots}
 
 
 class SparseState(dict[Any, Any]):
-    """The slots by name, without those that are empty.
+    """A state as a dict from slot name to value, without the empty slots.
 
-    The first `standing` ones describe the network. All others hold pending work, the oldest first.
+    The first `standing` entries are permanent, such as the nodes. The others hold pending work, the
+    oldest first.
     """
 
     __slots__ = ("standing",)
@@ -49,7 +55,7 @@ def is_further_lane(name: SlotName) -> bool:
 
 
 class SlotNames:
-    """All slots that pass a test. A slot's name is its index."""
+    """The set of all slot names that pass `test`. Indexing it returns the name itself."""
 
     def __init__(self, test: Callable[[Any], bool]) -> None:
         self.test = test
@@ -62,7 +68,7 @@ class SlotNames:
 
 
 class BusyQueues(SlotNames):
-    """It lists the queues that hold something in the state that a property is `shown`."""
+    """The nonempty queues that pass `test` in `layout.shown`, the state that a property sees."""
 
     def __init__(self, test: Callable[[Any], bool], layout: Any) -> None:
         super().__init__(test)
@@ -78,7 +84,7 @@ class BusyQueues(SlotNames):
 
 
 class SparsePartitions(Partitions):
-    """A run draws its splits, since a large network has too many to list."""
+    """Partitions that a run draws at random, since a large network has too many to list."""
 
     @property
     def flags(self) -> list[SlotName]:
@@ -88,7 +94,11 @@ class SparsePartitions(Partitions):
         return BusyQueues(lambda name: has_tag(name, "blocked"), self.layout)
 
     def act_of(self, move: Move, cause: int) -> Act:
-        """The compiler's step changes each flag that it is given, so it gets only its own."""
+        """Return the function that performs a partition or heal move on a sparse state.
+
+        The compiler's function changes every flag that it is given, so it gets only the move's
+        flags.
+        """
         action = self.move_action(move, cause)
         assert action is not None
         act, (reads, _) = action
@@ -105,7 +115,7 @@ class SparsePartitions(Partitions):
 
 
 class SparseCuts(Cuts):
-    """A step is given all slots, so it has to be told which nodes to cut."""
+    """Crashes that cut a handler short. `victims` names the nodes that the current step may cut."""
 
     victims: Sequence[str] = ()
 

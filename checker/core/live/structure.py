@@ -1,8 +1,9 @@
-"""Compare two object graphs part by part.
+"""Find the first difference between two Python objects, at any depth.
 
-The audit tests the freezer and `identity`, so it cannot use them to compare. This walk shares no
-code with them, and it calls no `__eq__` of the user's. It errs on the side of agreement: two
-objects of a C class that it cannot look into count as the same.
+The audit compares a *live* node, run as an ordinary object, with the search's copy of it. That
+tests the search's own code for copying and comparing states, so this module does not use that code.
+It calls no user-defined `__eq__` either. If it cannot look into two objects of a C class, it counts
+them as equal.
 """
 
 from __future__ import annotations
@@ -37,11 +38,12 @@ from roamcheck.nodes.values.sets import SetIterator
 ATOMS = frozenset({NoneType, bool, int, str, bytes})
 SEQUENCES = (tuple, list, deque)
 MUTABLE = (list, dict, set, deque, bytearray)
-SET_ITERATORS = {type(iter(set[int]())), SetIterator}  # only the search's has an open order
+# Python's set iterator and the search's, whose order is not fixed yet, count as equal.
+SET_ITERATORS = {type(iter(set[int]())), SetIterator}
 SINGLETONS = (type, ModuleType, Enum)
 HEAP_TYPE = 1 << 9  # in `type.__flags__`
 IMMUTABLE_TYPE = 1 << 8
-Path = tuple[Any, ...]  # (parent, template, key), or (root's name,); formatted only if it is shown
+Path = tuple[Any, ...]  # (parent path, template, key) or (root's name,); formatted only if shown
 Pair = tuple[Path, Any, Any]
 
 short = Repr()
@@ -57,7 +59,7 @@ UNSET = Unset()
 
 
 class Difference(NamedTuple):
-    """What differed, and the text of each side."""
+    """The path at which two objects differ, and the text of each side's value there."""
 
     subject: str
     live: str
@@ -128,7 +130,7 @@ def shape_of(kind: Any) -> Shape:
     readers = tuple(READERS[base] for base in bases if base in READERS)
     is_plain = all(map(is_pure_class, bases[:-1])) and kind.__setattr__ is object.__setattr__
     is_standard = str(kind.__module__).partition(".")[0] in sys.stdlib_module_names
-    # A twin's constant hash says nothing about its `==`.
+    # Ask the original class: a subclass that the checker has made may have a constant hash.
     has_value = vars(kind).get(TWIN_OF, kind).__hash__ not in (None, object.__hash__)
     # The `==` of a bound method or a weak reference compares the address of another object.
     is_value = is_standard and has_value and "__call__" not in dir(kind)
@@ -161,7 +163,7 @@ def parts_of(value: Any, shape: Shape) -> dict[str, Any]:
 
 
 def plain_type(kind: type) -> type:
-    """Return the class for which one of the checker's own subclasses stands, or else `kind`."""
+    """Return the class that `kind` replaces if the checker has substituted it, or else `kind`."""
     return SUBSTITUTES.get(kind) or vars(kind).get(TWIN_OF, kind)
 
 
@@ -186,9 +188,10 @@ class Comparison:
         self.ignore = ignore
         self.has_order = has_order
         self.has_sharing = has_sharing
-        # The pairs that have been met, by address. The values keep those addresses in use.
+        # The pairs visited so far, by `id`. Storing the objects keeps their `id`s valid.
         self.met: dict[tuple[int, int], Pair] = {}
-        self.partners: tuple[dict[int, Pair], dict[int, Pair]] = {}, {}  # of each side's objects
+        # For each side, maps a mutable object's `id` to the first pair in which it occurred.
+        self.partners: tuple[dict[int, Pair], dict[int, Pair]] = {}, {}
 
     def difference(self, name: str, live: Any, searched: Any) -> Difference | None:
         """Return the difference that is nearest to the roots, or None."""
@@ -219,7 +222,7 @@ class Comparison:
         return None
 
     def sharing(self, pair: Pair) -> Difference | None:
-        """Return a difference if only one of the two objects has been met before."""
+        """Return a difference if the two objects were not first visited together."""
         live = self.partners[0].setdefault(id(pair[1]), pair)
         searched = self.partners[1].setdefault(id(pair[2]), pair)
         if live is searched:

@@ -1,6 +1,8 @@
-"""Apply the actions of a `SparseLayout` to its states, as `fire` applies a compiled model's steps.
+"""Compute the next state in a random run of a network that is not compiled (a `SparseLayout`).
 
-Each state that is returned has its slots in the order that `SparseState` promises.
+This does for a `SparseAction` what `fire` does for a compiled model's step. A state is a dict of
+*slots*, such as nodes and queues. Its permanent slots come first, and then the pending work, the
+oldest first.
 """
 
 from __future__ import annotations
@@ -25,7 +27,7 @@ class Transitions:
     def __init__(self, layout: SparseLayout) -> None:
         self.layout = layout
         self.capacity = layout.fault(Capacity) if layout.net.capacity < ALL else None
-        self.appended: Iterable[SlotName] = ()  # by the latest step
+        self.appended: Iterable[SlotName] = ()  # the queues that the latest step appended to
         fixed = (name for name in layout.fault_slots if len(name) < 3 or not name[2])
         self.fixed = [
             *layout.nodes,
@@ -51,7 +53,7 @@ class Transitions:
                     state[name] = value
             elif value and name in before:
                 old.append(name)
-            elif value and name in self.layout.slot:  # a step may keep notes among its values
+            elif value and name in self.layout.slot:  # `values` may have keys that are no slots
                 new.append(name)
         state.standing = len(state)
         state.update((name, values[name]) for name in (*old, *sorted(new)))
@@ -67,7 +69,7 @@ class Transitions:
         return any(capacity.is_exceeded(name, state[name]) for name in names)
 
     def fire(self, action: SparseAction, state: SparseState) -> SparseState | None:
-        """Return the state after the outcome that the script picks, or None if that is disabled."""
+        """Return the state after one random outcome of `action`, or None if it is disabled."""
         layout = self.layout
         act, cost, takes, selects, ordinal = action
         if cost is not None and isinstance(left := cost(state[BUDGET]), Disabled):
@@ -99,7 +101,7 @@ class Transitions:
     def state_with(
         self, outcome: Outcome, before: SparseState, takes: SlotName | None = None
     ) -> SparseState:
-        """Return the state after an outcome of a step in `before`. Raises its error."""
+        """Apply a step's outcome to `before`, and return the new state, or raise its error."""
         if outcome.error is not None:
             raise outcome.error
         after = outcome.values
@@ -121,7 +123,7 @@ class Transitions:
         """Remove the head of one queue and append to others, in place."""
         if takes:
             state[takes] = state[takes][1:]
-        # No node can tell in which order a handler has sent to a set, but the schedule could.
+        # Sort the queues, or a handler that loops over a set would make the schedule unrepeatable.
         for name in sorted(appended, key=tuple) if len(appended) > 1 else appended:
             state[name] = self.layout.appender(name)(state[name], tuple(appended[name]))
         if takes and not state[takes]:

@@ -1,1 +1,1 @@
-"""Import a user's model from its files, and keep its code in check while it runs."""
+"""Import a user's model from its files, pass it its parameters, and stop its code if it hangs."""

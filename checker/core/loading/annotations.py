@@ -1,7 +1,8 @@
-"""Fit the value of a model's parameter to its annotation, or say how to write one that fits.
+"""Convert a model parameter from the command line to the type that its annotation asks for.
 
-`--set root=2` does not show whether 2 is a number or a name. With the wrong one a comparison in the
-model is just false, so another model than the intended one is checked, and may pass.
+`--set root=2` does not show whether 2 is a number or a name. With the wrong type, a comparison in
+the model is silently false. The check then runs on a model that the user did not mean, and may
+pass. If no conversion fits, `Annotation.examples` shows how to write a valid value.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ SEQUENCES = (list, tuple, set, frozenset)
 
 
 class MisfitError(ValueError):
-    """A value cannot be made to fit."""
+    """A value cannot be converted to the annotated type."""
 
 
 class Annotation:
@@ -33,7 +34,7 @@ class Annotation:
 
     def __init__(self, parameter: Parameter, namespace: Mapping[str, Any]) -> None:
         kind = type(parameter.default)
-        # The last two supply a local class, and what is imported only under TYPE_CHECKING.
+        # The default's type resolves a local class, and `typing` resolves TYPE_CHECKING imports.
         self.names = ChainMap({**namespace}, vars(builtins), {kind.__name__: kind}, vars(typing))
         self.hints = self.alternatives(parameter.annotation)
 
@@ -43,7 +44,7 @@ class Annotation:
             try:
                 text = hint if isinstance(hint, str) else hint.__forward_arg__
                 return self.alternatives(eval(text, {}, self.names))
-            except Exception:  # an annotation may be any text, and then counts as none
+            except Exception:  # ignore an annotation that cannot be evaluated
                 return [Parameter.empty]
         if get_origin(hint) in (Union, UnionType):
             return [each for part in get_args(hint) for each in self.alternatives(part)]
@@ -55,13 +56,14 @@ class Annotation:
         return [NoneType if hint is None else hint]
 
     def fit(self, hints: Iterable[Any], value: Any, text: str) -> Any:
-        """Return `value` itself if it fits a hint, or else what its `text` means under one.
+        """Return `value` if it fits one of `hints`, or else `text` converted to a type that does.
 
-        Raises MisfitError.
+        `text` is the source from which `value` was parsed. Raises MisfitError.
         """
         choices = [each for hint in hints for each in self.alternatives(hint)]
         found = []
-        for hint in sorted(choices, key=lambda hint: hint is str):  # which takes nearly anything
+        # Try str last: it accepts nearly all.
+        for hint in sorted(choices, key=lambda hint: hint is str):
             with suppress(MisfitError):
                 found.append(self.fit_one(hint, value, text))
         if not found:
@@ -74,7 +76,8 @@ class Annotation:
             return choose(choices, value, text)
         if kind is bool:
             return choose([("", each) for each in (True, False, 1, 0)], value, text)
-        # None may well mean "no node", and a list several. So those get the warning, not a guess.
+        # Don't turn None or a list into a str: they may mean no node, or several. They get a
+        # warning.
         if kind is str and value is not None and not text.startswith(("[", "(", "{")):
             return value if isinstance(value, str) else text
         is_whole = isinstance(value, int | float) and (value == ALL or value % 1 == 0)
@@ -92,7 +95,7 @@ class Annotation:
         return value
 
     def fit_items(self, kinds: list[Any], hints: tuple[Any, ...], value: Any, text: str) -> Any:
-        """As `fit`, for a container of one of these `kinds`. `hints` are those of its items."""
+        """Convert a container to one of `kinds`, and its items to `hints`. Raises MisfitError."""
         source = text.strip()
         is_unchanged = type(value) in kinds
 
@@ -123,7 +126,7 @@ class Annotation:
         raise MisfitError
 
     def examples(self, hint: Any, depth: int = 3) -> list[str]:
-        """Return texts that fit one alternative. `depth` ends a recursive alias."""
+        """Return sample `--set` values of the type `hint`. `depth` limits their nesting."""
         kind = get_origin(hint) or hint
         if choices := choices_of(hint):
             return [name or repr(choice) for name, choice in choices]
@@ -141,7 +144,10 @@ class Annotation:
 
 
 def choices_of(hint: Any) -> list[tuple[str, Any]]:
-    """Return the values of an `Enum` or a `Literal`, each after its name, if it has one."""
+    """Return (name, value) for each choice of an `Enum` or `Literal`.
+
+    The name is "" unless the value is a member of an `Enum`.
+    """
     if isinstance(hint, type) and issubclass(hint, Enum):
         return [*hint.__members__.items()]
     values = get_args(hint) if get_origin(hint) is Literal else ()
@@ -149,7 +155,10 @@ def choices_of(hint: Any) -> list[tuple[str, Any]]:
 
 
 def choose(choices: list[tuple[str, Any]], value: Any, text: str) -> Any:
-    """Return the choice that is `value`, or else has it as its name, or else as its value."""
+    """Return the choice that the user means, or raise MisfitError.
+
+    Try an exact match, then an `Enum` member's name, then its value, then its name in any case.
+    """
     if any(type(choice) is type(value) and choice == value for _, choice in choices):
         return value
     word = value if isinstance(value, str) else text
@@ -167,7 +176,7 @@ def choose(choices: list[tuple[str, Any]], value: Any, text: str) -> Any:
 
 
 def is_same_kind(value: Any, default: Any) -> bool:
-    """Return whether `value` may stand for a default. None may stand for any, and the reverse."""
+    """Return whether `value` has roughly the type of `default`. None matches every type."""
     if value is None or default is None or default is Parameter.empty or default is ...:
         return True
     for kinds in (SEQUENCES, Mapping):

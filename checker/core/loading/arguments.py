@@ -1,4 +1,7 @@
-"""Choose the value that a model's function gets for a parameter, and warn if it does not fit."""
+"""Turn a parameter such as `--set size=3` into an argument for the function that builds a model.
+
+A value that does not fit the parameter's annotation or default gets a warning.
+"""
 
 from __future__ import annotations
 
@@ -17,22 +20,22 @@ from .factories import GRAPH, ParamText, convert, expected_types, function_of, p
 
 class Argument(NamedTuple):
     value: object
-    typed_text: str | None = None  # its text, if only the annotation makes that mean `value`
+    typed_text: str | None = None  # the source text, if it needs the annotation to yield `value`
     warning: CodedWarning | None = None
 
 
 def argument(name: str, factory: Any, key: str, given: object) -> Argument:
-    """Return the value of `convert`, fitted to the parameter's annotation.
+    """Return the argument for parameter `key` of `factory`, converted to its annotated type.
 
-    Only the text of `--set` is ambiguous. A value from Python is kept, but may get a warning.
+    Only text from `--set` is converted. A value from Python is kept, but may get a warning.
     """
     value = convert(name, factory, key, given)
-    # A drawn graph has one form whatever the annotation says, also in a printed command.
-    # A hunt also passes a stand-in, which takes any look at it for the function's own.
+    # Pass a generated graph unchanged, whatever the annotation, even if it comes back by `--set`.
+    # Don't inspect it: it may be a probe that records whether the function reads it.
     if key == GRAPH and (type(given) is not ParamText or has_named_nodes(value)):
         return Argument(value)
     parameters = signature(factory).parameters
-    parameter = parameters.get(key) or [*parameters.values()][-1]  # which is `**keywords`
+    parameter = parameters.get(key) or [*parameters.values()][-1]  # the last is `**keywords`
     default = parameter.default
     plain = with_names(value)
     text = param_texts({key: given if isinstance(given, ParamText) else plain})[key]
@@ -69,7 +72,7 @@ def argument(name: str, factory: Any, key: str, given: object) -> Argument:
                 f" annotation; pass {meant}, or change the annotation"
             )
             return Argument(value, warning=CodedWarning(Code.MISTYPED_PARAMETER, warning, key))
-        # As in `names: Sequence[str] = "abc"`, where the default shows that letters are meant.
+        # Accept a str or float if the default is one, as in `names: Sequence[str] = "abc"`.
         has_choices = any(map(choices_of, annotation.hints))
         if type(value) is type(default) in (str, float) and not has_choices:
             return Argument(value)

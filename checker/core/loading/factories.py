@@ -21,7 +21,8 @@ BOOLEANS = {"true": True, "false": False}
 NOT_PARSED = (ValueError, SyntaxError, TypeError, MemoryError, RecursionError)
 VARIADIC = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
 GRAPH = "graph"  # the parameter that roamcheck itself may supply
-SIZE_PARAMETER = "size_parameter"  # on a library's function, it names that which counts the nodes
+# An attribute of a library's model function. It names the parameter that sets the number of nodes.
+SIZE_PARAMETER = "size_parameter"
 
 
 class ParamText(str):
@@ -29,7 +30,7 @@ class ParamText(str):
 
 
 class StoredText(ParamText):
-    """The text of a value from Python or an old file. It is never fitted to an annotation."""
+    """The text of a value that came from Python or an old file. Annotations never convert it."""
 
 
 def as_params(texts: Mapping[str, str]) -> dict[str, object]:
@@ -39,7 +40,10 @@ def as_params(texts: Mapping[str, str]) -> dict[str, object]:
 
 
 def stored_params(header: Mapping[str, Any]) -> dict[str, object]:
-    """Return the parameters of a trace or of logs. Up to release 0.9, none was "typed"."""
+    """Return the `--set` parameters that are stored in the header of a trace or log.
+
+    Annotations may convert only those listed under "typed", which releases up to 0.9 lack.
+    """
     typed = header.get("typed") or ()
     return {k: (ParamText if k in typed else StoredText)(v) for k, v in header["set"].items()}
 
@@ -73,11 +77,9 @@ def parse_literal(text: str) -> object:
 def find_factory(module: ModuleType, file: str, requested: str, params: Collection[str]) -> str:
     """Return the name of the module's network, or of the function that builds it.
 
-    Of several, the one named after the module wins, then one that calls `Network` itself.
-
-    `requested` is the NAME of "FILE.py:NAME", or empty. `params` names the parameters that the user
-    has set. `file` is for messages. Raises ModelError if there is no network, or no single best
-    one.
+    Among several candidates, prefer the one named after the module, then one that calls `Network`
+    itself. `requested` is the NAME of "FILE.py:NAME", or empty. `params` names the parameters that
+    the user has set. `file` is for messages. Raises ModelError unless one candidate is best.
     """
     members = vars(module)
     candidates = [name for name, value in members.items() if is_candidate(value, module)]
@@ -155,7 +157,7 @@ def is_candidate(value: object, module: ModuleType) -> bool:
     if function is None:
         return is_a(value, Network)
     is_local = function.__module__ == module.__name__ or is_a(value, partial)
-    # `main` and tests that reach a network only through a helper are taken to be its users.
+    # If `main` or a test only calls a helper that builds a network, it is no candidate.
     is_caller = function.__name__ == "main" or function.__name__.startswith("test_")
     return is_local and (is_direct(value) or (not is_caller and builds_network(value)))
 
@@ -220,7 +222,7 @@ def convert(name: str, factory: Any, key: str, value: object) -> object:
         if value.lower() in BOOLEANS and ("bool" in types or not types):
             return BOOLEANS[value.lower()]
         value = parse_literal(value)
-    # `return_lost` takes "all" beside True and False. Only the network shows if it went there.
+    # Let "all" pass for a boolean: it may be meant for `return_lost`, which accepts it.
     if not ("bool" in types and isinstance(value, str) and value == "all"):
         refuse_text(name, factory, key, value)
     return value

@@ -1,4 +1,7 @@
-"""Hash the installed packages that class nodes use, so that all processes run the same code."""
+"""Verify that all Spark processes have the same version of each package that a model uses.
+
+The driver hashes the packages' sources, and each executor compares its own hashes with them.
+"""
 
 from __future__ import annotations
 

@@ -1,9 +1,12 @@
-"""Import a user's model file together with its own modules, and hash their sources.
+"""Import a user's model file and its helper modules, and hash their sources.
 
-Two models may have helper modules of the same name, and a file may be edited between two loads.
-So a project's modules are in `sys.modules` only while its code runs (`Project.imports`). Modules
-that the calling program has already imported are shared, so that classes keep their identity,
-unless one of them has been edited since or has the name of another file of this project.
+Two models may have helper modules of the same name, and a file may be edited between two loads. So
+the modules of a *project* (a model file and its helpers) are in `sys.modules` only while its code
+runs, inside `Project.imports`.
+
+Modules that the calling program has already imported are reused, so that classes keep their
+identity. They are imported afresh if any has been edited since, or if its name clashes with a file
+of the project.
 """
 
 from __future__ import annotations
@@ -49,7 +52,7 @@ class Project:
         self.roots = list(dict.fromkeys(map(str, roots)))  # searched before `sys.path`
         self.fallback_roots = [os.getcwd()]  # searched after the installed packages
         self.modules: dict[str, ModuleType] = {}  # kept here between two uses of `imports`
-        self.hidden: set[str] = set()  # the caller's top-level modules that it must not see
+        self.hidden: set[str] = set()  # the caller's top-level modules, hidden from the model
         self.sources: dict[str, str] = {}  # SHA-256 by module name
         self.is_active = False  # inside `imports`, which may be nested
 
@@ -144,7 +147,8 @@ class Project:
         forget_directory_listings()
         linecache.checkcache()
         files = self.find_sources()
-        # A neighbouring file may be imported dynamically, so another file must not stand in for it.
+        # Find imported modules that would mask a file beside the model. Any such file counts, since
+        # the model may import it dynamically.
         shadowed = {
             file.stem
             for file in self.path.parent.glob("*.py")
@@ -216,10 +220,10 @@ class Project:
 
 @contextmanager
 def without_user_bytecode(model_modules: Container[str]) -> Iterator[None]:
-    """Write no bytecode for the user's files: it misses an edit of equal size within a second.
+    """Stop Python from caching the bytecode of the user's files within the block.
 
-    Python's switch covers all modules. But one that is imported only while a model runs would then
-    be compiled in every process, unless its installer had done that.
+    The cache misses an edit within the same second that keeps the file's size. Installed modules
+    are still cached, or every process might have to compile them again.
     """
     if sys.dont_write_bytecode:
         yield
@@ -236,7 +240,7 @@ def without_user_bytecode(model_modules: Container[str]) -> Iterator[None]:
 
 
 class InstalledCodeFinder:
-    """Finds what the other finders do, and lets roamcheck and libraries cache their bytecode."""
+    """An import finder that asks the others, and lets roamcheck and libraries cache bytecode."""
 
     def __init__(self, model_modules: Container[str]) -> None:
         self.model_modules = model_modules
@@ -244,7 +248,7 @@ class InstalledCodeFinder:
     def find_spec(
         self, name: str, path: Sequence[str] | None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        # A finder that a library has put in front of this one may be the caller.
+        # Ask only the later finders: an earlier one may be the caller.
         later = sys.meta_path[sys.meta_path.index(self) + 1 :] if self in sys.meta_path else []
         specs = (each.find_spec(name, path, target) for each in later if hasattr(each, "find_spec"))
         spec = next(filter(None, specs), None)
@@ -288,7 +292,7 @@ def model_errors(target: object) -> Iterator[None]:
 
 @contextmanager
 def encoding_errors(files: Iterable[Path]) -> Iterator[None]:
-    """Name the file behind Python's error about null bytes, which has neither file nor cause."""
+    """Turn Python's error about null bytes into a ModelError that names the file and cause."""
     try:
         yield
     except (SyntaxError, ValueError) as error:
@@ -303,7 +307,7 @@ def encoding_errors(files: Iterable[Path]) -> Iterator[None]:
 
 
 def forget_directory_listings() -> None:
-    """Make imports see new files, without reading archives again: a Spark worker has large ones."""
+    """Make imports see new files. Zip archives stay cached, since Spark workers have large ones."""
     finders = sys.path_importer_cache
     archives = {p: finders.pop(p) for p, f in [*finders.items()] if isinstance(f, zipimporter)}
     importlib.invalidate_caches()
@@ -344,7 +348,7 @@ def import_statements(path: Path) -> list[ast.Import | ast.ImportFrom]:
         return []  # importing the file reports the error
     except OSError as error:
         raise ModelError(f"{path}: cannot be read: {error.strerror}") from None
-    for node in queue:  # it grows; an expression holds no import
+    for node in queue:  # the queue grows during the loop; expressions hold no imports
         queue += [child for child in ast.iter_child_nodes(node) if not isinstance(child, ast.expr)]
     return [node for node in queue if isinstance(node, ast.Import | ast.ImportFrom)]
 

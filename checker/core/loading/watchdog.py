@@ -1,11 +1,11 @@
-"""Stop and name a handler, property or move that does not return.
+"""Stop a user's handler, property or move that does not return, and report which one it was.
 
-Calls are not instrumented. A background thread samples all stacks a few times per second and looks
-for a frame of user code that was called from the model. If it finds the same frame in
-every sample for the length of the timeout, it raises an exception in that thread.
+Calls are not instrumented. A background thread samples all stacks a few times per second, and looks
+for a frame of user code that the model has called. If the same frame stays there for the whole
+timeout, an exception is raised in its thread.
 
-Each sample counts for the CPU time that the process has had, so neither a busy machine nor
-suspending the process causes a timeout. A sample of a process that only waits counts in full.
+The timeout counts CPU time, so a busy machine or a suspended process does not trigger it. But if
+the process uses almost no CPU, it is taken to be blocked, and each interval counts in full.
 """
 
 from __future__ import annotations
@@ -35,10 +35,12 @@ LOG = logging.getLogger("roamcheck")
 TIMEOUT_VARIABLE = "ROAMCHECK_HANDLER_TIMEOUT"
 DEFAULT_TIMEOUT = 5.0  # seconds
 SAMPLE_INTERVAL = 0.2  # seconds
-IDLE_SHARE = 0.01  # of a core; a process that uses less is blocked, not kept waiting for the CPU
-MIN_SHARE = 0.1  # of a sample, which always counts: a loop that polls uses little CPU time
-SAMPLES_BEFORE_WARNING = 10  # after a timeout that did not end the block
-SAMPLES_AFTER_PROGRESS = 5  # left out after a program has begun a step
+# A process that uses less than this fraction of a core is blocked, not just waiting for the CPU.
+IDLE_SHARE = 0.01
+# At least this fraction of each interval counts, since a polling loop uses little CPU time.
+MIN_SHARE = 0.1
+SAMPLES_BEFORE_WARNING = 10  # warn if a block goes on for this many samples after its timeout
+SAMPLES_AFTER_PROGRESS = 5  # the samples to skip after an asyncio program has begun a step
 MAX_FRAMES_NAMED = 4
 # Time spent at a breakpoint or in an import does not count.
 EXEMPT_PACKAGES = frozenset({"bdb", "pydevd", "_pydevd_bundle", "debugpy", "importlib"})
@@ -68,7 +70,7 @@ class WatchedBlock:
 
 
 class Watchdog:
-    """The sampling thread, which runs only while there is a watch."""
+    """The sampling thread. It runs only while a `timed_calls` block is active."""
 
     def __init__(self) -> None:
         self.watches: list[WatchedBlock] = []
@@ -83,7 +85,7 @@ class Watchdog:
                 self.is_running = True
 
     def restart_after_fork(self) -> None:
-        """Start a new thread in a forked child, which inherits no thread but maybe a held lock."""
+        """Start a new thread and lock in a forked child, which may have inherited a held lock."""
         self.lock = threading.Lock()
         self.is_running = False
         self.start()
@@ -116,7 +118,7 @@ if hasattr(os, "register_at_fork"):  # `run` forks a process for each node
 
 @contextmanager
 def watch_user_code(harmless: object, model: object) -> Iterator[None]:
-    """Raise ModelError if user code within the block does harm, or does not return."""
+    """Raise ModelError if user code in the block hangs, or attempts a forbidden side effect."""
     # `harmless` is validated later, when the model is compiled.
     declared = harmless if isinstance(harmless, Iterable) else ()
     with tracer_restored(), contained(declared, model), timed_calls():
@@ -140,7 +142,7 @@ def timed_calls() -> Iterator[None]:
         watch.failure = str(timeout)
     finally:
         WATCHDOG.watches.remove(watch)
-    # Also if the user's code caught the exception: what it returned then must not be trusted.
+    # Raise even if the user's code caught the timeout, since its result cannot be trusted.
     if watch.failure is not None:
         raise ModelError(watch.failure)
 
@@ -167,7 +169,7 @@ def configured_timeout() -> float:
 
 
 def counted_seconds(cpu_seconds: float) -> float:
-    """Return how much a call ages between two samples, given the CPU time of the process."""
+    """Return the seconds that one sampling interval counts toward the timeout."""
     share = cpu_seconds / SAMPLE_INTERVAL  # above 1 if several threads are busy
     return SAMPLE_INTERVAL * (min(1, max(MIN_SHARE, share)) if share >= IDLE_SHARE else 1)
 
@@ -177,16 +179,15 @@ def sample(
 ) -> dict[FrameType, float]:
     """Return the age in seconds of each running user call, and interrupt those that are overdue.
 
-    A call is identified by a frame; see `identifying_frame`. `previous` is the result
-    of the last sample, `seconds` ago; a call that it lacks gets the age 0. `watches` are the active
-    blocks that have a timeout, innermost last. A warning is logged once if a block goes on long
-    after its timeout.
+    Calls are keyed by `identifying_frame`. `previous` is the result of the last sample, `seconds`
+    ago, and a new call has the age 0. `watches` are the active `timed_calls` blocks, innermost
+    last. If a block goes on long after its timeout, one warning is logged.
     """
     ages = {}
     for thread, frames in user_calls().items():
         call = identifying_frame(frames[0])
         age = ages[call] = previous.get(call, -seconds) + seconds
-        # A worker thread has no watch of its own, and may be working for any of them.
+        # A worker thread has no watch of its own, so its timeout applies to all watches.
         owners = [watch for watch in watches if watch.thread == thread][-1:] or watches
         if age >= owners[-1].timeout:
             message = describe(frames, owners[-1].timeout)
@@ -201,10 +202,11 @@ def sample(
 
 
 def identifying_frame(outermost: FrameType) -> FrameType:
-    """Return the outermost frame of user code or, in a program, the frame of its step.
+    """Return the frame that identifies a call of user code from one sample to the next.
 
-    The frame is kept until the next sample, and with it its variables. Those of a program's
-    coroutine must not be: when they are dropped, a finalizer may close a connection.
+    That is `outermost`, except in an asyncio program, where it is the frame of the checker's step.
+    Holding a coroutine's frame would delay the finalizers of its variables, which may close a
+    connection.
     """
     callers = (frame for frame, _ in walk_stack(outermost))
     return next((f for f in callers if f.f_globals.get("__name__") in STEP_MODULES), outermost)

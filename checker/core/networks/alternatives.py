@@ -1,4 +1,7 @@
-"""The other assumptions under which a network's rejected logs are tried."""
+"""Propose other fault assumptions for a network whose model rejects the logs of a real run.
+
+If the logs pass with, say, one more crash allowed, that suggests what happened in the run.
+"""
 
 from __future__ import annotations
 
@@ -20,14 +23,14 @@ ALTERNATIVES: dict[str, Any] = {
 
 
 def alternative_keywords(network: Network) -> Iterator[dict[str, Any]]:
-    """Yield replacements for the network's keywords, likeliest first. Some may not compile.
+    """Yield changes to the network's keywords, the likeliest first. Some may not compile.
 
-    Each changes one assumption under which logs were rejected: no timing, then one more fault of a
-    kind, then the values in ALTERNATIVES. ALL means no limit.
+    The order is: no timing, one more fault of each kind, and the values in ALTERNATIVES. ALL means
+    no limit.
     """
     if network.latency is not None:
         yield {"latency": None}
-        # Without time, a peer timer waits for its channels.
+        # Without time, a timer named after a peer waits for empty channels, unless it fires early.
         yield {"latency": None, "early_timeouts": ALL}
     for name in FAULT_BUDGETS:
         budget = getattr(network, name)

@@ -1,4 +1,7 @@
-"""What a network's verdicts assume, in words. What cannot matter to the network is left out."""
+"""List in words what a network's verdicts assume, such as "FIFO links", for the report.
+
+Assumptions that cannot affect the network are left out.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ def assumed(net: Network, learned: Learned) -> Iterator[str]:
         yield "both ends detect a disconnect at once (world ideal)"
     elif FaultBudget(net, "disconnects"):
         yield "each end detects a disconnect separately"
-    # Without an explicit transport, a warning says this.
+    # State this only for an explicit `transport`. The default gets a warning instead.
     is_explicit = net.transport == "link" and not isinstance(net.transport, DefaultTransport)
     if is_explicit and net.world == "real" and may_reconnect(net, learned):
         yield "a link returns only after both ends have noticed its failure"
@@ -67,12 +70,13 @@ def return_assumptions(net: Network, may_lose: bool) -> Iterator[str]:
 def may_reconnect(net: Network, learned: Learned) -> bool:
     """Return whether a link may go down and come up again.
 
-    A hunt states its assumptions before it has seen a dial, so the names in the code count too.
+    Calls of `open` and `close` are also sought in the nodes' source, since random runs print their
+    assumptions before any node has run.
     """
     moves = net.all_moves()
     walks = [move for move in moves if isinstance(move, Walk)]
     kinds = {kind for _, kind in node_classes(net)}
-    # A function may make any change. Nodes that watch their links suggest that it makes these.
+    # A move function can do anything. Assume that it changes links if nodes handle link events.
     has_functions = not all(isinstance(move, Move) for move in moves)
     if has_functions and any(has_method(kind, e) for kind in kinds for e in LINK_EVENTS):
         return True
@@ -94,5 +98,5 @@ def timer_assumptions(net: Network) -> Iterator[str]:
     if timed and net.early_timeouts:
         yield at_most(net.early_timeouts, "early timeout", "early timeouts")
     elif any(has_user_method(kind, "timeout") for kind in timed):
-        # Only the user's own handlers have such timers.
+        # Only a `timeout` handler that the user wrote can have a timer named after a neighbour.
         yield "a timer that is named after a neighbour never fires early"

@@ -1,4 +1,4 @@
-"""The part of a network's system that decides which model is built from it."""
+"""Hold a user's network together with the settings that determine how it is compiled."""
 
 from __future__ import annotations
 
@@ -19,23 +19,24 @@ if TYPE_CHECKING:
 
 @record(frozen=True, repr=False)
 class BuildableNetwork(System):
-    """The part of a `NetworkSystem` that decides which model is built from it."""
+    """A network with its compilation settings. It is the base class of `NetworkSystem`."""
 
     network: Network
     # Whether states that differ only in dict order are merged; see `model/classes/merging.py`.
     merges_dicts: bool = field(default=False, kw_only=True)
-    # Steps that raise at these places are pruned.
+    # Source locations of exceptions. The search does not go past a step that raises there.
     excluded_failures: tuple[str, ...] = field(default=(), kw_only=True)
     # Why `Network.symmetric` is not used; None if it is.
     symmetry_obstacle: str | None = field(default=ONLY_CHECK, kw_only=True)
     pairing: NodeBinding = field(default=NodeBinding.DISTINCT, kw_only=True)
-    # Whether `when_quiescent` is judged in cycles instead; see `networks/unrest.py`.
+    # Whether `when_quiescent` is checked on endless cycles, not quiescent states; see `unrest.py`.
     seeks_unrest: bool = field(default=False, kw_only=True)
-    # Whether a hunt or a scope chose its graph. Those warn of a user's graph themselves.
+    # Whether a search over many graphs chose this one. That search then warns about the graph.
     has_drawn_graph: bool = field(default=False, kw_only=True)
-    # About the values that the model's function was called with.
+    # Warnings about the arguments of the function that built the network.
     param_warnings: tuple[CodedWarning, ...] = field(default=(), kw_only=True)
-    # Builds `network` again. It is set only if that calls `counter`, whose ints bear no mark.
+    # Calls the network's function again. It is set only if that function calls `counter`, since the
+    # plain ints from the first call cannot be recognized as counters.
     remake: Callable[[], Network] | None = field(default=None, kw_only=True, compare=False)
 
     @property

@@ -1,4 +1,4 @@
-"""What `run` and `check-logs` need of a network, whose nodes then talk over real sockets."""
+"""Prepare a user's network to run on real sockets (`run`), and to check its logs (`check-logs`)."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 @record(frozen=True)
 class NetworkDeployment(Deployment):
-    """What the commands that run a Python network on sockets need to know about it."""
+    """A network as `run` and `check-logs` see it: node configurations and tolerated faults."""
 
     system: Any  # the `NetworkSystem`, whose module imports this one
 
@@ -98,7 +98,7 @@ class NetworkDeployment(Deployment):
         return LOG_MANIFEST, json.dumps(data) + "\n"
 
     def alternatives(self) -> Iterator[tuple[str, System]]:
-        """Yield variants of the system under other assumptions, each after a text of the change."""
+        """Yield (description, system) for each alternative assumption, such as more crashes."""
         from .alternatives import alternative_keywords
 
         for keywords in alternative_keywords(self.system.network):

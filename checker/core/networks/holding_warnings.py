@@ -1,4 +1,9 @@
-"""A property may hold only because the search has left something out. These warnings say what."""
+"""Warn when a property may hold only because the check left something out.
+
+Examples are a property that was applied to only some nodes, a timer that never fired early, and a
+stub (a replacement for a library function) that was never called. `holding` names the properties
+that hold.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +43,7 @@ if TYPE_CHECKING:
 
 
 def idle_stubs(lowering: Lowering) -> Iterator[CodedWarning]:
-    """A misnamed stub leaves the real function in place, so its outcomes were never tried."""
+    """Yield a warning for each stub that no step called, since its name may be wrong."""
     declared = {path for kind in lowering.nodes.stubs for path in kind.stubs}
     for path in sorted(declared - lowering.nodes.called_stubs()):
         yield idle_stub_warning(path)
@@ -66,7 +71,7 @@ def holding_warnings(
 
 
 def property_mistakes(compiler: NetworkCompiler, holding: set[str]) -> Iterator[CodedWarning]:
-    """Yield the warnings that the source of these properties gives."""
+    """Yield warnings about mistakes in the source code of the properties in `holding`."""
     for name, scope in partially_applied_properties(compiler):
         if name in holding:
             text = f"{name} was {scope}: a parameter named after a node is that node"
@@ -98,7 +103,10 @@ def deferred_timer_warning(node: str, peer: str) -> CodedWarning:
 
 
 def reconnect_warning(net: Network) -> CodedWarning:
-    """Advise tcp only if the network's other options allow it."""
+    """Return the warning that overlapping reconnects were not explored.
+
+    It suggests transport="tcp" only if the network's other options allow that.
+    """
     gap = "overlapping reconnects were not explored"
     acceptance = 'an explicit transport="link" accepts that there are none, as on a radio'
     if any(combination_errors(replace(net, transport="tcp"))):
@@ -135,12 +143,12 @@ def idle_history_warning(prop: str, name: str, missing: str) -> CodedWarning:
 
 
 def partially_applied_properties(compiler: NetworkCompiler) -> Iterator[tuple[str, str]]:
-    """Yield the properties that name only some nodes of a class, each with a warning."""
+    """Yield (name, warning text) for each property that checks only some nodes of a class."""
     net = compiler.net
     pairs = [func for pair in net.leads_to for func in pair]
     for func in dict.fromkeys([*(func for kind in KINDS for func in getattr(net, kind)), *pairs]):
-        # A parameter that is named after a node is bound to that node alone, although its class
-        # annotation suggests that it ranges over all of them.
+        # A parameter that is named after a node gets only that node, although its annotation
+        # suggests every node of the class.
         named = {
             name: kind for name, kind in required_parameters(func).items() if name in compiler.nodes
         }
@@ -155,13 +163,13 @@ def partially_applied_properties(compiler: NetworkCompiler) -> Iterator[tuple[st
 
 
 def unseen_inputs(compiler: NetworkCompiler) -> Iterator[tuple[str, str]]:
-    """Yield the properties that ask for something that they do not get, each with a warning."""
+    """Yield (name, warning text) for each property that is not given the input it expects."""
     kinds = {node_class(node) for nodes in compiler.initial_nodes for node in nodes.values()}
     ignored = {attribute for kind in kinds if issubclass(kind, Node) for attribute in kind.ignore}
     yield from misplaced_step_properties(compiler)
     for name, (_, funcs) in declared_properties(compiler.net):
         for func in funcs:
-            # Other defaults are the usual way to capture a value, as in `lambda a, b=b: ...`.
+            # Only a default of None is suspect. Others capture a value, as in `lambda a, b=b: ...`.
             for param in resolved_parameters(func):
                 is_ranging = any(class_of(param.annotation) in kind.__mro__ for kind in kinds)
                 is_input = is_ranging or param.name in (*compiler.nodes, "net")

@@ -1,8 +1,11 @@
-"""A property may pass without testing anything: it ignores the state, or no node has its class.
+"""Warn about properties that pass without testing anything.
 
-The usual mistake is to read the nodes that were passed to `Network`, which never change. To find
-it, a property is called on *tripwires*, which note any use. Properties are deterministic, so one
-that returns without touching them has the same result in every state.
+Such a property ignores the state, or is about a class that no node has. The usual mistake is to
+read the node objects that were passed to `Network`, which never change.
+
+To find that mistake, the property is called on *tripwires*: dummy arguments that record any use.
+Properties are deterministic, so a property that touches no tripwire has the same result in every
+state.
 """
 
 from __future__ import annotations
@@ -41,9 +44,10 @@ NO_STATE = (
     "reads nothing of the state; take a node or `net` as a parameter and read that, since the"
     " objects passed to Network and other variables do not follow the state"
 )
-# Python looks these up without `__getattribute__`. Other operators raise TypeError.
+# Python looks up these methods without `__getattribute__`, so a tripwire must define them. Other
+# operators raise TypeError.
 IMPLICIT_METHODS = ("__eq__", "__ne__", "__hash__", "__bool__", "__repr__", "__format__", "__dir__")
-UNSEEN_USES = {"type", "id", "is_", "is_not", "callable"}  # no object notices them
+UNSEEN_USES = {"type", "id", "is_", "is_not", "callable"}  # uses that a tripwire cannot detect
 
 
 def idle_properties(
@@ -75,10 +79,10 @@ def idle_properties(
         if absent and isinstance(verdict, Holds):
             text = f"{name} holds vacuously: no node ever is a {class_name(absent[0])}"
             yield CodedWarning(Code.UNMATCHED_PROPERTY, text, name)
-        # If states record the globals of a function, it can read the state without a parameter.
+        # Also skip if the runtime keeps globals in the state, since a property may then read those.
         if absent or not runtime.outside_state(funcs):
             continue
-        # To have a class is a condition on the state too.
+        # If nodes can change their class, a parameter's annotation already tests the state.
         tests_class = bool(selectors and compiler.changing_nodes)
         if is_goal:
             if not tests_class and constant_result(compiler, funcs[0]) is not None:
@@ -110,7 +114,7 @@ def ignored_text(compiler: NetworkCompiler, func: PropertyFunction) -> Iterator[
 
 
 def constant_result(compiler: NetworkCompiler, func: PropertyFunction) -> bool | None:
-    """Return whether a function is true in every state or in none; None if it may depend on it."""
+    """Return the result of a property that ignores the state, or None if it may read the state."""
     uses: list[object] = []
 
     def trip(*arguments: object) -> NoReturn:
@@ -128,7 +132,7 @@ def constant_result(compiler: NetworkCompiler, func: PropertyFunction) -> bool |
         for name in required_parameters(func)
     }
     with suppress(Exception):
-        # A tripwire may lead it where no state does, so harm is stopped here, but not refused.
+        # Block side effects, but don't report them: tripwires may cause what no real state does.
         with contained(compiler.net.harmless), started_frames() as frames:
             result = callable_by_name(func)(**arguments)
         codes = {frame.f_code for frame in frames if origin_of(frame.f_globals).is_checked}

@@ -1,7 +1,8 @@
-"""A property that takes one node may read another from the dict that was passed to `Network`.
+"""Warn about a property that reads a node's initial value by mistake, instead of its current one.
 
-That object stays as it was at first. To read it is right if the field is a constant, or if the
-property also sees the node's current state and may compare the two. Other reads get a warning.
+A property may take one node as a parameter, and read another from the dict that was passed to
+`Network`. The objects in that dict never change. Such a read is accepted if the field is constant,
+or if the property also sees that node's current state and may be comparing the two.
 """
 
 from __future__ import annotations
@@ -27,16 +28,16 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .idle_properties import constant_result
 
-MAX_REPEATED = 200  # calls of each property
+MAX_REPEATED = 200  # the most recorded calls of one property that are run again
 
 
 def initial_reads(compiler: NetworkCompiler) -> Iterator[CodedWarning]:
-    """Yield a warning for each property that takes a node's first value for its current one."""
+    """Yield a warning for each property that reads a stale initial value of a node."""
     initial = [entry for nodes in compiler.initial_nodes for entry in nodes.items()]
     records = compiler.guards.properties.trial.records
     for _, (kind, funcs) in declared_properties(compiler.net):
         for func in () if kind is PropertyKind.EVERY_STEP else funcs:
-            if constant_result(compiler, func) is not None:  # that has its own warning
+            if constant_result(compiler, func) is not None:  # `idle_properties` warns of that
                 continue
             visible = visible_nodes(compiler, func)
             shown = {id(node) for name, node in initial if name in visible}
@@ -68,7 +69,7 @@ def visible_nodes(compiler: NetworkCompiler, func: PropertyFunction) -> set[str]
 
 
 def attribute_reads(calls: Sequence[Record], nodes: Sequence[Any]) -> dict[tuple[int, str], None]:
-    """Repeat the calls, and return the address and attribute of each read from these classes."""
+    """Run `calls` again, and return (`id`, attribute) for each read on the classes of `nodes`."""
     reads: dict[tuple[int, str], None] = {}
 
     def note(node: object, name: str) -> Any:
@@ -89,7 +90,7 @@ def attribute_reads(calls: Sequence[Record], nodes: Sequence[Any]) -> dict[tuple
 
 
 def changes(compiler: NetworkCompiler, name: str, first: Any, field: str) -> bool:
-    """Return whether a handler of this node has given the field another value."""
+    """Return whether a handler has changed this field of the node from its value in `first`."""
     if field not in (*getattr(first, "__dataclass_fields__", ()), *getattr(first, "_fields", ())):
         return False
     value = identity(getattr(first, field))

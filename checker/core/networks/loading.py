@@ -1,4 +1,7 @@
-"""Load a Python network as the user names it."""
+"""Import the network that the user names, call its function, and return a `NetworkSystem`.
+
+A *target* is a text such as "model.py:NAME" or a module name, or else a function or `Network`.
+"""
 
 from __future__ import annotations
 
@@ -66,15 +69,15 @@ class NetworkFactory:
     function: Any
     project: Project | None = None  # None: it was passed as an object
     file: str | None = None
-    others: tuple[str, ...] = ()  # as `NetworkSystem.unchecked_networks`
+    others: tuple[str, ...] = ()  # the names of the file's other networks, which are not checked
 
     def system(self, params: Mapping[str, object]) -> NetworkSystem:
-        """Call the function. Raises UsageError and ModelError."""
+        """Build the network with `params`, and return its system. Raises UsageError, ModelError."""
         texts = param_texts(params)
         imports = nullcontext() if self.project is None else self.project.imports()
         has_counters = watch_calls()
         with model_errors(self.file or self.function), imports:
-            # This comes first, since the function may change its arguments.
+            # Record the arguments first, since the function may mutate them.
             arguments = arguments_of(self.name, self.function, params)
             network = build_network(self.name, self.function, params)
         typed = {k: each.typed_text for k, each in arguments.items() if each.typed_text is not None}
@@ -138,7 +141,8 @@ def load_factory(target: Any, params: Mapping[str, object], recorded: str = "") 
         project, file, requested = locate(target)
         module = project.import_model()
         for key, value in params.items():
-            # The model has a fresh copy of each hidden module, so its classes are not the caller's.
+            # The model has imported the hidden modules afresh, so it has other classes than
+            # `value`.
             if top_level(type(value).__module__) in project.hidden:
                 raise UsageError(
                     f"the class of parameter {key} may be out of date: its file has changed;"

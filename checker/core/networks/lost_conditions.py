@@ -1,6 +1,6 @@
-"""A property may state a condition that Python never tests, and so hold whatever the state is.
+"""Find conditions in a property's source that can never make the property fail.
 
-    assert (node.count <= 1, "twice")    # a tuple is true
+    assert (node.count <= 1, "twice")    # a tuple is always true
     assert node.is_consistent            # so is a method that is not called
     return small(a) and small(b)         # so is the text with which `small` reports a violation
     node.count <= 1                      # the result is dropped
@@ -29,7 +29,7 @@ from roamcheck.nodes.snapshot import node_class
 
 
 def lost_conditions(compiler: NetworkCompiler, func: PropertyFunction) -> Iterator[str]:
-    """Yield a warning for each such place in a property and the functions that it uses."""
+    """Yield a warning text for each untested condition in a property or its helper functions."""
     reached = Mentions(func, reads_large_libraries=False).code
     own = [(code, names) for code, names in reached if origin_of(names) is Origin.USER]
     functions, _ = parse_functions(own)
@@ -108,7 +108,7 @@ def tested(tree: ast.AST) -> Iterator[ast.expr]:
 
 
 def alternatives(value: ast.expr) -> list[ast.expr]:
-    """Return the parts of an expression that may be its value, if that is true."""
+    """Return the subexpressions that can be the result if `value` is true: `b` for `a and b`."""
     match value:
         case ast.BoolOp(op=ast.And(), values=[*_, last]):
             return alternatives(last)

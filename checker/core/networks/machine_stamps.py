@@ -1,12 +1,16 @@
-"""Warn of a reading of the machine's clock that reaches nodes which read the model's.
+"""Warn if a timestamp from the real clock reaches nodes that run on the model's simulated clock.
 
-`Inject(n, Bundle(created=time.time()))` runs before the model starts. Its stamp lies years ahead
-of the model's clock, so it never expires, and a relay that accepts old bundles passes.
+For example, `Inject(n, Bundle(created=time.time()))` runs before the model starts. That timestamp
+(*stamp*) is years ahead of the model's clock, so it never expires. A relay that wrongly accepts old
+bundles then passes.
 
-Under pytest, the import and often the making of the network are over before a check begins. So
-nothing is watched: `ImportFlow` follows the source from each reading to the call that made the
-network. It takes both sides of most branches, so the network must also hold a value that looks like
-a time. `Reader` finds the stamps that code gets from globals, classes, closures and defaults.
+Such calls cannot be watched, since under pytest they often precede the check. So the source is
+analysed instead:
+
+* `StampFlow` follows each clock reading to a *maker*, a call that was running when the network was
+  created. It follows both sides of most branches, so the network must also hold a value that looks
+  like a time.
+* `StampReader` finds the stamps that node code gets from globals, classes, closures and defaults.
 """
 
 from __future__ import annotations
@@ -53,7 +57,7 @@ TIME_IN_TEXT = re.compile(r"\d{4}-\d\d-\d\d|\d\d:\d\d:\d\d|\d{9}|\d\.\d{3}")
 
 
 def machine_stamps(network: Network, classes: ClassNodes, is_read: bool) -> list[CodedWarning]:
-    """Return a warning for each stamp. `is_read`: a run has already read a clock."""
+    """Return a warning for each real-clock stamp. `is_read` says that a run has read a clock."""
     guards = classes.guards
     is_harmless = guards.shared.is_harmless
     makers = makers_of(network.nodes)
@@ -70,7 +74,8 @@ def machine_stamps(network: Network, classes: ClassNodes, is_read: bool) -> list
         flow.follow(maker)
     reader = StampReader(flow, scan.visited, is_harmless)
     functions, _ = parse_functions(node_code(code, kinds, guards.executed))
-    # A message's class stamps it in these, which need not mean that any node makes one.
+    # Default factories and `__post_init__` may stamp a message that no node ever creates. So they
+    # don't count as nodes reading the clock.
     stampers = [f for f in functions if STAMPER.search(f.code.co_qualname)]
     stamps = reader.sources_read([f for f in functions if f not in stampers])
     is_read |= reader.reads_clock
@@ -84,7 +89,7 @@ def machine_stamps(network: Network, classes: ClassNodes, is_read: bool) -> list
     if holders:
         stamps += [source._replace(variable=holders[0]) for source in flow.passed]
     if certain and makers and not flow.passed and not any(map(clock_name, network.harmless)):
-        # The source does not show where it came from, as with a fixture or a library.
+        # The network holds a stamp of unknown origin, perhaps from a fixture or a library.
         place = location(makers[0].code, makers[0].line)
         stamps.append(Source("a reading that is passed on", place, certain[0]))
     by_place = {source.place: source for source in reversed(stamps)}
@@ -107,7 +112,7 @@ def warning(source: Source) -> CodedWarning:
 
 
 class StampFlow(ImportFlow):
-    """Follows only readings of clocks. `passed` gets those that a maker's call receives."""
+    """Follows clock readings through the source. `passed` collects those that reach a maker."""
 
     def __init__(self, network: Network, makers: list[Maker], scan: Scan) -> None:
         super().__init__()
@@ -116,7 +121,8 @@ class StampFlow(ImportFlow):
         self.classes = {each.__name__: each for each in scan.visited.values() if is_a(each, type)}
         self.lines = {(id(maker.namespace), maker.line) for maker in makers}
         self.passed: dict[Source, None] = {}
-        # The compiler has folded those such as `24 * 3600`; `evaluate` adds the rest.
+        # Collect the makers' constants, including folded ones like `24 * 3600`. `evaluate` adds
+        # more.
         codes = (code for maker in makers for code in nested_code(maker.code))
         self.constants = {constant for code in codes for constant in code.co_consts}
 
@@ -170,20 +176,23 @@ class StampFlow(ImportFlow):
     @override
     def define_class(self, definition: ast.ClassDef, scope: Scope) -> Value:
         kind = super().define_class(definition, scope)
-        if scope.parent is not None:  # no global leads to the real class
+        if scope.parent is not None:  # a local class cannot be found through the globals
             kind.real = self.classes.get(definition.name, kind.real)
         return kind
 
     @override
     def construct(self, kind: Value, arguments: list[Value], keywords: Keywords) -> Value:
-        """A node's `__init__` runs later, on the model's clock."""
+        """Evaluate a constructor call. Skip a node's `__init__`: it reads the model's clock."""
         if getattr(kind.definition, "name", None) in self.node_classes:
             return self.combine([*arguments, *keywords.values()])
         return super().construct(kind, arguments, keywords)
 
 
 class StampReader(Reader):
-    """Also notes whether the code names a served clock, other than to print it."""
+    """Finds stamps in node code, and sets `reads_clock` if that code uses a simulated clock.
+
+    A use inside `print` does not count.
+    """
 
     reads_clock = False
 
@@ -214,7 +223,7 @@ def given_data(network: Network) -> Iterator[tuple[str, object]]:
     pending += (item for nodes in network.initial_nodes() for item in nodes.items())
     pending += (("Inject.message", m.message) for m in network.all_moves() if type(m) is Inject)
     pending += (("", each) for each in (*function_moves(network), *property_functions(network)))
-    seen: dict[int, object] = {}  # the values keep their addresses in use
+    seen: dict[int, object] = {}  # storing the values keeps their `id`s valid
     while pending:
         name, value = pending.popleft()
         yield name, value
@@ -244,7 +253,7 @@ def named_parts(name: str, value: Any) -> Iterator[tuple[str, object]]:
 
 
 def may_be_time(value: object) -> bool:
-    """Return false for what is plainly a setting, such as 300, 0.25 or "hello"."""
+    """Return whether a value could be a timestamp, unlike 300, 0.25 or "hello"."""
     if is_a(value, str):
         return TIME_IN_TEXT.search(value) is not None
     if is_a(value, bytes | bytearray):

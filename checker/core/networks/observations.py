@@ -1,7 +1,7 @@
-"""What a search records besides states, from which its warnings and `unreached` are derived.
+"""Pass what a search has observed, such as the executed lines, from one process to another.
 
-Spark tasks report these observations and checkpoints store them, so that the result does not depend
-on which process ran a handler.
+A result's warnings and its list of unreached code come from these observations. Spark tasks report
+them and checkpoints store them, so the result does not depend on which process ran a handler.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ class Observations:
     """This process's observations on `model`, which is the latest one of `builder`."""
 
     def __init__(self, model: Model, builder: ModelBuilder | None) -> None:
-        """Any `builder` but a network's keeps its own observations."""
+        """Wrap `builder`. Unless it is a `NetworkBuilder`, calls are simply forwarded to it."""
         self.model = model
         self.other_builder = None if isinstance(builder, NetworkBuilder) else builder
         self.builder = builder if isinstance(builder, NetworkBuilder) else None
         self.compiler = None if self.builder is None else self.builder.compiler
 
     def collect(self) -> list[Observation]:
-        """Return them all. Raises ModelError if the user's code has a hidden dependency."""
+        """Return all observations. Raises ModelError if user code has a hidden dependency."""
         if self.other_builder is not None:
             return self.other_builder.observations()
         if self.builder is None or self.compiler is None:

@@ -1,4 +1,4 @@
-"""Load a Python network as a trace or a folder of logs has recorded it."""
+"""Load a user's network with the settings under which a trace or a folder of logs was recorded."""
 
 from __future__ import annotations
 
@@ -31,7 +31,10 @@ from .system import UNNAMED, NetworkSystem
 def load_network_recording(
     path: str, recording: network_reader.NetworkRecording, target: Any, any_name: bool
 ) -> tuple[NetworkSystem, network_reader.NetworkRecording]:
-    """Return the first of several variants of `target` that has the trace's initial state."""
+    """Load `target` with a trace's settings, and return the system and the updated recording.
+
+    If the trace omits a setting, the first value that gives its initial state is used.
+    """
     system = system_for_network_trace(path, recording.inputs, target, any_name)
     if recording.inputs.get("unbounded_moves"):
         system = system.with_unbounded_moves()
@@ -39,8 +42,8 @@ def load_network_recording(
     name = recording.header.property
     if name and name not in usual and name in dict(declared_properties(system.network)):
         system = system.select([*usual, name])
-    # The state layout depends on two things that a file may not state: whether nodes turned out
-    # to open links, and, in release 0.1, the world.
+    # The state layout depends on two things that a trace may omit: whether nodes open links, and
+    # (in release 0.1) the `world` setting. So try each combination.
     variants = [system]
     if former := NetworkHooks.of(system.network).former_keywords():
         variants.append(system.assuming(**former))
@@ -81,7 +84,7 @@ def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSyst
         learned |= Learned(durations=frozenset({tick}))
     if system.network.blueprints():
         system = replace(system, merges_dicts=ordered_classes is not None, excluded_failures=())
-    if inputs.get("version") == "0.3.0":  # which checked `leads_to` in both ways
+    if inputs.get("version") == "0.3.0":  # 0.3.0 checked `leads_to` with both pairings
         system = replace(system, pairing=NodeBinding.DISTINCT | NodeBinding.SAME)
     if system.runtime.reruns_handlers and "built_sets" not in inputs:  # up to release 0.5
         learned |= Learned(runtime_settings={FORMER_SETS: 1})
@@ -93,12 +96,11 @@ def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSyst
 def with_needed_exclusions(
     system: NetworkSystem, places: tuple[str, ...], recording: Recording
 ) -> NetworkSystem:
-    """Exclude the exceptions at `places`, as the recording search did, if the trace needs that.
+    """Return the system with the exceptions at `places` excluded, if the trace needs that.
 
-    An exception in `start` or behind a synchronous link hides the other branches of its step.
-
-    `places` are the source locations of the exceptions whose steps that search pruned. The
-    exclusion is kept only if the trace replays with it, and gives a different result than without
+    `places` are the source locations of exceptions whose steps the recording search pruned. That
+    can matter, since an exception in `start` or across a synchronous link hides the step's other
+    outcomes. The exclusion is kept only if the trace replays with it, and differently than without
     it.
     """
 

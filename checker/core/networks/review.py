@@ -1,4 +1,7 @@
-"""What a result says about a network besides the verdicts."""
+"""Collect what a check reports about a network besides its verdicts.
+
+That includes warnings, the bounds that limited the search, and code that was never reached.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +41,10 @@ SKIPPED_ORDERS = (Code.SET_ORDER, Code.LIBRARY_SET_ORDER, Code.START_ORDER)
 
 @record(frozen=True)
 class NetworkReview(Review):
-    """The fields are those of the `NetworkBuilder`."""
+    """The source of a network's warnings and coverage after a search.
+
+    Its fields are copied from the `NetworkBuilder`.
+    """
 
     system: BuildableNetwork
     compiler: NetworkCompiler | None
@@ -57,7 +63,8 @@ class NetworkReview(Review):
         if not self.system.has_drawn_graph:
             yield from NetworkHooks.of(self.system.network).graph_caveats()
         yield from self.guards.warnings()
-        # A scope selects its properties by name, even if its user has not.
+        # Treat the default properties as no selection: a search of all small graphs always names
+        # them.
         selected = set(self.system.selected) - {NO_EXCEPTION}
         if not self.system.selected or selected == set(default_properties(self.system.network)):
             yield from unrequested_failures(self.system.network, self.guards.texts)

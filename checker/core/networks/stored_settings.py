@@ -1,4 +1,7 @@
-"""A network's settings may be infinite or keyed by tuples. Results and logs need them as JSON."""
+"""Convert a network's settings to JSON, for results, traces and logs.
+
+A setting may be infinite or have tuples as keys, and JSON allows neither.
+"""
 
 from __future__ import annotations
 

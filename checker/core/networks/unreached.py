@@ -1,4 +1,8 @@
-"""What a complete search of a network never reached: handlers, faults and lines."""
+"""Report what a complete search of a network left untested.
+
+That includes lines that never ran, handlers whose every call exceeded a bound (were *cut off*), and
+faults that affected no message.
+"""
 
 from __future__ import annotations
 
@@ -69,8 +73,8 @@ def allowing_keys(budget: FaultBudget) -> list[Names]:
 class SearchGaps:
     """Describes the handlers and faults that had no effect in a complete search.
 
-    A search that is reduced by symmetry sees one renaming of each state. What happens to one of the
-    `symmetric` nodes therefore counts for all of its group.
+    With symmetry reduction, the search visits only one of the states that differ by renaming nodes.
+    So what happens to a `symmetric` node counts for its whole group.
     """
 
     def __init__(
@@ -103,20 +107,20 @@ class SearchGaps:
             return set()
 
         def merged(call: CallKind) -> CallKind:
-            # A subject that names a symmetric node differs between renamings.
+            # Drop a subject that names a symmetric node, since renaming would change it.
             subject = "" if self.symmetric_name.search(call.subject) else call.subject
             return CallKind(self.merged(call.node), call.event, subject)
 
         return {*map(merged, cut_offs.made)} - {*map(merged, cut_offs.inside)}
 
     def handlers(self) -> Iterator[Unreached]:
-        """Yield the handlers that a bound cut off each time, with the nodes that share one."""
+        """Yield each handler whose every call was cut off, once for all nodes that share it."""
         hooks = NetworkHooks.of(self.net)
         nodes_by_handler: dict[tuple[type, str, str], list[str]] = {}
         for name, node in self.compiler.nodes.items():
             kind = node_class(node)
             for call in sorted(self.cut_off):
-                # A node also gets the events for which it has no handler.
+                # Calls are recorded even for events that the node has no handler for.
                 is_handled = call.node == self.merged(name) and call.event in handler_names(kind)
                 if is_handled and (shown := hooks.shown_handler(kind, call.event, call.subject)):
                     nodes_by_handler.setdefault((kind, *shown), []).append(name)
@@ -140,7 +144,7 @@ class SearchGaps:
     def is_disturbed(
         self, causes: Sequence[str], senders: Iterable[str], receivers: Iterable[str]
     ) -> bool:
-        """Return whether one of the causes hit a message from a sender to a receiver."""
+        """Return whether any of `causes` affected a message from `senders` to `receivers`."""
         cases = product(causes, map(self.merged, senders), map(self.merged, receivers))
         return not self.disturbed.isdisjoint(cases)
 
@@ -170,7 +174,7 @@ class SearchGaps:
             # If delivered messages stay on their channel, each delivery is also a duplication.
             is_implicit = budget == "duplicates" and self.compiler.keeps_delivered
             limit = getattr(net, budget)
-            is_plain = limit and not isinstance(limit, Mapping)  # keys are reported below
+            is_plain = limit and not isinstance(limit, Mapping)  # per-link budgets come below
             if is_plain and not self.fired.get("deliver" if is_implicit else action):
                 yield budget, NEVER_SPENT[budget]
             elif CallKind("", action) in self.cut_off:
@@ -195,7 +199,7 @@ class SearchGaps:
                 yield f"crashes{where}", f"none arrived {moment} was down"
 
     def links(self, budget: FaultBudget, key: Names) -> list[tuple[str, str]]:
-        """Return the pairs of nodes between which this key allows a fault."""
+        """Return the pairs of nodes between which the budget's entry `key` allows a fault."""
         pairs = product(self.compiler.nodes, self.compiler.nodes)
         return [pair for pair in pairs if budget.covers(key, pair) and budget.limit(*pair)]
 

@@ -1,12 +1,12 @@
-"""`when_quiescent` says nothing about an execution that never comes to rest.
+"""Warn if a `when_quiescent` property is false in an endless execution, where it is never tested.
 
-Two radios that exchange beacons are never quiescent, but one without a link is. So "neighbours
-agree" holds in every quiescent state, even if no radio listens. That verdict is true, and keeps its
-exit code. A second search looks for a fair cycle without moves or faults in which the property is
-false, and such a cycle gives a warning.
+A state is *quiescent* if no protocol step can change it. Two radios that exchange beacons are never
+quiescent, but a radio without a link is. So "neighbours agree" holds in every quiescent state, even
+if no radio ever listens. That verdict is true, and its exit code stays.
 
-The first search cannot do that on the side: a liveness property would cost it its reductions. But
-if it has kept all states, and they form no cycle at all, the second one is skipped.
+A second search therefore looks for a fair cycle, without moves or faults, in which the property is
+false. The main search cannot do this itself, since checking cycles would disable its reductions.
+The second search is skipped if the main one has kept all states and they form no cycle.
 """
 
 from __future__ import annotations
@@ -38,9 +38,10 @@ from .buildable import BuildableNetwork
 
 # The second search keeps every edge, so it must not grow with a check of millions of states.
 MAX_STATES = 200_000
-# Enough where no timer fires, since few such models have a cycle, or where nothing is said to hold.
+# The limit if no timer fires, since few such models have a cycle, or if the main search is
+# incomplete.
 GLANCED_STATES = 5_000
-UNSEEN, ON_PATH, DONE = range(3)  # a state in a depth-first search
+UNSEEN, ON_PATH, DONE = range(3)  # a state's status in the depth-first search
 
 Search = Callable[[System, EngineOptions], Result]
 
@@ -60,7 +61,7 @@ def with_unrest_warnings(result: Result, options: EngineOptions, search: Search)
     system = result.system
     stats = result.stats
     assert isinstance(system, BuildableNetwork)
-    # Whoever has stopped the search, or asked for its first failure, is waiting for the result.
+    # Skip the second search if the user is waiting: after Ctrl-C, or an early stop at a failure.
     if stats.interrupted or result.failure or (result.traces and not stats.complete):
         return result
     if not system.runtime.has_cheap_states or not (names := open_to_doubt(result, system)):
@@ -87,26 +88,26 @@ def with_unrest_warnings(result: Result, options: EngineOptions, search: Search)
 
 
 def surely_rests(result: Result, search: MemoizedSearch) -> bool:
-    """Return whether a search shows that the second one would find no cycle."""
+    """Return whether the main search has no cycle, so that the second search can be skipped."""
     system = result.system
     stats = result.stats
     assert isinstance(system, BuildableNetwork)
-    # After a hand-over, `search` has only some of the states. With latency, the second search may
-    # choose another time scale.
+    # If the native engine took over, `search` has only some of the states. With latency, the second
+    # search may choose another time scale.
     has_all = stats.complete and not stats.reductions and len(search.states) == stats.states
     if not has_all or system.network.latency is not None or stats.interrupted or result.failure:
         return False
     if not system.runtime.has_cheap_states or not open_to_doubt(result, system):
         return False  # there is no second search to save
-    # Beyond this, the second search is the cheaper one, since it stops at its limit.
+    # With more states than this, the second search is cheaper than `is_acyclic`.
     most = MAX_STATES if stats.transitions_by_action.get("timeout") else 2 * GLANCED_STATES
     return stats.states <= most and is_acyclic(search)
 
 
 def is_acyclic(search: MemoizedSearch) -> bool:
-    """Return whether no cycle, fair or not, consists of internal steps. Raises KeyboardInterrupt.
+    """Return whether the states have no cycle without moves or faults. Raises KeyboardInterrupt.
 
-    The search has kept no edges, but its memo tables give them again.
+    The search keeps no edges, so they are recomputed from its memo tables.
     """
     is_internal = [*map(search.model.semantics.is_internal, search.model.steps)]
     marks = bytearray(len(search.states))
@@ -146,7 +147,7 @@ def false_in_cycles(
     is_single = len(names) == 1
     try:
         second = search(replace(system, selected=tuple(names)), replace(limits, first=is_single))
-    except UserCodeError:  # a property that was written for a network at rest raises in a cycle
+    except UserCodeError:  # a property written for quiescent states may raise in a cycle
         found = [n for n in names if is_single or false_in_cycles(system, [n], limits, search)[0]]
         return found, False
     if second.stats.interrupted:
@@ -155,7 +156,10 @@ def false_in_cycles(
 
 
 def has_cycle(result: Result, name: str) -> bool:
-    """A cycle counts even if exact times or real counters could neither confirm nor refute it."""
+    """Return whether the search found a cycle in which the property `name` is false.
+
+    The cycle counts even if exact times or counter values could neither confirm nor refute it.
+    """
     verdict = result.verdicts.get(name)
     if isinstance(verdict, Unknown) and result.stats.complete:
         return not verdict.why.startswith(NO_FAIR_EXECUTION.why)

@@ -1,1 +1,1 @@
-"""How a network's trace reads, as text and in the formats of other tools."""
+"""Present a network's trace, such as a counterexample, as text or in other tools' formats."""

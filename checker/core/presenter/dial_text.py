@@ -1,4 +1,4 @@
-"""The wording in traces of a node's requests to open or close links."""
+"""Describe, for a trace, a node's requests to open a link (to *dial*) or to close one."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ DIAL_VERBS = {
 
 
 def dial_phrases(step: TraceStep, node: str) -> Iterator[str]:
-    """Yield what a node's requests to open or close links bring about in a step."""
+    """Yield a phrase, such as "connects to b", for each link that `node` opens or closes."""
     slots = LinkSlots.of(step.model)
     held = [end.peer for end in slots.connections(step.before) if end.node == node]
     # Only the node that closes gets `link_down` in this step.
@@ -60,7 +60,7 @@ def request_changes(step: TraceStep, slot: str, old: Any, new: Any) -> Iterator[
     removed, added = [*multiset_difference(old, new)], [*multiset_difference(new, old)]
     gone = [show(step.names_before, request) for request in removed]
     come = [show(step.names_after, request) for request in added]
-    # The model rewrites a pending request so that it keeps its meaning, which is no change.
+    # Hide a request that was only rewritten internally, and reads the same before and after.
     unchanged = Counter(gone) & Counter(come)
     for sign, requests, texts in (("−", removed, gone), ("+", added, come)):
         skipped = unchanged.copy()

@@ -1,4 +1,4 @@
-"""The wording in traces of partitions, messages over tcp, and time."""
+"""Describe, for a trace, network partitions, crashes within handlers, TCP messages and timers."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from roamcheck.nodes.interface import NodeState
 
 
 def fault_headline(step: TraceStep) -> str | None:
-    """Return a dial, network fault or tick as a sentence; None for any other step."""
+    """Return a sentence for a link or connection change, a network fault or a tick; else None."""
     if LinkSlots.of(step.model).live:  # only a model with tcp has such slots
         from .tcp_text import tcp_headline
 
@@ -62,7 +62,7 @@ def fault_headline(step: TraceStep) -> str | None:
 
 
 def cut_phrases(step: TraceStep) -> Iterator[str]:
-    """Yield an ending of the headline for each node that crashes within a handler."""
+    """Yield a phrase to append to a step's sentence, for each node that crashes in a handler."""
     events = step.events if "cut" in step.arguments else ()
     moments = {node: arguments[0] for node, event, arguments in events if event == CUT_AT}
     for node, event, arguments in events:
@@ -94,7 +94,7 @@ def message_changes(step: TraceStep) -> Iterator[SlotChange]:
             yield from (SlotChange(f"{u}→{v}", f"{show(m)} {FATE_TEXTS[CUT_OFF]}") for m in removed)
             for m in added:
                 yield SlotChange(f"{u}→{v}", f"+ {show(m)}{suffix}", sent=(u, v, m))
-    # The messages already in flight in a direction that this step blocks.
+    # Report the messages in flight that this step's partition now holds back.
     for (u, v, _), messages in slots.queues(step.after).items() if held else ():
         if (u, v) in held and (u, v) not in slots.held(step.before):
             yield from (SlotChange(f"{u}→{v}", f"{show(m)} {FATE_TEXTS[HELD]}") for m in messages)

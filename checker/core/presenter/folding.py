@@ -1,13 +1,14 @@
-"""Choose which steps of a long trace are shown, in the terminal and on pages.
+"""Choose which steps of a long trace are shown, in the terminal and on web pages.
 
-First, the periodic rounds of plain nodes on a clock are folded (`rounds.py`). If the text is still
-long, so are its repetitions, as in a trace that takes 256 moves to overflow a counter.
+Hidden steps are *folded*: replaced by a line that counts them. `rounds.py` first folds the rounds
+of periodic timers. If the text is still long, this module folds other repetitions, as in a trace
+that takes 256 moves to overflow a counter.
 
-The rounds of a random run overlap, so there is no period to look for. Instead, steps are alike if
-they have the same *shape*: their words, without names and numbers. A rare shape is a move or a race
-amid the routine. The first step of a common one shows the routine, or that a buffer has filled up.
+Repetitions in a random run overlap, so there is no period to look for. Instead, steps count as
+alike if they have the same *shape*: the same words, without node names and numbers. Steps of a rare
+shape are preferred, since they are often moves or races. So is the first step of each common shape.
 
-This only chooses what to print. Files, JSON and `Trace.steps` have every step.
+Only the display is affected. Files, JSON and `Trace.steps` have every step.
 """
 
 from __future__ import annotations
@@ -23,21 +24,23 @@ from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.failures import INDENT
 from roamcheck.model.interface import StepKind
 
-STEP_ROWS = 42  # of a folded trace; its story, violation and closing block take up to 50 more
-RARE = 3  # steps of one shape, at most
-ROUTINE = 16  # headlines of one shape, at least; a few broadcasts are no repetition
-KEPT_SIMILAR = 8  # at each end of a very long trace's similar steps
-KEPT_LINES = 5  # at each end of a step
-KEPT_WORDS = 24  # at each end of a line
-# A number that falls back to 0 or 1 counts as a word, so that the step in which it wraps is rare.
-# The stump of a word beside an ellipsis does not.
+# The screen rows for the steps of a folded trace. The rest of its report takes up to 50 more.
+STEP_ROWS = 42
+RARE = 3  # a shape is rare if at most this many steps have it
+# A shape is routine if this many steps' first lines have it. A few broadcasts are not enough.
+ROUTINE = 16
+KEPT_SIMILAR = 8  # in a very long trace, this many first and last similar steps are worded fully
+KEPT_LINES = 5  # the lines kept at each end of a shortened step
+KEPT_WORDS = 24  # the words kept at each end of a shortened line
+# Matches the words of a shape. A change to 0 or 1 counts as a word, so that a step in which a
+# counter wraps is rare. A partial word next to an ellipsis does not count.
 WORD = re.compile(r"(?<!…)\b[^\W\d]+\b(?!…)|[+−]|→ \(?[01]\b")
 
 
 def thinned(items: Iterable[str], kept: int, gap: str) -> list[str]:
-    """Replace the middle of each run of items that recur with other numbers by `gap`.
+    """Shorten `items`: replace the middle of each run that differs only in numbers with `gap`.
 
-    So what lies between two long lists stays. If that is still too much, `kept` at each end do.
+    Items between such runs stay. If the result is still long, only `kept` items at each end stay.
     """
     seen: Counter[str] = Counter()
 
@@ -64,11 +67,12 @@ def clipped(lines: Sequence[str]) -> list[str]:
 
 
 def routine_middles(trace: Trace) -> set[int]:
-    """Return the numbers of the steps of a very long trace for which a headline is enough.
+    """Return the numbers of a very long trace's repetitive steps, which need only a first line.
 
-    Wording a step's changes compares whole nodes, including all that a burst has queued there, and
-    nearly all such steps are then folded. Steps are similar if they take the same transition and
-    change the same slots. The first few show the routine, and the last few reach the limit.
+    Describing a step's changes is slow, since it compares whole nodes, and most such steps are
+    hidden anyway. Steps are similar if they take the same transition and change the same slots. The
+    first few similar steps show the pattern, and the last few its outcome, so they are not
+    returned.
     """
     if trace.length <= VERY_LONG or trace.shows_every_step:
         return set()
@@ -76,7 +80,7 @@ def routine_middles(trace: Trace) -> set[int]:
     def find() -> set[int]:
         similar: dict[Hashable, list[int]] = {}
         for step in trace.merged_steps:
-            # A scenario has a transition of its own for each move.
+            # Group moves by action, since a scenario has a separate transition for each move.
             kind = step.index if step.step.kind is StepKind.PROTOCOL else step.action
             pairs = zip(step.before, step.after, strict=True)
             changed = tuple(old is not new and old != new for old, new in pairs)
@@ -90,11 +94,12 @@ def routine_middles(trace: Trace) -> set[int]:
 
 
 class Folding:
-    """The steps of a long trace that stay visible, by their positions in `merged_steps`.
+    """Selects the visible steps of a long trace. Positions are indices into `merged_steps`.
 
-    `word` returns the lines of a step. `draft` has the lines of each step before repetitions are
-    folded: none if those of a later step include it, as for a tick, and only a headline for the
-    `routine_middles`. A caller that has folded `rounds`, or has worded all steps, passes its own.
+    `word` returns the lines of a step. `draft` has each step's lines before repetitions are folded.
+    It has no lines for a step that a later one describes, such as a tick, and only the first line
+    for `routine_middles`. A caller passes `draft` if it has already folded `rounds` or worded all
+    steps.
     """
 
     def __init__(
@@ -128,9 +133,10 @@ class Folding:
         self.is_repetitive = 2 * routine > len(self.texts)
 
     def hides_repetitions(self) -> bool:
-        """Return whether to fold a network's steps. Without repetition, any step may matter.
+        """Return whether steps should be hidden: only if the trace is both long and repetitive.
 
-        A very long trace is folded even if only its transitions repeat, and not their words.
+        A very long trace counts as repetitive even if only its transitions repeat, and not their
+        words.
         """
         return (self.is_repetitive or bool(self.drafted)) and not fits(self.draft)
 
@@ -155,14 +161,15 @@ class Folding:
                 if used < until and k not in shown:
                     shown[k] = has_changes
                     used += rows(clipped(self.text(k) if has_changes else self.texts[k][:1]))
-                    used += 1 - (k - 1 in shown) - (k + 1 in shown)  # it splits or ends a fold
+                    # The line of a fold may appear or go.
+                    used += 1 - (k - 1 in shown) - (k + 1 in shown)
 
         every = [*self.texts]
         subject, cited = trace.system.presenter.focus(trace)
         needed = {*cited, trace.marked_step, *(clue.step for clue in trace.marked_clues)}
         start = trace.cycle_row
         cycle = [] if start is None else [k for k in every if k >= start]
-        # With the steps on both sides of a cycle's start, no fold crosses it.
+        # Always show the last step, and the steps on both sides of a cycle's start.
         take([every[-1], *every[: len(every) - len(cycle)][-1:], *cycle[:1]], float("inf"))
         take((k for k in every if self.steps[k].number in needed), float("inf"))
         take(cycle, 0.7 * room)
@@ -177,9 +184,10 @@ class Folding:
         firsts = [group[0] for group in reversed(self.alike) if len(group) > RARE]
         take(rare, 0.8 * room)
         take([*every[:-3:-1], *firsts, *rare, *reversed(every)], room)
-        # Hiding a race would be worse than a longer text.
+        # Exceed the room to list rare steps, since hiding a race is worse than a longer text.
         take(rare, 1.5 * room, has_changes=False)
-        lone = [k for k in every if k - 1 in shown and k + 1 in shown]  # as short as their folds
+        # Also list each single hidden step, since its fold would take a line too.
+        lone = [k for k in every if k - 1 in shown and k + 1 in shown]
         return dict.fromkeys(lone, False) | shown
 
     def folds(self, shown: Iterable[int]) -> dict[int, Fold]:
@@ -196,14 +204,14 @@ class Folding:
         return folds
 
     def page_folds(self, hides_repetitions: bool) -> list[Fold]:
-        """Return the folded repetitions, and the rounds outside them, in the trace's order."""
+        """Return a web page's folds in order: repetitions, and the timer rounds outside them."""
         folds = [*self.folds(self.shown()).values()] if hides_repetitions else []
         hidden = {number for fold in folds for number in fold.steps}
         folds += (fold for fold in self.rounds if hidden.isdisjoint(fold.steps))
         return sorted(folds, key=lambda fold: fold.steps.start)
 
     def lines(self, in_full: Callable[[TraceStep], list[str]] | None = None) -> Iterator[list[str]]:
-        """Yield the lines of each step. `in_full` rewords those that are shown."""
+        """Yield the lines to print for each step. If given, `in_full` words the visible steps."""
         shown = self.shown()
         folds = self.folds(shown)
         for k, step in enumerate(self.steps):

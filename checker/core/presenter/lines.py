@@ -1,4 +1,7 @@
-"""Run a class node's calls in a step again, to see which lines change it, or leave it alone."""
+"""Find the lines of the user's code that changed a node in a trace step, or that ignored an event.
+
+The step's handler calls are run again, under a line tracer.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from roamcheck.model.classes.table import prepare_call
 
 
 def changing_lines(step: TraceStep, name: str) -> list[tuple[str, SourceLine]]:
-    """Return each path that the step changes in a node, with the line that does it, in order."""
+    """Return (attribute path, source line) for each change to a node in a step, in order."""
     start, end = (step.presenter.nodes(step.model, s).get(name) for s in (step.before, step.after))
     if not isinstance(start, MergedSnapshot) or not isinstance(end, MergedSnapshot):
         return []
@@ -32,12 +35,12 @@ def changing_lines(step: TraceStep, name: str) -> list[tuple[str, SourceLine]]:
 def ignoring_line(
     step: TraceStep, node: MergedSnapshot, hides_file: Callable[[str], bool]
 ) -> SourceLine | None:
-    """Return the last line that a node runs in a step that leaves it unchanged, unless it sends."""
+    """Return the last line that the handlers of an unchanged node ran, or None if they sent."""
     state = node.variants[0]
     line = None
     calls = handler_calls(step, node)
     for runs, result in runs_between(state, calls, node, sent_by(step, node.name))[:1]:
-        if result.sends:  # also those that the trace omits, as to a node that is not linked
+        if result.sends:  # this includes sends that the trace omits, as to an unlinked node
             return None
         for run in runs:
             effects = prepare_call(state.definition, run.derivation, False, ScriptedCall)

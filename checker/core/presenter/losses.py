@@ -1,4 +1,4 @@
-"""Word the messages that a step loses or returns without delivering them."""
+"""Describe, for a trace, the messages that a step loses or returns to their senders."""
 
 from __future__ import annotations
 
@@ -15,31 +15,33 @@ from roamcheck.model.compiler.layout import Channel
 from roamcheck.nodes.interface import method_of
 from roamcheck.nodes.sends import DISCARDED
 
-MAX_SEPARATE_RECEIVERS = 2  # a node may address dozens that are out of range
+# Losses to more receivers than this share one line. A node may address dozens that are out of
+# range.
+MAX_SEPARATE_RECEIVERS = 2
 
 
 class Loss(SlotChange):
-    """A line on a message that does not arrive."""
+    """A line of a trace about a message that does not arrive."""
 
     __slots__ = ()
 
 
 def unsent_lines(presenter: Presenter, sends: Iterable[fates.Unsent]) -> Iterator[Loss]:
-    """Yield a line for each send that enters no channel, or one for a message to many nodes."""
+    """Yield a line for each send that enters no channel. A message to many nodes gets one line."""
 
     def wording(send: fates.Unsent) -> tuple[str, str, str]:
         return send.sender, send.cause, f"{presenter.format_message(send.message)} {send.text}"
 
     for (sender, cause, text), group in groupby(sends, wording):
         receivers = [send.receiver for send in group]
-        # JSON stores a change for each discarded send.
+        # Discarded sends keep separate lines, since JSON stores one change for each.
         if len({*receivers}) > MAX_SEPARATE_RECEIVERS and cause != DISCARDED:
             receivers = ["{" + ", ".join(receivers) + "}"]
         yield from (Loss(f"{sender}→{receiver}", text) for receiver in receivers)
 
 
 def removed_messages(step: TraceStep) -> dict[Channel, list[Any]]:
-    """Return the messages in flight that a step takes off plain links, other than its input."""
+    """Return the messages that a step removes from non-TCP links, except the one it consumes."""
     changes = queue_changes(LinkSlots.of(step.model), step)
     return {(u, v): removed for (u, v, number), removed, _ in changes if removed and number is None}
 
@@ -51,7 +53,7 @@ def without_removed(step: TraceStep, slot: int, queue: tuple[Any, ...]) -> tuple
 
 
 def dropped_lines(step: TraceStep) -> Iterator[Loss]:
-    """Yield the messages in flight, or on their way back, that a step drops or turns back."""
+    """Yield a line for each message in flight that a step drops or sends back to its sender."""
     slots = LinkSlots.of(step.model)
     show = step.presenter.format_message
     before: Any = step.before

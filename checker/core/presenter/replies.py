@@ -1,10 +1,10 @@
-"""Point out a reply that left on another tcp connection than its request.
+"""Add a note to a trace if a reply was sent on a different TCP connection than its request.
 
-On sockets, a reply usually goes to the socket of its request. `send` uses the newest connection
-unless it is given one, so such a counterexample may be a mistake of the model.
+On real sockets, a reply usually goes to the socket of its request. But the model's `send` uses the
+newest connection by default, so the counterexample may come from a modelling mistake.
 
-Messages do not say what they answer. What a node sends back while it handles a message is taken
-for the reply. A later message is taken for the reply to the oldest request that has none.
+Messages do not say what they answer, so this is guessed. A message sent back while a request is
+being handled counts as its reply. A later message answers the oldest unanswered request.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class Exchange(NamedTuple):
 
 
 def stray_reply_notes(trace: Trace) -> list[str]:
-    """Return a note on each node's first reply that left on another connection."""
+    """Return a note on each node's first reply that did not use its request's connection."""
     presenter = trace.system.presenter
     notes: dict[str, str] = {}
     for request, reply in exchanges(trace, presenter.messages(trace)):
@@ -58,7 +58,7 @@ def is_directed(step: TraceStep, message: TrackedMessage) -> bool:
 
 
 def on_newest_connection(step: TraceStep, message: TrackedMessage) -> TrackedMessage:
-    """Name the connection of a send that vanished, and so entered no connection's queue."""
+    """Return `message`, which was lost before it was queued, with its newest connection's name."""
     pair = message.sender, message.receiver
     if (number := LinkSlots.of(step.model).newest(step.after, *pair)) is None:
         return message
@@ -82,7 +82,7 @@ def exchanges(trace: Trace, messages: Sequence[TrackedMessage]) -> Iterator[Exch
         if step.action == "crash":
             unanswered = [m for m in unanswered if m.receiver != step.arguments["who"]]
         arrival = received.get(step.number)
-        # What a node sends when a connection opens or ends is a greeting or a retry.
+        # A message sent when a connection opens or ends is a greeting or a retry, not a reply.
         greeted = {end[:2] for event, end in connection_calls(step.events) if event != "receive"}
         for message in sent[step.number]:
             if (message.sender, message.receiver) in greeted:

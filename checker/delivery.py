@@ -1,11 +1,15 @@
-"""The script of a run under loss: its tree, its moves, its events and the luck of its messages.
+"""Draw the random runs that measure how many events a protocol delivers when messages get lost.
 
-A hunt's runs cannot measure delivery. They end at the first violation, aim their moves at races,
-and differ between protocols. Here the seed alone decides the script, each step of the script waits
-until the network is quiescent, and no property ends a run.
+The protocols are for publish/subscribe. The *script* of a run is its tree of brokers, its moves
+(such as a client changing its broker) and its publications. The seed alone decides the script and
+which messages are lost, so different protocols can be compared. Each step of the script waits until
+the network is quiescent, and no violated property ends a run.
 
-Two executors follow it: one for the papers' protocols, and one for `pubsub` models. The same
-protocol gets the same counts from both.
+The random runs that look for bugs (hunts) would not do. They end at the first violation, time their
+moves to cause races, and differ between protocols.
+
+Two subclasses of `Script` execute the runs: one for the bundled protocols, and one for users'
+`pubsub` models. Both give the same counts for the same protocol.
 """
 
 from __future__ import annotations
@@ -19,39 +23,43 @@ from itertools import count, islice
 from random import Random
 from typing import ClassVar, NamedTuple
 
-KINDS = ("client-move", "migrate", "link-down")  # a merge ends each partition
+KINDS = ("client-move", "migrate", "link-down")  # a "link-down" is always followed by a merge
 PUBLISHERS = ("p1", "p2")
-# A message and its acknowledgement take so many tries at 95% loss. To wait for those of 99.99%
-# would take days, so such a run counts as restless.
+# At 95% loss, a message takes 400 tries on average until it is acknowledged. No run waits for more,
+# since 99.99% loss would take days. A run that gives up is marked `restless`.
 MAX_TRIES = 400
-COIN_BYTES = 6  # a float holds them exactly
+COIN_BYTES = 6  # the bytes of hash that decide one loss; a float holds 48 bits exactly
 ScriptStep = tuple[str, str, str]  # an action, the node that takes it, and a broker or an event
 
 
 @dataclass(frozen=True)
 class Workload:
-    """The sizes of the runs. Its `repr` is part of the keys of stored jobs."""
+    """The ranges from which each run draws its sizes, and the kinds of moves that it may make.
+
+    The `repr` must not change, since it is part of the keys under which results are stored.
+    """
 
     has_models: ClassVar[bool] = False
 
     brokers: range
     subscribers: range
-    moves: range  # besides publications; a return or a merge is part of its move
+    moves: range  # without publications; detach and attach count as one, as do link-down and merge
     events: range
     kinds: tuple[str, ...]
 
 
 @dataclass(frozen=True)
 class ModelWorkload(Workload):
-    """The workload of every protocol in a sweep that has a user's model.
+    """The workload for all compared protocols, if one of them is a user's `pubsub` model.
 
-    A model has no publisher, and its tree cannot turn. So for the papers' protocols too, the
-    publisher's link loses nothing, a part merges at its root, and there is one filter.
+    A user's model has no publisher node, and cannot re-root its tree. So the bundled protocols are
+    restricted likewise: the publisher's link loses nothing, a cut-off subtree rejoins by its root,
+    and there is only one filter.
     """
 
     has_models: ClassVar[bool] = True
 
-    pause: float  # the least seconds between two steps, in which periodic timers fire
+    pause: float  # the minimum seconds between two steps, so that periodic timers can fire
 
 
 class DeliveryCounts(NamedTuple):
@@ -59,34 +67,34 @@ class DeliveryCounts(NamedTuple):
 
     wanted: int
     delivered: int
-    owed: int  # those that the papers count; 0 for a model
+    owed: int  # the events that met a route to the subscriber, as the papers count; 0 for a model
     owed_delivered: int
     duplicates: int
     sent: int  # transmissions, with repeats and acknowledgements
     lost: int
-    converged: bool  # whether it ends quiescent, with correct routes; False for a model
+    converged: bool  # whether the run ends quiescent, with correct routes; False for a model
     restless: bool  # whether some wait for quiescence was given up
-    reordered: int  # those that first arrive after a later event from the same broker
+    reordered: int  # the events that first arrive after a later event from the same broker
 
 
 class Script(ABC):
     """The run of one seed at one rate of loss. A subclass executes the steps."""
 
     def __init__(self, workload: Workload, seed: int, rate: float) -> None:
-        """Draw the tree, in which each broker follows a random earlier one, and the clients."""
+        """Draw the tree and the clients' brokers. A broker's parent is a random earlier broker."""
         self.workload = workload
         self.seed = seed
         self.rate = rate
         self.rng = rng = Random(seed)
         names = [f"b{k + 1}" for k in range(rng.choice(workload.brokers))]
-        brokers = rng.sample(names, len(names))  # tables are sorted by name, but trees are not
+        brokers = rng.sample(names, len(names))  # so that name order and tree order differ
         self.first_parents: dict[str, str | None] = dict.fromkeys(names)
         for position, b in enumerate(brokers[1:], 1):
             self.first_parents[b] = rng.choice(brokers[:position])
         subscribers = range(rng.choice(workload.subscribers))
         self.first_brokers = {f"s{k + 1}": rng.choice(brokers) for k in subscribers}
         self.publishers = {p: rng.choice(brokers) for p in PUBLISHERS}
-        self.origins: dict[str, str] = {}  # the broker of each published event, in their order
+        self.origins: dict[str, str] = {}  # the broker of each event, in the order of publication
         self.length = self.sent = self.lost = 0
         self.attempts = Counter[str]()
         self.is_restless = False
@@ -100,7 +108,10 @@ class Script(ABC):
         """Return the broker and all its descendants."""
 
     def script(self) -> Iterator[ScriptStep]:
-        """Yield the environment's steps. Events fall between the moves, and within them."""
+        """Yield the steps of the script: its moves, and publications at random places among them.
+
+        A publication may also fall between the two steps of a move, such as "detach" and "attach".
+        """
         rng = self.rng
         moves = rng.choice(self.workload.moves)
         events = rng.choice(self.workload.events)
@@ -115,9 +126,10 @@ class Script(ABC):
         yield from islice(publications, gaps[2 * moves])
 
     def draw_move(self) -> list[ScriptStep]:
-        """Return a move's steps, or none if its broker has nowhere to go.
+        """Draw a move and return its steps, or no steps if the drawn broker has nowhere to go.
 
-        It reads only the overlay, which neither a protocol nor a loss can change.
+        The draw depends only on the tree of brokers, which neither the protocol nor a loss can
+        change.
         """
         pick = self.rng.choice
         name = pick(self.workload.kinds)
@@ -139,8 +151,9 @@ class Script(ABC):
     def toss(self, position: int, u: str, v: str, subject: str) -> bool:
         """Return whether the next message from u to v is lost.
 
-        A coin belongs to one attempt to send one event, or kind of message, over one link after one
-        step of the script. With a stream of coins, one more message would change all later luck.
+        The answer is a hash of the seed, the `position` in the script, the link, the `subject` (an
+        event or a kind of message) and the number of the attempt. With one stream of random numbers
+        instead, a single extra message would change all later losses.
         """
         key = f"{self.seed} {position} {u} {v} {subject}"
         self.attempts[key] += 1
@@ -152,11 +165,11 @@ class Script(ABC):
         return min((1 - self.rate) ** -2, MAX_TRIES)
 
     def shared_patience(self, position: int, has_timers: bool) -> float:
-        """Return the steps after which both executors give up a wait of a `ModelWorkload`.
+        """Return how many protocol steps to wait for quiescence, in a run of a `ModelWorkload`.
 
-        Each broker may have to hear of each subscriber, and a protocol may have held something back
-        from every earlier step. A restless run gets no time for that backlog, or else its cost
-        would grow with the square of its length.
+        The bound lets each broker hear of each subscriber. It grows with `position`, since a
+        protocol may have a backlog from every earlier step of the script. A run that has already
+        given up a wait gets no time for that backlog, or its cost would be quadratic in its length.
         """
         brokers, subscribers = len(self.first_parents), len(self.first_brokers)
         backlog = 0 if self.is_restless else max(position, 0)
@@ -171,7 +184,7 @@ class Script(ABC):
             distinct = dict.fromkeys(events)
             duplicates += len(events) - len(distinct)
             newest: dict[str, int] = {}  # by broker
-            for event in filter(ranks.__contains__, distinct):  # a protocol may invent others
+            for event in filter(ranks.__contains__, distinct):  # ignore events never published
                 origin = self.origins[event]
                 newest[origin] = max(ranks[event], newest.get(origin, 0))
                 reordered += ranks[event] < newest[origin]

@@ -1,8 +1,10 @@
-"""Distributed explicit-state search: level-synchronous BFS on Spark with hash partitioning.
+"""Explore all states of one model on a Spark cluster, by a breadth-first search (BFS).
 
-A state belongs to the partition given by its 64-bit fingerprint. Each BFS level is one Spark job:
-executors expand their part of the frontier, the shuffle routes successors to their partitions, and
-each partition removes duplicates against sorted fingerprint files (delayed duplicate detection).
+Each state belongs to one partition, which is chosen by its *fingerprint*, a 64-bit hash. Each level
+of the BFS is one Spark job. The executors compute the successors of the newest states (the
+*frontier*), and the shuffle sends each successor to its partition. The partition then drops the
+states that it has seen before, by looking in sorted files of fingerprints (delayed duplicate
+detection).
 
 `engine` is the entry point, `frontier` runs on the driver, and `tasks` runs on the executors.
 """

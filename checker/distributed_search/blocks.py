@@ -1,10 +1,12 @@
-"""Blocks of bit-packed state vectors: the unit of the shuffle and of frontier files.
+"""Pack many states into one *block*, the unit in which the Spark search shuffles and stores them.
 
-One block is one row of an Arrow table, so Spark never handles individual states.
+A block is one row of an Arrow table, so Spark never handles individual states.
 
-A state is a vector of value IDs, but each process interns values under its own IDs. So a block
-uses the shared IDs of `values`, and carries inline the values that have none yet. Any process that
-knows the shared values can decode it, and blocks can be joined without deserializing a value.
+A state is a vector with one value ID for each *slot*, such as a node or a channel. Each process
+numbers the values in its own way. So a block uses the *shared* IDs on which all processes have
+agreed (see `values.py`), and includes the bytes of any value that has no shared ID yet. Any process
+that knows the shared values can decode a block, and blocks can be joined without deserializing a
+value.
 """
 
 from __future__ import annotations
@@ -53,7 +55,7 @@ def packing_for(widths: bytes) -> Packing:
         if index == len(free_bits):
             free_bits.append(64)
         word.append(index)
-        # A slot with one value needs no bits. In a full word, its shift would otherwise be 64.
+        # A slot with only one value has width 0. Give it shift 0, since a full word would give 64.
         shift.append(64 - free_bits[index] if width else 0)
         free_bits[index] -= width
     mask = [(1 << width) - 1 for width in widths]
@@ -72,7 +74,7 @@ def bit_widths(counts: Iterable[int]) -> bytes:
 
 @dataclass(slots=True)
 class Block:
-    """A batch of packed states or successor candidates.
+    """A batch of packed states: either stored states, or successors that may still be duplicates.
 
     Within a slot, IDs below `shared_counts[slot]` are shared by all processes. Higher IDs refer to
     that slot's entries in `extra_values`, in order.
@@ -186,7 +188,7 @@ def decode_block(block: Block, value_ids: ValueIdMap) -> StateVectors:
         block.shared_counts.tolist(), block.extra_values, block.widths
     )
     layout = packing_for(block.widths)
-    # Use the narrower type while the IDs fit and leave its largest value unused.
+    # Use 16 bits if all IDs fit below 0xFFFF, which marks an unknown ID below.
     dtype = np.uint16 if len(value_ids.tables.values) < 1 << 16 else np.uint32
     rows = np.empty((len(block), len(block.widths)), dtype)
     kernels.unpack_rows(
@@ -199,9 +201,9 @@ def decode_block(block: Block, value_ids: ValueIdMap) -> StateVectors:
 
 
 def concatenate_blocks(blocks: Sequence[Block]) -> Block:
-    """Join blocks of packed states, renumbering the values that each carries inline.
+    """Join several blocks into one, renumbering the values that have no shared ID.
 
-    All must use the same cluster-wide value IDs (equal `shared_counts`).
+    All blocks must have equal `shared_counts`.
     """
     first = blocks[0]
     fingerprints, labels, flags = (

@@ -1,14 +1,16 @@
-"""Sends slot values between processes as frozen forms (see `nodes/objects/forms.py`).
+"""Serialize the parts of a state, such as nodes and channels, to send them between Spark processes.
 
-Processes compare values by their bytes, so these must agree with `identity` in both directions.
+A value is encoded as a *term*: nested tuples in the format of `nodes/objects/forms.py`. To *thaw* a
+term is to rebuild the value. Processes compare values by their bytes, so two rules must hold:
 
-* The same state gets the same bytes. `freeze` cannot provide that, because it records which parts
-  an object shares, the order of its attributes and its cached properties. So the form of a value is
-  a tree: one term without links, with sorted sets and attributes.
-* Different states get different bytes, because a value is sent only if its bytes thaw to the same
-  state. Any other value is refused.
+* Values that count as the same state get the same bytes. The usual encoder, `freeze`, cannot
+  provide that: it records shared references, the order of attributes and cached properties. So here
+  a term is a tree, with sorted sets and attributes.
+* Different values get different bytes. To ensure that, a value is refused unless thawing its bytes
+  gives the same state again.
 
-Thawing calls no constructor of the model, and no function that the bytes name.
+Thawing calls none of the model's constructors, and the bytes cannot make it call an arbitrary
+function.
 """
 
 from __future__ import annotations
@@ -33,7 +35,7 @@ from roamcheck.nodes.values.identity import SCALARS, attributes, is_same, is_sta
 from .symbols import SymbolTable, is_symbol
 
 DIGESTED = "digested"  # tags the term of a class node or a mutable message
-# Their classes are called to rebuild a value, which has no side effects.
+# Thawing may call the constructors of these modules' classes, since they have no side effects.
 VALUE_MODULES = ("decimal", "fractions", "datetime", "ipaddress", "pathlib", "uuid")
 MAX_SHOWN = 120  # characters of a value in an error message
 
@@ -43,7 +45,11 @@ class CorruptDataError(Exception):
 
 
 class ValueCodec:
-    """Serializes the values of one model. The arguments are those of `SymbolTable`."""
+    """Serializes the values of one model.
+
+    `root` and `modules` tell `SymbolTable` where to find the classes and functions that values
+    name.
+    """
 
     def __init__(self, root: object = None, modules: Collection[str] = ()) -> None:
         self.symbols = SymbolTable(root, {*modules, *VALUE_MODULES})
@@ -54,7 +60,7 @@ class ValueCodec:
             data = form_bytes(self.term(value))
             if is_same(self.deserialize(data), value):
                 return data
-        except ModelError:  # it has a more specific reason
+        except ModelError:  # its message is more specific than the one below
             raise
         # These all mean that the value cannot be copied, which is reported below.
         except (TypeError, ValueError, RecursionError, UnsupportedState, CorruptDataError):
@@ -74,7 +80,7 @@ class ValueCodec:
             raise CorruptDataError(f"cannot deserialize a state value: {error}") from None
 
     def term(self, value: Any) -> Term:
-        """Return a value as nested tuples of atoms, whatever its sharing and the hash seed.
+        """Return a value as nested tuples, independent of shared references and the hash seed.
 
         Each tuple begins with a tag for the kind of value. Classes, functions and other objects
         that are compared by address are referred to by name.
@@ -101,16 +107,17 @@ class ValueCodec:
         return self.record(value)
 
     def record(self, value: object) -> Record:
-        """Return the term that copies an object: its built-in content and its attributes.
+        """Return the term from which a copy of an object can be built.
 
-        It is (container style, class name, terms of the content, attribute names, their terms). The
-        name of an attribute in `__slots__` begins with a dot.
+        The term is (container style, class name, terms of the built-in content, attribute names,
+        terms of the attributes). The name of an attribute in `__slots__` begins with a dot.
         """
         kind: type = type(value)
         # The adapter reads the built-in content, such as the items of a subclass of `list`.
         layout = class_layout(kind)
         adapter = layout.adapter
-        # Reading other objects may fail, and `ValueThawer` refuses them anyway.
+        # Read only plain data: reading another object may fail, and `ValueThawer` refuses it
+        # anyway.
         parts = adapter.read(value) if adapter.read and is_plain_data(layout) else ()
         content = [*map(self.term, parts)]
         # The iteration order of a set differs between processes.
@@ -127,7 +134,10 @@ class ValueCodec:
         return adapter.style, class_name, tuple(content), tuple(names), tuple(terms)
 
     def digested_content(self, value: Digested) -> Term:
-        """Return what `rebuild_digested` needs. Only `SnapshotCodec` sends more than the digest."""
+        """Return the data, besides its hash, that is sent for a mutable node or message.
+
+        This class sends none. `SnapshotCodec` sends what its `rebuild_digested` needs.
+        """
         return None
 
     def rebuild_digested(self, digest: str, content: Term) -> Digested:
@@ -139,7 +149,7 @@ class ValueThawer(Thawer):
 
     def __init__(self, term: Term, codec: ValueCodec) -> None:
         self.codec = codec
-        # The base class takes a table of terms. This one has no links, so it is the only entry.
+        # The base class takes a table of terms that refer to each other. A tree needs one entry.
         super().__init__((term,), codec.symbols, sets={})
 
     def values(self, terms: Iterable[Term]) -> list[Any]:
@@ -163,7 +173,8 @@ class ValueThawer(Thawer):
         layout = class_layout(self.references.resolve(name))
         if not is_plain_data(layout):
             raise TypeError(f"{name} is not defined by the model")
-        # The content of a reduced object begins with the function that is called to rebuild it.
+        # An object that was read through `__reduce__` names the callable that rebuilds it. Allow
+        # only the object's own class there.
         if layout.adapter.is_reduced and content[0] != (forms.REFERENCE, name):
             raise TypeError(f"the constructor of {name} is not defined by the model")
         return layout
@@ -184,7 +195,11 @@ def is_plain_data(layout: ClassLayout) -> bool:
 
 
 class PortableFingerprints(Fingerprints):
-    """Derives Zobrist keys from the serialized value, so that namesakes differ in every process."""
+    """Derives a value's hash (Zobrist) keys from its bytes, so that all processes agree on them.
+
+    In the base class, the keys of two lambdas, or of two classes with the same name, depend on the
+    order in which a process meets them.
+    """
 
     def __init__(self, codec: ValueCodec) -> None:
         self.codec = codec

@@ -1,8 +1,10 @@
-"""Cycle detection for the distributed search, which stores no edges.
+"""Find cycles in the state graph after a search on Spark, to check that a protocol terminates.
 
-The search records only the distinct slot changes that protocol steps make. A change can lie on a
-cycle only if other changes can undo it, which rules out most of them. One more scan regenerates the
-edges that make the remaining changes, and the driver finds their strongly connected components.
+The search stores no edges. It records only the distinct *changes* that the protocol's steps make:
+the old and new value of each *slot* (a node or channel) that a step writes. A change can lie on a
+cycle only if other changes can undo it, which rules out most changes. One more scan of all states
+regenerates the edges that make the remaining changes. The Spark driver then finds the strongly
+connected components of those edges.
 """
 
 from __future__ import annotations
@@ -29,7 +31,7 @@ from .tasks import EdgeScan, partition_of
 if TYPE_CHECKING:
     from .frontier import DistributedSearch
 
-# Up to this many changes, the scan skips states in which none of them applies.
+# With at most this many reversible changes, the scan skips states in which none of them applies.
 MAX_PREFILTER_CHANGES = 1 << 6
 MAX_DRIVER_EDGES = 20_000_000  # larger graphs are first trimmed on Spark
 
@@ -41,8 +43,9 @@ def check_cycles(search: DistributedSearch) -> Cycles:
     changes = reversible_changes(search.changes.values())
     if not changes:
         return no_cycles()
-    # A fingerprint is the XOR of the keys of a state's values, so a change flips the same bits in
-    # every state. The scan recognizes its edges by those bits, without building the successors.
+    # A state's fingerprint is the XOR of its values' hash keys, so a change flips the same bits in
+    # every state. The scan finds the edges with these changes by those bits, without building
+    # successors.
     deltas = sorted(
         {reduce(xor, (before ^ after for _, before, after in change), 0) for change in changes}
     )
@@ -74,10 +77,10 @@ def check_cycles(search: DistributedSearch) -> Cycles:
 
 
 def reversible_changes(changes: Collection[Change]) -> list[Change]:
-    """Return the step effects that others can undo, since only those can lie on a cycle.
+    """Return the changes that other changes can undo, since only they can lie on a cycle.
 
-    An effect lists (slot, old value, new value) for each slot that it changes. Each such triple is
-    an edge in a graph of values, and is owned by its effect.
+    A change lists (slot, old value, new value) for each slot that it writes. Each triple becomes an
+    edge from the old to the new value, and all edges of a change must lie on cycles of that graph.
     """
     value_ids: dict[tuple[int, int], int] = {}  # by slot and value
     change_index = []
@@ -112,7 +115,7 @@ def states_on_cycles(
     no_states = np.empty(0, np.uint64), np.empty(0, np.int64), np.empty(0, np.uint64)
     if not files:
         return no_states
-    # Too many for the driver: let Spark first drop edges that cannot lie on a cycle.
+    # If the edges are too many for the driver, Spark first drops some that cannot lie on a cycle.
     if edge_count > MAX_DRIVER_EDGES:
         table = search.cluster.trim_edges(files, MAX_DRIVER_EDGES)
     else:

@@ -1,4 +1,7 @@
-"""Entry point of `--engine spark`, whose results match those of the reference explorer."""
+"""Explore all states of a model on Spark, and return the verdicts (`--engine spark`).
+
+The results match those of the plain breadth-first search in `checker/engines/reference.py`.
+"""
 
 from __future__ import annotations
 
@@ -102,16 +105,17 @@ def explore(
     cluster: SparkCluster | None = None,
     context: SearchContext = NO_CONTEXT,
 ) -> Exploration:
-    """Explore `model`, the latest one of `builder`, on Spark, and return the verdicts.
+    """Explore all states of `model` on Spark, and return the verdicts. Raises EngineSetupError.
 
-    Executors build the model with `model_factory`, which must be picklable. A limit, a first
-    violation or a failed step stops the search only between BFS levels, so it may exceed
-    `max_states`. Without `cluster`, one is opened and closed here. Raises EngineSetupError.
+    If `builder` is given, `model` must be the last model that it has built. Executors build their
+    own copy with `model_factory`, which must be picklable. The search stops only between BFS
+    levels, even for a violation or a failed step, so it may exceed `max_states`. Without `cluster`,
+    a Spark session is opened and closed here.
     """
     options = options or SparkOptions()
     with ExitStack() as stack:
         cluster = cluster or stack.enter_context(open_cluster(options))
-        from .files import DistributedManifest  # these need pyarrow
+        from .files import DistributedManifest  # these modules need pyarrow
         from .frontier import DistributedSearch
 
         folder = options.folder or stack.enter_context(scratch())
@@ -150,11 +154,11 @@ def run_search(
     except KeyboardInterrupt:
         interrupted = True
     except Exception as error:
-        with suppress(Exception):  # the error may have cut off the files that hold the paths
+        with suppress(Exception):  # the files that hold the paths may now be unreadable
             record_violations(search)
         # The model needs more steps than it was built with. The caller rebuilds it.
         if isinstance(error, RebuildModel):
-            search.manifest.discard()  # its step indices belong to the old model
+            search.manifest.discard()  # the checkpoint's step indices belong to the old model
         raise
     return make_exploration(
         search, cycles, complete=complete, interrupted=interrupted, stopped=stopped
@@ -162,10 +166,11 @@ def run_search(
 
 
 def check_liveness(search: DistributedSearch, is_exhausted: bool) -> Cycles | Unknown:
-    """Check liveness on the whole graph, or on the part that a network's search expanded.
+    """Check the liveness properties on the explored graph, and return the cycles that were found.
 
-    `is_exhausted` says that every reachable state was expanded. A model with a budget of
-    moves is checked only then. Returns Unknown if the driver lacks the memory.
+    `is_exhausted` says that every reachable state was expanded. A model with a budget of moves (a
+    scenario of the bundled protocols) is checked only then. A user's network is also checked on a
+    partial graph. Returns Unknown if the driver lacks the memory.
     """
     from .cycles import check_cycles
     from .liveness import check_on_driver, required_bytes
@@ -185,7 +190,7 @@ def check_liveness(search: DistributedSearch, is_exhausted: bool) -> Cycles | Un
 
 
 def count(search: DistributedSearch) -> Counts:
-    """Return the size of the graph so far, without its cycles."""
+    """Return the numbers of states and transitions found so far. Cycles are not counted."""
     return Counts(
         states=search.states,
         transitions=int(search.fired.sum()),
@@ -195,7 +200,7 @@ def count(search: DistributedSearch) -> Counts:
 
 
 def record_violations(search: DistributedSearch) -> dict[str, Counterexample]:
-    """Build the paths to the violating states, record them for the check, and return them."""
+    """Return the path to each violating state, and record the paths in `search.findings`."""
     with defer_interrupts():
         paths = search.counterexamples()
         search.findings.record(search.model, paths, count(search), are_shortest=True)
@@ -203,7 +208,7 @@ def record_violations(search: DistributedSearch) -> dict[str, Counterexample]:
 
 
 def violation_publisher(search: DistributedSearch) -> Callable[[], None]:
-    """Return a function that hands the violations so far to the check, between two levels."""
+    """Return a callback that reports the violations found so far, for use between BFS levels."""
     recorded = 0
 
     def publish_violations() -> None:
@@ -225,16 +230,17 @@ def make_exploration(
 ) -> Exploration:
     """Return the counts and verdicts of a finished or stopped search.
 
-    `outcome` holds the cycles that the liveness check found, or why it could not run. `complete`:
-    every state was explored. `interrupted`: by Ctrl-C. `stopped` is the text of the storage or
-    Spark error that ended the search, if any.
+    `outcome` holds the cycles that the liveness check found, or the reason why it could not run.
+    `complete` means that every state was explored, and `interrupted` that the user pressed Ctrl-C.
+    `stopped` is the text of the storage or Spark error that ended the search, if any.
     """
     model = search.model
     cycles = no_cycles() if isinstance(outcome, Unknown) else outcome
     counterexamples = record_violations(search)
     failed = None if search.failed is None else search.failure()
     counts = replace(count(search), unfair_cycles=cycles.unfair, waiting_cycles=cycles.waiting)
-    # Add the liveness counterexamples, and get the names of those not proved shortest.
+    # Add the liveness counterexamples. `not_shortest` names the properties that may have shorter
+    # ones.
     not_shortest = cycles.liveness.merge_into(counterexamples)
     verdicts = decide_verdicts(
         model,
@@ -252,7 +258,7 @@ def make_exploration(
         elif prop.kind in LIVENESS_KINDS and isinstance(outcome, Unknown):
             # The liveness check did not run, but a finite counterexample is still valid.
             if prop.name in counterexamples:
-                not_shortest |= {prop.name}  # a lasso may be shorter
+                not_shortest |= {prop.name}  # a path into a cycle may be a shorter counterexample
             else:
                 verdicts[prop.name] = outcome
     unfired = tuple(np.flatnonzero(search.fired == 0).tolist())

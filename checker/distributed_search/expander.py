@@ -1,10 +1,11 @@
-"""Successor generation in one executor process.
+"""Compute the successors of states in one executor process of the search on Spark.
 
-The compiled engine generates the successors, but its visited set is not used: only the partition
-that owns a successor knows whether it is new. To keep the shuffle small, a task drops those that it
-finds in a lossy cache of the fingerprints that it has sent. A miss only sends a duplicate.
+The compiled engine (`checker/engines/compiled/`) computes the successors. Its set of visited states
+is not used, because only the partition that owns a successor knows whether it is new. To keep the
+shuffle small, a task remembers the fingerprints (hashes) of the states that it has sent, and does
+not send them again. That cache may forget an entry, which only costs a duplicate.
 
-The model and the compiled engine's memoization tables are kept between tasks.
+The model and the engine's memoized results of steps are kept between tasks.
 """
 
 from __future__ import annotations
@@ -36,8 +37,9 @@ from .values import ValueIdMap
 
 SENT_CACHE_BITS = range(10, 23)  # log2 of the size of a task's cache of sent fingerprints
 CHANGE_BATCH_SIZE = 1 << 12
-# A network's state is known to be quiescent only once it has been expanded. A violation there is
-# reported under the label of its last step, with a predicate number from this one up.
+# In a user's network, only expanding a state shows that it is quiescent. A violation in such a
+# state is reported with a predicate number of at least this, and under the label of the state's
+# last possible successor.
 AFTER_EXPANSION = 1 << 32
 
 
@@ -56,7 +58,7 @@ class Expander:
         self.derives_quiescence = not model.declares_quiescence
         self.search = CompiledSearch(
             checked_on_discovery(model) if self.derives_quiescence else model,
-            context=replica.context._replace(cache=NO_CACHE),  # it needs tables of its own
+            context=replica.context._replace(cache=NO_CACHE),  # share no memoized tables
         )
         self.tables = self.search.tables
         # A user's network may hold classes of the same name, which only the codec tells apart.
@@ -65,7 +67,7 @@ class Expander:
             self.tables.fingerprints = PortableFingerprints(replica.codec)
         self.value_ids = ValueIdMap(self.tables, replica.codec)
         self.loaded_value_files = 0  # how many of the driver's files of values have been read
-        # The steps whose effects are recorded for `cycles`, which networks do not use.
+        # Marks the steps whose effects are recorded for `cycles.py`. For a user's network, none is.
         self.is_protocol_step = np.array(
             [model.semantics.has_move_budget and step.kind.is_node_step for step in model.steps],
             np.uint8,
@@ -88,7 +90,7 @@ class Expander:
         self.search.active[:] = 1
         self.search.active[list(violated)] = 0
         self.quiescence = self.search.quiescence = QuiescenceChecker(self.model)
-        # The checker skips a property that has an entry. The 0 stands for a state, and is not read.
+        # `quiescence` skips each property in `violations`. The 0 is a dummy state ID.
         self.quiescence.violations = {self.model.properties[prop].name: 0 for prop in violated}
         self.fired = np.zeros(len(self.model.steps), np.int64)
         self.changes: dict[int, Change] = {}  # newly seen in this task, by change ID
@@ -98,8 +100,8 @@ class Expander:
         self.sent = np.zeros(1 << bits, np.uint64)  # a lossy cache of the shuffled fingerprints
         self.sent_shift = np.uint64(64 - bits)  # a fingerprint's top bits are its cache index
         self._known_changes = frozenset(known_changes)
-        # A firing is a local hash of a step's effect. The kernel may skip only those that the
-        # driver has: an earlier task that saw the others may have been abandoned.
+        # A firing is a process-local hash of a step's effect. The kernel may skip only the firings
+        # whose change the driver has, since the task that saw any other may have been abandoned.
         known_firings = [
             firing
             for firing, (identifier, _) in self._change_by_firing.items()
@@ -129,18 +131,18 @@ class Expander:
     def expand(
         self, batch: Chunk, labels: U64, shared_counts: Sequence[int]
     ) -> tuple[Block, list[tuple[int, int, int]], int | None]:
-        """Generate the successors of a batch and check the safety properties on them.
+        """Generate the successors of a batch of states, and check the safety properties on them.
 
-        A label is an integer that encodes the path to a state. Returns the successors that may be
-        new, (property, label, predicate) for the first violation of each property, and the label of
-        the step that raised, if any.
+        `labels` holds, for each state of `batch`, the integer that encodes the path to it.
+        `shared_counts` holds, per slot, how many values have a cluster-wide ID. Returns:
 
-        `labels` are those of `batch`. `shared_counts` holds, per slot, how many values have a
-        cluster-wide ID.
+        * a block of the successors that may be new;
+        * (property, label, predicate) for the first violation of each property;
+        * the label of the step that raised an exception, or None.
         """
         search = self.search
         steps = len(self.model.steps)
-        # The ones ask for all enabled steps of each state, without partial-order reduction.
+        # The array of ones asks for all enabled steps, without partial-order reduction.
         self.fired += search.expand(batch, np.ones(len(batch), np.uint8))
         failed = None
         if search.failed is not None:
@@ -168,7 +170,8 @@ class Expander:
         # `busy` counts a state's slots that are not idle.
         flags = np.where(new.busy == 0, kernels.QUIESCENT, 0).astype(np.uint8)
         if self.derives_quiescence:
-            # Here only expanding a state shows that it is quiescent, so check `batch` instead.
+            # In this model only expanding a state shows that it is quiescent. So check the states
+            # of `batch`, and not their successors.
             flags[:] = 0
             violations += self._check_quiescent_states(batch, labels)
         block = encode_block(
@@ -177,10 +180,10 @@ class Expander:
         return block, violations, failed
 
     def _check_quiescent_states(self, batch: Chunk, labels: U64) -> Iterator[tuple[int, int, int]]:
-        """Count the quiescent states of an expanded batch, and yield the new violations there.
+        """Count the quiescent states of an expanded batch, and yield the new violations in them.
 
-        Each is (property index, label, order among the state's checks). `labels` are those of
-        `batch`. If a step raised, only the rows before its own are checked.
+        A violation is (property index, label, order among the state's checks). `labels` encodes the
+        path to each state of `batch`. If a step raised, only earlier states are checked.
         """
         search = self.search
         checker = self.quiescence
@@ -193,9 +196,9 @@ class Expander:
         for index, prop in enumerate(properties):
             if prop.name in checker.violations and prop.name not in known:
                 label = int(labels[checker.violations[prop.name]])
-                # Report it under the label of the state's last possible successor, so that it sorts
-                # after the violations in those successors. Adding AFTER_EXPANSION marks that step
-                # as not part of the path. RUN properties sort after the others.
+                # Report the violation under the label of the state's last possible successor, so
+                # that it sorts after the violations in the successors. AFTER_EXPANSION marks that
+                # last step as not part of the path. RUN properties sort after other properties.
                 last_step = (label + 1) * max(1, len(self.model.steps)) - 1
                 order = index + len(properties) if prop.kind is PropertyKind.RUN else index
                 yield index, last_step, AFTER_EXPANSION + order
@@ -217,8 +220,9 @@ class Expander:
             np.empty(CHANGE_BATCH_SIZE + steps, np.uint32),
             np.empty(CHANGE_BATCH_SIZE + steps, np.uint32),
         )
-        # The kernel updates the sizes of `kept`, `fresh` and the set of firings in `counts`. It
-        # returns early when one of the last two is full, and then continues from `row`.
+        # `counts` holds the sizes of `kept`, `fresh` and `_firing_set`, and the kernel updates it.
+        # The kernel returns early if `fresh` or `_firing_set` is full, and is called again from
+        # `row`.
         counts = np.array([0, 0, len(self._recorded_firings)], np.int64)
         row = 0
         while True:
@@ -253,11 +257,11 @@ class Expander:
                 return kept[:kept_count], origin[:kept_count], label[:kept_count]
 
     def _record_changes(self, batch: Chunk, indices: U32, origin: U32) -> None:
-        """Record how these successors differ from their parents `origin`, for cycle detection.
+        """Record how some successors differ from their parents, for cycle detection.
 
-        `indices` select successors in `search.candidates`, and `origin` rows of `batch`. A *firing*
-        is a hash of a step's memoized result and of the fingerprint bits that it flips. A successor
-        is built only for a firing that this process has not seen.
+        `indices` selects the successors in `search.candidates`, and `origin` their parents in
+        `batch`. A *firing* is a hash of a step's memoized result and of the fingerprint bits that
+        the step flips. A successor is built only if this process has not seen its firing.
         """
         candidates = self.search.candidates
         # By value ID: the 64-bit hash of the value, which is the same in every process.
@@ -292,7 +296,7 @@ class Expander:
         out = np.empty((n, batch.rows.shape[1]), dtype)
         fingerprints = np.empty((n, 1), np.uint64)
         busy = np.empty(n, np.uint16)
-        # The kernel also fills these, but only the state vectors are needed.
+        # The kernel also fills these three arrays, but only the state vectors are needed.
         parent = np.empty(n, np.uint32)
         arrival = np.empty(n, np.uint16)
         suspect = np.empty(n, np.uint8)
@@ -321,9 +325,10 @@ class Expander:
         return out
 
     def edges_with_deltas(self, batch: Chunk, deltas: U64) -> tuple[U32, U64]:
-        """Return the source rows and target fingerprints of matching protocol steps.
+        """Return the edges from `batch` whose two fingerprints XOR to a value in `deltas`.
 
-        A step matches if the XOR of its two fingerprints is in the sorted array `deltas`.
+        `deltas` is sorted. Only protocol steps count. The result is the row of each edge's source,
+        and the fingerprint of its target.
         """
         self.search.expand(batch, np.ones(len(batch), np.uint8))
         candidates = self.search.candidates
@@ -345,11 +350,13 @@ class Expander:
         return source[:n], target[:n]
 
     def rows_admitting(self, block: Block, changes: Iterable[Change]) -> I64:
-        """Return the indices of the states in which one of the step effects `changes` could apply.
+        """Return the indices of the states of `block` in which one of `changes` could apply.
 
-        Such a state has all of that effect's old values. Raises CorruptDataError.
+        A change (a step's effect) could apply if the state has all of its old values. Raises
+        CorruptDataError.
         """
-        # The i-th possible change needs value ids[j] in slots[j], offsets[i] <= j < offsets[i + 1].
+        # For the kernel: change i needs the value ids[j] in slots[j], for each j in
+        # range(offsets[i], offsets[i + 1]).
         rows = decode_block(block, self.value_ids)
         offsets = [0]
         slots = []
@@ -390,10 +397,10 @@ def change_id(change: Change) -> int:
 
 
 def checked_on_discovery(model: Model) -> Model:
-    """Return the model with only the predicates that new states need. Properties keep indices.
+    """Return a copy of the model that checks only what can be decided on an unexpanded state.
 
-    The model does not declare its quiescent states. A property that cannot be decided on an
-    unexpanded state becomes an invariant without predicates.
+    This is for models in which only expanding a state shows that it is quiescent. Every other
+    property becomes an invariant without predicates, so that all properties keep their indices.
     """
     # Emptying a property, instead of removing it, keeps the indices of the others.
     properties = tuple(
@@ -410,14 +417,15 @@ _CURRENT: dict[str, Expander] = {}  # at most one entry, by search ID
 
 
 def get_expander(search_id: str, model_factory: ModelFactory, signature: str) -> Expander:
-    """Return this process's expander for a search, discarding that of any other search.
+    """Return this process's `Expander` for a search, and discard the one of any earlier search.
 
-    Raises ModelError unless the model has the driver's `signature`.
+    Raises ModelError unless the model that is built here has the driver's `signature`.
     """
     if search_id not in _CURRENT:
         if _CURRENT:
             _CURRENT.clear()
-            # Its tasks have frozen its tables, and Spark reuses this process for many searches.
+            # Free the old search's tables, which its tasks hid from the collector with `gc.freeze`.
+            # Spark reuses this process for many searches.
             gc.unfreeze()
             gc.collect()
         replica = Replica.build(model_factory)

@@ -1,12 +1,16 @@
-"""The checksummed Parquet files of a distributed search.
+"""Read and write the files in which a search on Spark keeps its states between jobs.
 
-    checkpoint.json               the manifest; written last, with fsync and rename
-    frontier/00012-003-*.parquet  states of depth 12 in partition 3, by label, one block per row
+The search is breadth-first. Each state belongs to one partition, and is identified by its
+*fingerprint*, a 64-bit hash. The data files are Parquet, with checksums:
+
+    checkpoint.json               the manifest, which lists the valid files; written last
+    frontier/00012-003-*.parquet  the states of depth 12 in partition 3, in order of discovery
     visited/00012-003-*.parquet   their sorted fingerprints; periodically merged across depths
-    tables/00012-*.parquet        values and slot changes first seen at that depth
+    tables/00012-*.parquet        the values and the effects of steps first seen at depth 12
 
-Every task attempt writes to unique file names, and only files listed in the manifest are trusted.
-Retried or abandoned attempts therefore cannot corrupt the search.
+Every attempt of a task writes to unique file names, and only files listed in the manifest are
+trusted. The manifest is replaced atomically. So a retried or abandoned attempt cannot corrupt the
+search.
 """
 
 from __future__ import annotations
@@ -146,7 +150,7 @@ def read_labels(folder: Path, file: FileRef) -> U64:
 
 
 def write_fingerprints(folder: Path, stem: str, fingerprints: U64, durable: bool) -> FileRef:
-    """Write a sorted run of fingerprints. Raises StoreError."""
+    """Write fingerprints, which must be sorted, to a new file. Raises StoreError."""
     return write_table(
         folder,
         f"visited/{stem}",
@@ -187,7 +191,10 @@ def read_values(folder: Path, file: FileRef) -> list[SerializedValue]:
 
 
 def write_changes(folder: Path, stem: str, changes: Mapping[int, Change], durable: bool) -> FileRef:
-    """Write step effects by ID, one row per changed variable (-1 if none). Raises StoreError."""
+    """Write the effects of steps to a new file, with one row per changed slot. Raises StoreError.
+
+    An effect that changes nothing gets one row, with slot -1.
+    """
     rows = [(key, *entry) for key, entries in changes.items() for entry in entries or [(-1, 0, 0)]]
     columns = [[row[i] for row in rows] for i in range(4)]
     return write_table(

@@ -1,12 +1,12 @@
-"""The driver side of the distributed BFS: one Spark job per level.
+"""Coordinate a breadth-first search of a model's states from the Spark driver, one job per level.
 
-A state's *label* is `parent label * number of steps + step index`. Labels order a level exactly as
-the reference explorer discovers it, for any number of partitions, so both report the same
-counterexamples. A label also encodes the path to its state, so no parent pointers are stored.
-Before labels would overflow, they are replaced by their ranks within the level.
+Each state has an integer *label*: `parent label * number of steps + step index`. The label encodes
+the path to the state, so no parent pointers are stored. Labels also sort a level in the order in
+which a sequential search discovers it. So the counterexamples do not depend on the number of
+partitions. Before labels would overflow, each is replaced by its rank within the level.
 
-Executors return newly seen values and slot changes with each level, and the driver assigns the
-shared value IDs.
+With each level, the executors report the values (such as states of nodes) and the effects of steps
+that they have newly seen. The driver gives each value an ID that all processes share.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ if TYPE_CHECKING:
 
 LABEL_LIMIT = 1 << 63  # exclusive
 
-Location = tuple[int, int, int]  # of a violation: depth, label, and order among a state's checks
+Location = tuple[int, int, int]  # a violation's depth, label, and order among its state's checks
 
 
 class DistributedSearch:
@@ -82,9 +82,9 @@ class DistributedSearch:
     ) -> None:
         """Prepare an empty search.
 
-        `replica` is the driver's copy of the model, and executors build theirs with
+        `replica` is the driver's copy of the model. Executors build their copies with
         `model_factory`. `manifest` stores the checkpoint. With `durable`, every file is synced to
-        disk. With `first`, the search stops once a violation or witness decides the outcome.
+        disk. With `first`, the search stops once a violation or a reached goal decides the outcome.
         """
         model = self.model = replica.model
         self.replica = replica
@@ -111,12 +111,12 @@ class DistributedSearch:
         self.visited: list[list[FileRef]] = [[] for _ in range(self.partitions)]  # fingerprints
         self.value_files: list[FileRef] = []
         self.change_files: list[FileRef] = []
-        self.changes: dict[int, Change] = {}  # made by protocol steps, by change ID
+        self.changes: dict[int, Change] = {}  # the effects of protocol steps, by change ID
         self.levels: list[int] = []  # number of states per depth
         self.ranked_depths: list[int] = []  # the depths at which labels were replaced by ranks
         self.label_bound = 0  # upper bound on the labels of the last level
         self.initial: list[int] = []  # label -> index into model.initial_states
-        self.quiescent = self.sent_bytes = self.sent_states = 0  # totals; `sent` means shuffled
+        self.quiescent = self.sent_bytes = self.sent_states = 0  # totals; "sent" means shuffled
         self.fired = np.zeros(len(model.steps), np.int64)  # transitions, by step
         # Property index -> (depth, label, predicate index) of its first violation.
         self.violations: dict[int, Location] = {}
@@ -181,10 +181,10 @@ class DistributedSearch:
         return self.stopping_point() is not None
 
     def stopping_point(self) -> Location | None:
-        """Return the violation or witness at which `first` ends the search, if there is one yet.
+        """Return the location of the violation or reached goal that ends the search, or None.
 
-        `first` asks to stop as soon as the outcome is decided. The result is (depth, label,
-        predicate index).
+        Only the option `first` ends a search in this way, as soon as the outcome is decided. A
+        location is (depth, label, predicate index).
         """
         # Replay the violations in discovery order, collecting the names of their properties.
         traced = set()
@@ -202,7 +202,8 @@ class DistributedSearch:
         self.bounded = not all(map(model.satisfies_constraints, model.initial_states))
         states = [model.initial_states[index] for index in self.initial]
         self.violations.update(initial_violations(model, states))
-        # The first packing only collects the values. The second uses their new shared IDs.
+        # Pack the states twice: first to collect their values, then with the values' new shared
+        # IDs.
         self.add_values(initial_block(self.expander, states, self.shared.counts).extra_values, 0)
         block = initial_block(self.expander, states, self.shared.counts)
         owners = partition_of(block.fingerprints, self.partitions)
@@ -221,24 +222,25 @@ class DistributedSearch:
         self.frontiers.append(files)
         self.levels = [len(states)]
         self.label_bound = len(states)
-        self.quiescent = sum(map(model.is_idle, states))  # others show only on expansion
+        # Other initial states may turn out to be quiescent when they are expanded.
+        self.quiescent = sum(map(model.is_idle, states))
 
     def next_job(self) -> LevelJob:
         """Return the job for the next BFS level.
 
-        If the labels (integers that encode paths) would overflow, it replaces them by their ranks.
+        If the next labels would overflow, the job first replaces the present labels by their ranks.
         """
         steps = len(self.model.steps)
         depth = len(self.levels) - 1
         if self.label_bound * steps > LABEL_LIMIT:
             self.ranked_depths.append(depth)
             self.label_bound = self.levels[-1]
-        # The bound now applies to the level that the job will produce.
+        # From here on, `label_bound` applies to the level that the job will produce.
         self.label_bound *= max(1, steps)
         return self.make_job(depth, rank_labels=depth in self.ranked_depths)
 
     def make_job(self, depth: int, rank_labels: bool = False) -> LevelJob:
-        """Return a snapshot of the search for the tasks that expand `depth`."""
+        """Return the input for the Spark tasks that expand the level `depth`."""
         return LevelJob(
             search_id=self.search_id,
             model_factory=self.model_factory,
@@ -260,9 +262,8 @@ class DistributedSearch:
     def commit_level(self, results: Sequence[tuple[Report, list[SerializedValue]]]) -> None:
         """Merge the partitions' reports on a level into the search.
 
-        Raises the error of a task, and StopSearch if a step failed.
-
-        Each result is a partition's report and the slot values that have no cluster-wide ID yet.
+        Each result is a partition's report and the values that have no cluster-wide ID yet. Raises
+        any error that a task has reported, and StopSearch if a step of the model raised.
         """
         results = sorted(results, key=lambda result: int(result[0]["part"]))
         reports = [report for report, _ in results]
@@ -282,7 +283,7 @@ class DistributedSearch:
         ]
         self.record_violations(violations, failures)
         if failures:
-            # A step raised. The least label is the one that a sequential search would reach first,
+            # A step raised. A sequential search would reach the failure with the least label first,
             # unless it had already stopped at a violation.
             label, kind, text = min(failures)
             if not self.is_at_first_violation():
@@ -307,8 +308,8 @@ class DistributedSearch:
 
         Each of `violations` is (property index, (depth, label, predicate index)). Each of
         `failures` is a step that raised: (label of its would-be successor, exception class, text).
-        A sequential search would stop at the first such step, so violations from its label on are
-        dropped.
+        Violations at or after the first failure are dropped, since a sequential search would stop
+        there.
         """
         for prop, location in sorted(violations):
             _, label, _ = location
@@ -316,7 +317,7 @@ class DistributedSearch:
                 self.violations.setdefault(prop, location)
 
     def add_values(self, values: Iterable[SerializedValue], depth: int) -> None:
-        """Give new values of state variables cluster-wide IDs and store them. Raises StoreError."""
+        """Give new values cluster-wide IDs, and write them to a file. Raises StoreError."""
         new = self.shared.add(values)
         if new:
             self.expander.value_ids.add_shared(new)
@@ -451,9 +452,10 @@ class DistributedSearch:
         return self.initial[label], tuple(reversed(steps))
 
     def counterexamples(self) -> dict[str, Counterexample]:
-        """Rebuild the counterexamples with the reference semantics.
+        """Return a counterexample for each violated property, by replaying its path on the driver.
 
-        With `first`, later violations are omitted. The checkpoint keeps them for a resumed search.
+        With `first`, violations after the stopping point are omitted. The checkpoint keeps them for
+        a resumed search.
         """
         result = {}
         last = self.stopping_point()
@@ -472,11 +474,11 @@ class DistributedSearch:
         return result
 
     def failure(self) -> StepFailed:
-        """Fire the failed step again with the reference semantics to recover its exception."""
+        """Replay the step that failed on an executor, and return it with its exception."""
         assert self.failed is not None
         depth, label, text = self.failed
         initial, (*steps, step) = self.path(depth, label)
-        # This is the cause only if the step succeeds here.
+        # This default cause is reported only if the step succeeds on the driver.
         cause: Exception = ModelError(f"{self.model.steps[step]} fails only on executors: {text}")
         try:
             before = state_after(self.model, initial, steps)

@@ -1,4 +1,4 @@
-"""Submits the Spark jobs of the distributed search and waits for them interruptibly."""
+"""Submit the Spark jobs of a distributed state search, and wait for them so that Ctrl-C works."""
 
 from __future__ import annotations
 
@@ -37,9 +37,9 @@ T = TypeVar("T")
 # Tuning for a session that roamcheck starts. The results do not depend on it.
 SETTINGS = {
     "spark.sql.adaptive.enabled": "false",
-    "spark.sql.execution.arrow.maxRecordsPerBatch": "16",  # blocks
-    # A retried task sends the same states in other bytes, since each executor has its own tables.
-    # Spark takes a changed checksum for a changed result, and would abort the level.
+    "spark.sql.execution.arrow.maxRecordsPerBatch": "16",  # each record is a whole block of states
+    # Turn off shuffle checksums. A retried task may send the same states as different bytes, since
+    # each executor has its own tables. Spark would take that for a changed result, and abort.
     "spark.sql.shuffle.orderIndependentChecksum.enabled": "false",
     "spark.sql.shuffle.orderIndependentChecksum.enableFullRetryOnMismatch": "false",
 }
@@ -62,7 +62,7 @@ class SparkCluster:
 
     def _find_shuffle_keys(self) -> tuple[int, ...]:
         """Return, for each partition, an integer that Spark's hash partitioner routes to it."""
-        # Try so many integers that each partition is all but certain to get one.
+        # Try enough integers that each partition almost certainly gets one.
         keys = self.session.range(32 * self.partitions + 64)
         rows = keys.selectExpr("id", f"pmod(hash(cast(id as int)), {self.partitions}) as part")
         by_partition = {row["part"]: row["id"] for row in rows.collect()}
@@ -105,11 +105,11 @@ class SparkCluster:
         return [report for report, _ in results]
 
     def trim_edges(self, files: Iterable[str], max_edges: int) -> pa.Table:
-        """Repeatedly drop edges without a predecessor or a successor, and return the rest.
+        """Repeatedly drop edges without a predecessor or a successor, and return the other edges.
 
-        Stops at `max_edges`, or when a round removes at most 10%. Raises StoreError.
+        Stops once at most `max_edges` remain, or a round removes at most 10%. Raises StoreError.
         """
-        names = [f"file://{file}" for file in files]  # whatever the default file system is
+        names = [f"file://{file}" for file in files]  # override Hadoop's default file system
 
         def trim() -> pa.Table:
             edges = self.session.read.parquet(*names)
@@ -139,7 +139,7 @@ class SparkCluster:
     def _collect_reports(
         self, frame: Callable[[], DataFrame]
     ) -> list[tuple[Report, list[SerializedValue]]]:
-        """Run the job that `frame` builds. Returns each report with its new slot values."""
+        """Run the job that `frame` builds, and return each task's report and newly seen values."""
         rows = self._run_interruptibly(lambda: frame().collect())
         return [(json.loads(row["report"]), unpack_values(bytes(row["extra"]))) for row in rows]
 

@@ -1,4 +1,9 @@
-"""Liveness of a network after a distributed search: the driver rebuilds the state graph."""
+"""Check the liveness properties of a user's model after its states were explored on Spark.
+
+The distributed search stores states but no edges. So the driver loads all expanded states, computes
+their edges again, and looks for fair cycles in that graph. The graph must fit in the driver's
+memory.
+"""
 
 from __future__ import annotations
 
@@ -87,7 +92,7 @@ def regenerate_edges(search: DistributedSearch, states: Chunk) -> EdgeArrays:
     for first in range(0, len(states), BLOCK_STATES):
         check_interrupt()
         batch = states.part(first, first + BLOCK_STATES)
-        # The ones ask for all enabled steps of each state. The result counts them by step.
+        # The array of ones asks for all enabled steps. `expand` returns how often each was enabled.
         fired += local.expand(batch, np.ones(len(batch), np.uint8))
         _, indices = local.candidates.by_row(len(batch))
         successors = local.candidates.fingerprints[indices, 0]

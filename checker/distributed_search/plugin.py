@@ -1,4 +1,4 @@
-"""`--engine spark` as the core's `Engine`."""
+"""Plug the search on Spark into the checker as an `Engine`, which `--engine spark` selects."""
 
 from __future__ import annotations
 
@@ -33,8 +33,9 @@ class SparkEngine(Engine):
     def running(self, builder: ModelBuilder, options: EngineOptions) -> Iterator[None]:
         """Keep one cluster open, across all restarts of the search."""
         where = spark_options(options)
-        # A short search in this process finds the first reasons for a restart, which costs more on
-        # Spark. A stored checkpoint already records what was learned.
+        # A search restarts if it finds that the model must be rebuilt, and that costs more on
+        # Spark. So try a short local search first, unless a checkpoint already says how to build
+        # the model.
         if checkpoint_file(options) is None:
             builder.with_model(partial(probe_branching, options))
         with engine.open_cluster(where) as self.cluster:
@@ -52,10 +53,11 @@ class SparkEngine(Engine):
 
 
 def probe_branching(options: EngineOptions, model: Model) -> None:
-    """Raise RebuildModel if a network's first states need it; a restart on Spark costs more.
+    """Explore a few states locally, and raise RebuildModel if they show that it is needed.
 
-    A model is rebuilt when, for example, a step has more outcomes than it allows for. A scenario is
-    not probed.
+    A model is rebuilt if, for example, a step has more outcomes than the model allows for. That
+    restarts the search, which costs more on Spark. The bundled protocols are never rebuilt, so they
+    are not probed.
     """
     if not model.semantics.runs_handlers:
         return

@@ -1,4 +1,10 @@
-"""One process's copy of the model, and what keeps the copies on driver and executors consistent."""
+"""Build each Spark process's copy of the model, and keep the copies consistent.
+
+The driver and the executors refer to steps, properties and the parts of a state by index. So all
+copies must declare these in the same order, even if the user's code builds them by iterating over a
+set. An executor restores the driver's order, and then compares a hash of its copy with the
+driver's.
+"""
 
 from __future__ import annotations
 
@@ -37,10 +43,11 @@ class Replica:
     def __init__(
         self, model: Model, builder: ModelBuilder | None = None, context: SearchContext = NO_CONTEXT
     ) -> None:
-        """Choose the codec with which the model's values travel between processes.
+        """Choose the codec that serializes the model's values for other processes.
 
-        `compiler` and `network` are None unless the model is a user's network. `lowering` is set
-        only if it has mutable class nodes, whose snapshots need a codec of their own.
+        `compiler` and `network` are None unless the model is a user's `Network`. `lowering`, which
+        freezes mutable nodes into snapshots, is set only if the network has such nodes. Their
+        snapshots need `SnapshotCodec`.
         """
         self.model = model
         self.context = context
@@ -88,7 +95,7 @@ class Replica:
 
 
 def as_explored(model: Model) -> Model:
-    """Return the model as the engines explore it: that of a scenario has vacuity checks."""
+    """Return the model, with extra properties that detect vacuous passes if it needs them."""
     return vacuity.with_premises(model) if model.semantics.declares_premises else model
 
 
@@ -96,8 +103,8 @@ def shipped_factory(builder: ModelBuilder) -> ModelFactory:
     """Return a picklable function that loads the builder's current system on an executor."""
     system = builder.system
     load = ship_system(system).load
-    pickle.dumps(load)  # Spark would wrap a ShippingError in a traceback
-    # A scenario is data. Only a network's code may declare things in another order when rerun.
+    pickle.dumps(load)  # fail here: Spark would bury a ShippingError in a traceback
+    # A TOML scenario is data. Only a `Network`, which is code, may load in a different order.
     if not isinstance(system, NetworkSystem):
         return load
     factory = partial(load_in_order, load, declaration_order(system.network), system.network.links)
@@ -107,13 +114,13 @@ def shipped_factory(builder: ModelBuilder) -> ModelFactory:
 
 
 def load_with_libraries(load: Callable[[], System], expected: Mapping[str, str]) -> System:
-    """Load a network with class nodes. Raises ModelError unless it has the driver's libraries."""
+    """Return `load()`. Raises ModelError if this process's libraries differ from the driver's."""
     require_libraries(expected)
     return load()
 
 
 def declaration_order(network: Network) -> dict[str, list[str]]:
-    """Return the order of the nodes, moves and other collections, by keyword of `Network`."""
+    """Return, for each collection in the `Network` such as its nodes, the items' keys in order."""
     return {
         field.name: [*map(order_key, items)]
         for field in fields(network)
@@ -123,20 +130,19 @@ def declaration_order(network: Network) -> dict[str, list[str]]:
 
 
 def order_key(item: object) -> str:
-    """Identify a node name, move or property in every process."""
+    """Return a key for a node's name, a move or a property that is the same in every process."""
     if isinstance(item, tuple | list):
         return json_digest([*map(order_key, item)])
-    # The canonical text of a function has its captured values; that of data changes with pickling.
+    # `canonical` includes a function's captured values. For data it may change with pickling.
     return digest(canonical(item) if callable(item) else ValueCodec().term(item))
 
 
 def load_in_order(load: Callable[[], System], order: Mapping[str, list[str]], links: Any) -> System:
-    """Load a network with the driver's links and `declaration_order`.
+    """Load a network, and give it the driver's `links` and the driver's order of declarations.
 
-    Its own order differs if it was built by iterating over a set under another hash seed.
-
-    `order` holds, for each keyword of `Network`, the keys of its items in the driver's order. A
-    collection is reordered only if it has the same items.
+    The order differs between processes if the user's code iterates over a set. `order` is the
+    driver's `declaration_order`. A collection is reordered only if it has the same items as the
+    driver's.
     """
     system = load()
     assert isinstance(system, NetworkSystem)

@@ -1,7 +1,8 @@
-"""Picklable models that load on executors which have none of the user's files.
+"""Pack a model so that it can be loaded on Spark executors, which have none of the user's files.
 
-A model travels inside the task that needs it. Unlike `addPyFile`, this leaves the session as it
-was, and a model that is edited between two jobs of one session is shipped again.
+The packed model is pickled inside each task that needs it. Unlike Spark's `addPyFile`, this leaves
+the session unchanged, and picks up edits to the model between two jobs of one session. A *target*
+is what the user names as the model: a TOML file, "FILE.py:NAME", or a Python object.
 """
 
 from __future__ import annotations
@@ -44,14 +45,14 @@ if TYPE_CHECKING:
 class ShippedTarget(ABC):
     """A snapshot of a model that can be sent to an executor and loaded there."""
 
-    digest: str  # of the model's code and data files
+    digest: str  # a hash of the model's code and data files
 
     @abstractmethod
     def load(self, **options: Any) -> System:
-        """As `roamcheck.load`, in any process. Also raises ShippingError."""
+        """Load the model, with the options of `roamcheck.load`. May raise ShippingError."""
 
     def unpack(self) -> tuple[Any, Project | None]:
-        """Return a file or function for `load`, and the project in which it imports modules."""
+        """Return the target for `loader.load`, and the project that supplies its imports."""
         raise ShippingError("only a model's file or function can be called again")
 
 
@@ -88,7 +89,10 @@ class ShippedFile(ShippedTarget):
 
 @dataclass(frozen=True, repr=False)
 class ShippedObject(ShippedTarget):
-    """A function, network or system. One that cannot be pickled still loads in this process."""
+    """A model given as a Python object: a function, a `Network` or a loaded system.
+
+    If the object cannot be pickled, it still loads in the process that has packed it.
+    """
 
     pickled: PickledObject | None
     original: Any = None  # only on the driver: `__reduce__` leaves it out
@@ -117,7 +121,11 @@ class ShippedObject(ShippedTarget):
 
 @dataclass(frozen=True, repr=False)
 class ShippedSystem(ShippedTarget):
-    """A loaded model with its parameters, assumptions, selected properties and learned facts."""
+    """A packed model, with the settings that the driver has applied since loading it.
+
+    They are its parameters, its assumptions, its selected properties, and what searches have
+    `learned` about how to build it.
+    """
 
     target: ShippedTarget
     learned: Learned
@@ -170,7 +178,8 @@ def ship_system(system: System) -> ShippedSystem:
     network, and is pickled otherwise.
     """
     target: ShippedTarget
-    # The params, assumptions and attributes. Only a model that is loaded anew needs them.
+    # `settings` is (params, assumptions, attributes). Only a model loaded again from files needs
+    # it.
     settings: tuple[Mapping[str, Any], ...] = ()
     if not isinstance(system, NetworkSystem):
         system.require_shippable()
@@ -200,7 +209,8 @@ def is_reloadable(system: NetworkSystem, project: Project) -> bool:
     """Return whether loading the system's file again gives the same network."""
     # A parameter that is not a literal is recorded as "<object ...>", and cannot be rebuilt.
     has_objects = any(text.startswith("<object ") for text in system.params.values())
-    # The caller may have assigned to the globals of a module that it shares with the model.
+    # If the calling program also imports one of the model's modules, it may have changed its
+    # globals.
     shared = (sys.modules.get(n) for n in project.sources if n not in project.modules)
     is_shared = any(module and project.owns(module.__name__, module) for module in shared)
     return not has_objects and not is_shared and project.matches_files()
@@ -230,8 +240,8 @@ def ship_file(target: str, project: Project, strings: Iterable[str]) -> ShippedF
 
 
 def ship_object(value: object, strings: Iterable[str]) -> ShippedObject:
-    """Pickle `value`. A failure is raised only when the result is sent to an executor."""
-    # Without a pickle the code is unknown, so the digest must match no earlier one.
+    """Pickle `value`. If that fails, the error is raised only once the result is sent to Spark."""
+    # If pickling fails, the code cannot be hashed. A random digest then matches no earlier one.
     if find_spec("pyspark") is None:
         return ShippedObject(
             uuid4().hex, pickled=None, original=value, error="shipping a function needs pyspark"

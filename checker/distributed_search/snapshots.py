@@ -1,6 +1,9 @@
-"""Sends the states of class nodes, and their mutable messages, inside the terms of `codec`.
+"""Serialize a user's mutable nodes and messages, to send them between Spark processes.
 
-Each already has an exact form, in which sharing counts, so that form travels unchanged.
+`codec.py` handles immutable values, which it encodes as *terms* (nested tuples). In a state, a
+mutable object is already frozen into a *form*: nested tuples that also record which of its parts
+are shared. So the form is embedded in the term unchanged, with a hash (*digest*) that the receiver
+verifies.
 """
 
 from __future__ import annotations
@@ -22,13 +25,13 @@ from .codec import ValueCodec, ValueThawer
 
 
 class SnapshotCodec(ValueCodec):
-    """Also serializes snapshots and packets. The receiver verifies their digests."""
+    """A `ValueCodec` that also serializes frozen nodes (snapshots) and messages (packets)."""
 
     def __init__(self, lowering: Lowering, modules: Collection[str]) -> None:
-        """Prepare to send the values of one network of class nodes.
+        """Prepare to send the values of one network of mutable nodes.
 
-        `lowering` holds the tables that turn its objects into snapshots. `modules` may be imported
-        to find a class.
+        `lowering` holds the tables that freeze the nodes into snapshots. `modules` names the
+        modules that may be imported to find a class.
         """
         super().__init__(lowering.nodes.network, modules)
         self.nodes = lowering.nodes
@@ -44,7 +47,7 @@ class SnapshotCodec(ValueCodec):
             self.portable.add(value.digest)
         if isinstance(value, FrozenPacket):
             return (value.form,)
-        (state,) = value.variants  # a distributed search does not merge dict orders
+        (state,) = value.variants  # on Spark, each order of a dict is a state of its own
         return state.form, self.term((value.name, state.timers))
 
     def rebuild_digested(self, digest: str, content: Term) -> Digested:
@@ -62,18 +65,20 @@ class SnapshotCodec(ValueCodec):
         return value
 
     def new_snapshot(self, digest: str, content: Term) -> MergedSnapshot | None:
-        """Intern a local state under the constructor arguments that reproduce its digest.
+        """Rebuild and register the snapshot of a node. Return None if it cannot match `digest`.
 
-        `content` is (frozen form of the node, its encoded name and timers). The arguments are not
-        sent, so those of each initial state are tried. Returns None if none gives `digest`.
+        `content` is (frozen form of the node, its encoded name and timers). The digest also depends
+        on the node's constructor arguments, which are not sent. So the arguments that the node has
+        in each initial state are tried in turn.
         """
         form, name_and_timers = content
         name, timers = ValueThawer(name_and_timers, self).run()
         node = thaw(form, self.references)
         definitions = [each[name].definition for each in self.nodes.initial_states if name in each]
-        # If none has the node's class, then the node has changed its class.
+        # If no definition has the node's class, the node has changed its class. Then try them all.
         for definition in [d for d in definitions if d.kind is type(node)] or definitions:
-            # None: the call that led to this state ran in another process, and is not known.
+            # The last argument is None since the call that led to this state ran in another
+            # process.
             state = self.nodes.table.intern(definition, node, timers, None)
             if state.digest == digest:
                 return self.merger.snapshot(state)
@@ -99,8 +104,7 @@ class SnapshotCodec(ValueCodec):
         if state.definition.kind.ignore:
             return "the attributes in `ignore` are not stored"
         for term in subterms(state.form):
-            # A term begins with its tag. That of an object that cannot be copied continues with the
-            # name of its class.
+            # An object that cannot be copied has the term (OPAQUE, name of its class, ...).
             if term[0] == OPAQUE:
                 path = state.definition.name + path_to(term, state.form, self.references)
                 return f"{path} is a {short_name(term[1])}"

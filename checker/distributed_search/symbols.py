@@ -1,8 +1,9 @@
-"""Process-independent names for the classes, functions and sentinels that occur in states.
+"""Name the classes, functions and sentinels in states, so that Spark processes can exchange them.
 
-Python compares these by address, and many cannot be imported: a class may be local to a function
-or come from a notebook. So every process walks its own copy of the network in the same order. An
-object is named `module:qualname`; namesakes are told apart by the path on which they were found.
+Python compares these objects by address, and many cannot be imported: a class may be local to a
+function or come from a notebook. So every process finds them by walking its own copy of the user's
+network, in the same order. An object is named `module:qualname`. Objects with the same name are
+told apart by the path on which the walk found them.
 """
 
 from __future__ import annotations
@@ -21,10 +22,11 @@ DEFINITIONS = (type, FunctionType, BuiltinFunctionType)
 
 
 class SymbolTable(References):
-    """Names the objects reachable from `root`, and any class of an imported module.
+    """Maps names to the objects reachable from `root`, and to any class of an imported module.
 
-    Unlike its base class, it resolves no other function and imports only `modules`, so stored
-    bytes cannot choose code to run. Those are imported on demand, as a handler may do.
+    Unlike its base class, it resolves no function that `root` does not reach, so stored bytes
+    cannot choose code to run. It imports only the listed `modules`, and only on demand, since a
+    handler may import them late too.
     """
 
     def __init__(self, root: object = None, modules: Collection[str] = ()) -> None:

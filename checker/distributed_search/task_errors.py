@@ -1,4 +1,8 @@
-"""Carries errors from a task to the driver in its report, where a retry by Spark would not help."""
+"""Pass an exception from a Spark task to the driver, as part of the task's result (its report).
+
+If the task raised the exception, Spark would retry it. That cannot help with errors such as a
+corrupt file or a bug in the model.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,7 @@ def error_report(partition: int, error: Exception) -> dict[str, Any]:
 
 
 def raise_reported(reports: Iterable[Mapping[str, Any]]) -> None:
-    """Raise the first error in the reports, whatever the signature of its constructor."""
+    """Raise the first exception that `error_report` has put in one of the reports, if any."""
     for report in reports:
         if "error" in report:
             cls, args, attributes = pickle.loads(bytes.fromhex(report["error"]))

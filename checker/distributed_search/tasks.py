@@ -1,8 +1,13 @@
-"""The executor side of the distributed BFS: expand, merge, and scan for cycle edges.
+"""The tasks that Spark executors run in a distributed breadth-first search of a model's states.
 
-Successor candidates are shuffled in blocks to the partition that owns their fingerprint. A task's
-report goes through the same shuffle, so after a retry the driver sees the report of exactly the
-attempt whose blocks were used.
+* `expand` computes the successors of one partition's newest states (its *frontier*). It sends each
+  to the partition that owns the successor's *fingerprint*, a 64-bit hash.
+* `merge` drops the successors that were visited before, and writes the others as the next frontier.
+* `scan` finds the edges that may lie on a cycle, after the search.
+
+An `expand` task's *report*, with its counts and violations, goes through the same shuffle as its
+successors. So after a retry, the driver sees the report of exactly the attempt whose successors
+were used.
 """
 
 from __future__ import annotations
@@ -62,11 +67,11 @@ class LevelJob:
 
     search_id: str
     model_factory: ModelFactory
-    signature: str  # of the driver's model
+    signature: str  # a hash of the driver's model
     versions: Mapping[str, str]
     folder: Path
     shuffle_keys: tuple[int, ...]  # by partition: an integer that Spark routes to it
-    depth: int  # of the states to be expanded
+    depth: int  # the depth of the states to be expanded
     frontier: tuple[FileRef | None, ...]  # by partition
     visited: tuple[tuple[FileRef, ...], ...]  # by partition
     value_files: tuple[FileRef, ...]
@@ -91,7 +96,7 @@ class LevelJob:
         # A file is (name, size in bytes). The estimate assumes 32 bytes per state.
         file_size = 0 if frontier is None else frontier[1]
         expander.start_task(self.known_changes, self.violated, estimated_states=file_size // 32)
-        gc.freeze()  # Spark runs the collector after every task; exempt the tables
+        gc.freeze()  # Spark collects garbage after every task; spare it the large tables
         return expander
 
 
@@ -101,7 +106,7 @@ def with_errors_reported(
     partition: int,
     to_batch: Callable[[Report], pa.RecordBatch],
 ) -> Iterator[pa.RecordBatch]:
-    """Run `task`, turning errors in the files or in the model into a report.
+    """Yield the output of `task`. If it fails in a file or in the model, yield an error report.
 
     `to_batch` wraps that report in a row of the task's output schema.
     """
@@ -115,7 +120,7 @@ def with_errors_reported(
 
 
 def expand(job: LevelJob, batches: Batches) -> Iterator[pa.RecordBatch]:
-    """Map partition numbers to blocks of successor candidates and one report each."""
+    """For each partition number in `batches`, yield its states' successors and then its report."""
     for batch in batches:
         for partition in batch.column(0).to_pylist():
             yield from with_errors_reported(
@@ -179,7 +184,7 @@ def partition_of(fingerprints: U64, partitions: int) -> U16:
 
 
 def block_batch(job: LevelJob, candidates: Block) -> pa.RecordBatch:
-    """Split candidates by owning partition, one shuffle row per non-empty partition."""
+    """Return the successors as rows for the shuffle, one row for each partition that owns some."""
     partitions = partition_of(candidates.fingerprints, len(job.shuffle_keys))
     order = np.argsort(partitions, kind="stable")
     bounds = np.searchsorted(partitions[order], np.arange(len(job.shuffle_keys) + 1))
@@ -229,12 +234,11 @@ def merge(job: LevelJob, batches: Batches) -> Iterator[pa.RecordBatch]:
 def merge_partition(
     job: LevelJob, partition: int, blocks: list[Block], report: Report
 ) -> pa.RecordBatch:
-    """Write a partition's unvisited candidates as its next frontier, and return the result.
+    """Write a partition's unvisited successors as its next frontier, and return the driver's row.
 
-    Among duplicates, the smallest label wins. Raises StoreError, CorruptDataError.
-
-    `blocks` hold the successors that were shuffled to it. `report` comes from the task that
-    expanded the partition, and is completed here. A smaller label means an earlier discovery.
+    `blocks` hold the successors that were shuffled to the partition. Among duplicates, the one with
+    the smallest label (the earliest discovery) is kept. `report` comes from the task that expanded
+    the partition, and is completed here. Raises StoreError, CorruptDataError.
     """
     report |= {
         "states": 0,
@@ -263,7 +267,7 @@ def merge_partition(
     new = block.take(selected[np.argsort(block.labels[selected])])
     report["states"] = len(new)
     report["quiescent"] += int(np.count_nonzero(new.flags & kernels.QUIESCENT))
-    # The flags were needed only for that count, and are not stored.
+    # The flags were needed only to count the quiescent states, and are not stored.
     new.flags = np.empty(0, np.uint8)
     if len(new):
         stem = f"{job.depth + 1:05}-{partition:03}"
@@ -273,12 +277,10 @@ def merge_partition(
 
 
 def extend_visited(job: LevelJob, partition: int, stem: str, fingerprints: U64) -> list[FileRef]:
-    """Add fingerprints to a partition's visited set, and return its new list of files.
+    """Add sorted fingerprints to a partition's visited set, and return its new list of files.
 
-    Raises StoreError, CorruptDataError.
-
-    `fingerprints` must be sorted, and `stem` begins the name of the new file. Once there are
-    `MAX_VISITED_FILES`, all are merged into one.
+    `stem` begins the name of the new file. Once there are `MAX_VISITED_FILES` files, all are merged
+    into one. Raises StoreError, CorruptDataError.
     """
     runs = job.visited[partition]
     if len(runs) < MAX_VISITED_FILES:
@@ -302,7 +304,7 @@ def result_batch(report: Report, extra_values: bytes = b"") -> pa.RecordBatch:
 
 @dataclass(frozen=True, slots=True)
 class EdgeScan:
-    """A request for all protocol steps that make one of the given slot changes."""
+    """The input of `scan`, which finds the edges of protocol steps that make given changes."""
 
     job: LevelJob
     frontiers: tuple[tuple[FileRef | None, ...], ...]  # by depth and partition
@@ -336,8 +338,8 @@ def scan(task: EdgeScan, batches: Batches) -> Iterator[pa.RecordBatch]:
 def matching_edges(task: EdgeScan, expander: Expander, block: Block, depth: int) -> pa.RecordBatch:
     """Return the edges from a block's states that may lie on a cycle. Raises CorruptDataError.
 
-    Each is (source fingerprint, target fingerprint, source label, `depth`). `task.changes`, if
-    given, are the step effects in question; states that admit none are not expanded.
+    Each is (source fingerprint, target fingerprint, source label, `depth`). If `task.changes` is
+    given, only the states in which one of those changes could apply are expanded.
     """
     if task.changes is not None:
         block = block.take(expander.rows_admitting(block, task.changes))
@@ -360,7 +362,7 @@ def matching_edges(task: EdgeScan, expander: Expander, block: Block, depth: int)
 def warm_up_executor(versions: Mapping[str, str], batches: Batches) -> Iterator[pa.RecordBatch]:
     """Verify the package versions. Raises VersionMismatchError."""
     require_same_versions(versions)
-    # Spark runs the garbage collector after every task; exempt what was loaded.
+    # Spark collects garbage after every task. Make the collector skip the loaded modules.
     gc.freeze()
     yield from batches
 

@@ -1,10 +1,11 @@
-"""Exchanges slot values between processes.
+"""Give the values in states numbers on which all processes of a search on Spark agree.
 
-Each process interns values under its own *local IDs*. The driver also assigns *shared IDs*, which
-number the values of a slot in the order in which it received them.
+A state has one value in each *slot*, such as a node or a channel, and is stored as a vector of IDs.
+Each process numbers the values with its own *local IDs*. The driver also assigns *shared IDs*,
+which number the values of a slot in the order in which it received them.
 
-A value gets its shared ID only after the level that finds it, so tasks never wait for each other.
-Until then, it travels inside each block that uses it.
+A value gets its shared ID only after the search level that finds it, so tasks never wait for each
+other. Until then, its bytes are included in each block of states that uses it.
 """
 
 from __future__ import annotations
@@ -66,7 +67,10 @@ class SharedValues:
         return [len(slot_keys) for slot_keys in self.keys_by_slot]
 
     def add(self, values: Iterable[SerializedValue]) -> list[SerializedValue]:
-        """Register values and return the new ones by shared ID. The input order has no effect."""
+        """Register values, and return the new ones in the order of their shared IDs.
+
+        The IDs do not depend on the order of `values`.
+        """
         new: list[SerializedValue] = []
         for value in sorted(values, key=lambda value: (value.slot, value.key)):
             if value.key not in self.keys_by_slot[value.slot]:
@@ -126,11 +130,11 @@ class ValueIdMap:
     def encoding_table(
         self, shared_counts: Sequence[int], is_used: U8
     ) -> tuple[I32, list[int], list[SerializedValue]]:
-        """Renumber this process's interned values, so that states can be sent to another process.
+        """Renumber this process's values, so that states can be sent to another process.
 
-        All processes know the first `shared_counts[v]` values of state variable v. Any other value
-        marked in `is_used` gets the next free number and must be sent along. Returns the new number
-        for each local ID, the count of numbers per variable, and the values to send along.
+        All processes know the first `shared_counts[slot]` values of each slot. Any other value
+        marked in `is_used` gets the next free number, and must be sent along. Returns the new
+        number for each local ID, the count of numbers per slot, and the values to send along.
         """
         block_ids = self.shared_ids[: len(self.tables.values)].copy()
         # By local ID: how many values of its slot every process is known to have. A negative ID
@@ -150,11 +154,11 @@ class ValueIdMap:
     def decoding_table(
         self, shared_counts: Sequence[int], extra_values: Iterable[SerializedValue], widths: bytes
     ) -> tuple[I32, I64]:
-        """Return a table from the value numbers in received states to this process's value IDs.
+        """Return a table from the value numbers in received states to local IDs, and its offsets.
 
-        The table has one section per state variable, padded with -1 to 2**width entries; the second
-        result holds their offsets. A section lists the values that all processes know
-        (`shared_counts`), then those sent along (`extra_values`). Raises CorruptDataError.
+        The table has one section per slot, which begins at that slot's offset. A section lists the
+        values that all processes know (`shared_counts`), then those sent along (`extra_values`),
+        and is padded with -1 to 2**width entries. Raises CorruptDataError.
         """
         ids = [self.local_ids[slot][:count] for slot, count in enumerate(shared_counts)]
         for value in extra_values:

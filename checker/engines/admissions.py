@@ -1,4 +1,9 @@
-"""Tell `CutOffs` which transitions of a search in Python stay inside the bounds."""
+"""Report the transitions that stay within a model's bounds, for the searches written in Python.
+
+The checker warns if every call of some handler leads beyond the bounds, such as the state
+constraint. `CutOffs` tracks this. It *awaits* the steps whose calls it has not yet seen to stay
+within the bounds, and only the search can tell when they do.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class Admissions:
-    """Reports each input of an awaited step once."""
+    """Tells `cut_offs` when an awaited step stays within the bounds, once per distinct input."""
 
     def __init__(self, cut_offs: CutOffs | None) -> None:
         self.cut_offs = cut_offs
@@ -23,12 +28,13 @@ class Admissions:
 
     def report(self, search: Search, i: int, steps: list[int], targets: list[int]) -> None:
         """Report the transitions from state i of the search."""
-        model = search.model  # it gains steps when a search resumes
+        model = search.model  # not cached: the model gains steps when a search resumes
         assert self.cut_offs is not None
         target_by_step = dict(zip(steps, targets, strict=True))
         for index in self.cut_offs.awaited_steps(model):
             step = model.steps[index]
-            # A step that needs an effect has no edge where it is a self-loop.
+            # A step with `needs_effect` has no edge if it changes nothing, but still stays in
+            # bounds.
             has_edge = index in target_by_step
             if target_by_step.get(index) == PRUNED or not (has_edge or step.needs_effect):
                 continue

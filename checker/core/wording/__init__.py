@@ -1,1 +1,1 @@
-"""How values read, and the changes that a step makes to them."""
+"""Turn values, the changes that a step makes to them, and verdicts into text for the user."""

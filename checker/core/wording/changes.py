@@ -1,4 +1,8 @@
-"""Describe the difference between two values: nodes, channels, sets and dataclasses."""
+"""Describe what a step has changed, for the lines of a counterexample's trace.
+
+A state is a tuple of *slots*, such as one node or one channel. These functions compare the old and
+the new value of a slot.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +28,7 @@ from .paths import PathText, diff_paths
 from .published import message_kind, message_text
 from .readable import readable
 
-MAX_LINES = 3  # that one change names
+MAX_LINES = 3  # the most source lines that are shown for one change
 
 T = TypeVar("T")
 
@@ -46,9 +50,10 @@ class SlotChange:
     slot: str  # "b2", "b2→b3" or "(overlay)"
     description: str  # "T(s3) (1, 3) → (1, 2)"
     shown: str = field(default="", compare=False)  # replaces the description, except in JSON
-    path: str | None = field(default=None, compare=False)  # of a node's value, as in ".log[0]"
+    path: str | None = field(default=None, compare=False)  # within a node, as in ".log[0]"
     sent: tuple[str, str, Any] | None = field(default=None, compare=False)  # from, to, message
-    lines: tuple[SourceLine, ...] = field(default=(), compare=False)  # that made it; not in JSON
+    # The source lines that made the change. JSON omits them.
+    lines: tuple[SourceLine, ...] = field(default=(), compare=False)
 
     def made_by(self, lines: Iterable[SourceLine]) -> SlotChange:
         return replace(self, lines=tuple(dict.fromkeys(lines))[-MAX_LINES:])
@@ -57,7 +62,7 @@ class SlotChange:
         text = self.shown or self.description
         if self.lines:
             text += f" (at {', '.join(map(str, self.lines))})"
-        # Unlike "(overlay)", a node such as "(0, 1)" and its channels need their names.
+        # Omit the name of a built-in slot such as "(overlay)", but not of a node called "(0, 1)".
         is_built_in = re.fullmatch(r"\([a-z][^,→]*\)", self.slot)
         return text if is_built_in else f"{self.slot}: {text}"
 
@@ -69,7 +74,7 @@ def display_value(value: Any) -> str:
 
 def queue_update(old: Any, new: Any) -> tuple[Any, Any]:
     """Return the items removed from the head of a FIFO queue, and those appended to it."""
-    # The length of the longest end of `old` with which `new` begins.
+    # `kept` is the length of the longest suffix of `old` that is also a prefix of `new`.
     kept = next(
         k for k in range(min(len(old), len(new)), -1, -1) if is_same(old[len(old) - k :], new[:k])
     )
@@ -98,7 +103,10 @@ def diff_multiset(old: Any, new: Any, show: Callable[[Any], str] = display_value
 def slot_differences(
     slot: str, old: Value, new: Value, is_stored: bool = False
 ) -> Iterator[SlotChange]:
-    """As `diff_values`, for a slot. A `NodeState` is a node with its links and crash flag."""
+    """Yield a `SlotChange` for each difference between the old and the new value of a slot.
+
+    For a `NodeState`, this includes links that go up or down, a crash and a restart.
+    """
     if not (isinstance(old, NodeState) and isinstance(new, NodeState)):
         for text in diff_values(old, new, is_stored):
             yield SlotChange(slot, str(text), path=text.path if type(text) is PathText else None)
@@ -115,8 +123,8 @@ def slot_differences(
 def diff_values(old: Value, new: Value, is_stored: bool = False) -> Iterator[str]:
     """Yield the differences between two values, recursing into the fields of dataclasses.
 
-    A `Snapshot` is compared by attribute path. `is_stored` asks for the wording of JSON, which
-    cannot change.
+    A `Snapshot` (the frozen state of a node) is compared attribute by attribute. With `is_stored`,
+    the texts are worded as in JSON files, whose format must not change.
     """
     show = display_value if is_stored else readable
 
@@ -153,9 +161,9 @@ def diff_values(old: Value, new: Value, is_stored: bool = False) -> Iterator[str
 
 
 def is_queue_update(old: tuple[Any, ...], new: tuple[Any, ...]) -> bool:
-    """Return whether `new` looks like `old` after FIFO operations, rather than a changed record.
+    """Return whether `new` looks like the queue `old` after some pops and appends.
 
-    It does if some end of `old` begins `new`, or if either is empty.
+    That is so if a suffix of `old` is a prefix of `new`, or if either tuple is empty.
     """
     return (
         any(is_same(old[-kept:], new[:kept]) for kept in range(1, min(len(old), len(new)) + 1))
@@ -165,7 +173,7 @@ def is_queue_update(old: tuple[Any, ...], new: tuple[Any, ...]) -> bool:
 
 
 class NodeWording:
-    """What traces say about the state of one node. A `Runtime` may supply its own."""
+    """Words the changes of a node for traces. A kind of node (`Runtime`) may have a subclass."""
 
     def changes(self, old: Snapshot, new: Snapshot, is_stored: bool) -> Iterable[str]:
         if is_stored:
@@ -192,11 +200,13 @@ def wording_of(runtime: Runtime) -> NodeWording:
 
 
 def remembering(describe: Callable[[Any], T]) -> Callable[[Any], T]:
-    """Describe each object once: a step leaves most slots as they are.
+    """Return a version of `describe` that caches its result for each object.
 
-    Equality would not do, since 1 equals True.
+    This pays because a step leaves most slots unchanged. The cache is keyed by `id`, since equality
+    would confuse 1 with True.
     """
-    known: dict[int, tuple[Any, T]] = {}  # with the object, whose address must stay taken
+    # Each entry keeps its object alive, so that no other object gets the same `id`.
+    known: dict[int, tuple[Any, T]] = {}
 
     def described(value: Any) -> T:
         if id(value) not in known:

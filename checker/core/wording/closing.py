@@ -1,4 +1,8 @@
-"""Lay out an `Ending` as the closing block of a command, a failed test or a printed result."""
+"""Format the *closing block*: the summary with PASSED or FAILED that ends a run's output.
+
+Commands, failed tests and printed results all end with this block. An `Ending` holds its data: the
+verdict, the cause of a failure, labelled facts such as what was assumed, and commands to run next.
+"""
 
 from __future__ import annotations
 
@@ -12,11 +16,11 @@ from roamcheck.checker.verdicts.exit_code import ExitCode
 
 from .keywords import as_keywords
 
-Paint = Callable[[str, str], str]  # from a text and the name of a style of rich to what is printed
+Paint = Callable[[str, str], str]  # styles a text, given the name of a style of the library `rich`
 Rows = Mapping[str, Sequence[str]]  # the lines of each label
 
 SCREEN_ROWS = 22  # a terminal has 24, of which a prompt may take two
-MAX_CAUSE_ROWS = 4  # it may quote a value of any length, which the trace has in full
+MAX_CAUSE_ROWS = 4  # a cause may quote a long value, which the trace shows in full
 MAX_PLACES = 3
 LABEL_WIDTH = 10
 HELP = "help:"
@@ -41,10 +45,11 @@ def unpainted(text: str, style: str) -> str:
 
 
 def closing_lines(ending: Ending, is_verbose: bool = False, paint: Paint = unpainted) -> list[str]:
-    """Return the block, wrapped and with control characters escaped.
+    """Return the lines of the closing block, wrapped and with control characters escaped.
 
-    No limit may be left out, yet the verdict must stay on the screen. So if the facts are too many,
-    the longest go above the verdict, and a row points to them. The details of `-v` go there too.
+    The verdict must stay on the screen, but no fact that limits it may be left out. So if the block
+    is too tall, the longest facts move above the verdict, and a row "see above" names them. The
+    details that `-v` adds also go above the verdict.
     """
     facts = [*map(as_fact, ending.facts), *exit_facts(ending)]
     below = by_label(fact for fact in facts if not needs_verbose(fact, ending))
@@ -72,9 +77,9 @@ def closing_lines(ending: Ending, is_verbose: bool = False, paint: Paint = unpai
 
 
 def closing_text(ending: Ending, is_verbose: bool = False) -> str:
-    """Return the block for Python or pytest, where nothing exits and options are keywords."""
+    """Return the closing block for Python or pytest: with keywords for flags, and no exit code."""
     facts = [f.reworded(f.label, as_keywords(f.text)) for f in map(as_fact, ending.facts)]
-    # The cause of a failure is in the user's own words.
+    # The cause of a failure is the user's own text, so flags in it are not translated.
     cause = ending.cause if ending.word is Word.FAILED else as_keywords(ending.cause)
     ending = ending._replace(cause=cause, facts=facts, exit_code=None)
     return "\n".join(closing_lines(ending, is_verbose))
@@ -86,7 +91,7 @@ def needs_verbose(fact: Fact, ending: Ending) -> bool:
 
 
 def outcome_lines(outcomes: Iterable[Fact]) -> list[str]:
-    """Return the rows of properties that precede the block."""
+    """Return the lines that list the properties' outcomes, before the closing block."""
     return [*row_lines(by_label(outcomes))]
 
 
@@ -100,7 +105,7 @@ def exit_facts(ending: Ending) -> Iterator[Fact]:
 def by_label(facts: Iterable[Fact]) -> dict[str, list[str]]:
     rows: dict[str, list[str]] = {}
     for fact in facts:
-        if fact.text:  # the title of a list has none
+        if fact.text:  # a fact that is only the title of a list has no text
             rows.setdefault(fact.label, []).extend(fact.text.split("\n"))
     return rows
 
@@ -125,7 +130,10 @@ def verdict_lines(ending: Ending, paint: Paint) -> Iterator[str]:
 
 
 def clue_lines(clues: Iterable[Clue], width: int, paint: Paint = unpainted) -> Iterator[str]:
-    """Yield each clue beside its step, and below it the statements that it cites."""
+    """Yield the lines of the clues, which are notes on how a counterexample came about.
+
+    Each clue is printed beside its step's label, above the source lines that it cites.
+    """
     margin = LABEL_WIDTH + 3
     shown = set()
     for clue in clues:
@@ -142,10 +150,10 @@ def clue_lines(clues: Iterable[Clue], width: int, paint: Paint = unpainted) -> I
 
 
 def row_lines(rows: Rows, paint: Paint = unpainted) -> Iterator[str]:
-    """Yield each label once, beside its lines."""
+    """Yield a table of two columns, with each label on the left and its texts on the right."""
     width = max([LABEL_WIDTH, *(len(label) + 1 for label in rows)])
     for label, texts in rows.items():
-        # Among several statements, an indent shows which lines only continue one.
+        # If a label has several texts, indent wrapped lines to show where each text begins.
         hang = "  " if len(texts) > 1 else ""
         first, *rest = (line for text in texts for line in wrapped(text, width + 3, hang))
         yield f"  {paint(escape_controls(label).ljust(width), 'dim')} {first}"

@@ -1,7 +1,7 @@
-"""Translate stored strings into the terms that are shown to the user.
+"""Translate the texts that result files store into clearer wording for the user.
 
-Violation texts and the names of their values are saved in traces and compared on replay, so they
-cannot change. They are translated here, for display only.
+The text of a property's violation, and the names of the values that it reports, are saved in traces
+and compared on replay. So they cannot change, and are translated here for display only.
 """
 
 import re
@@ -12,7 +12,7 @@ from roamcheck.model.network import TERMINATES
 from roamcheck.nodes.support.quoting import printable
 from roamcheck.nodes.violation import Violation
 
-LATENESS = "time past the deadline"  # the stored name of a value of a violation
+LATENESS = "time past the deadline"  # the stored name of the value that is shown as "overdue"
 _DISPLAY_TEXTS = {
     "a run goes on for ever": "the execution never terminates",
     "the run ends here": "the execution ends here",
@@ -40,7 +40,7 @@ _DISPLAY_TEXTS = {
         "one end of each link points over it, or one reversal is in flight"
     ),
 }
-# No replacement contains a stored phrase, so a line may be translated twice.
+# No replacement contains a stored phrase, so translating a line twice does no harm.
 _HEADING_PHRASES = {
     "), readings printed but ": "), the pseudocode as printed, except for ",
     "), readings printed": "), the pseudocode as printed",
@@ -57,7 +57,8 @@ _HEADING_PHRASES = {
         "after the last disturbance, for properties in eventually_always"
     ),
 }
-# No paper has printed the repair, although its default readings have the stored name "printed".
+# The stored name "printed" means "as in the paper's pseudocode". Our repaired protocol,
+# mft-pubsub-r, is in no paper, so for it the name is shown as "default".
 _REPAIR = re.compile(r"(protocol )?mft-pubsub-r[ +]")
 _REPAIR_PHRASES = {
     "), readings printed but ": "), with the default readings, except for ",
@@ -78,7 +79,7 @@ def display_text(stored: str) -> str:
 
 
 def display_heading(line: str) -> str:
-    """Spell out the terse phrases in a line of a heading, which JSON and sweeps store."""
+    """Return a line of a result's heading, with its terse stored phrases spelled out."""
     if isinstance(line, Fact):
         text = display_heading(str(line.text))
         return line.reworded(line.label, text, display_heading(str(line)))
@@ -89,12 +90,15 @@ def display_heading(line: str) -> str:
 
 
 def display_name(name: str, system: HasStoredNames) -> str:
-    """Return what the user calls a property. Files store `terminates=True` under an older name."""
+    """Return the name under which the user knows a property.
+
+    Stored files have an older name for the property that `terminates=True` adds.
+    """
     return TERMINATES if name == system.stored_name(TERMINATES) else printable(name)
 
 
 def display_slot(name: str) -> str:
-    """Drop the brackets of a built-in slot, as in "(links of a)", but not those of "Paris (7)"."""
+    """Return a name without enclosing brackets: "(links of a)" loses them, "Paris (7)" does not."""
     return name[1:-1] if name.startswith("(") and name.endswith(")") else name
 
 
@@ -103,7 +107,7 @@ def display_violation(violation: Violation) -> Violation:
     values = tuple(
         ("overdue" if name == LATENESS else name, text) for name, text in violation.values
     )
-    if violation.conjunct in _DISPLAY_TEXTS:  # a user's node may also be called "turn"
+    if violation.conjunct in _DISPLAY_TEXTS:  # built-in only: a user's node may be called "turn"
         # The value "turn" of a built-in violation lists the steps of a cycle.
         values = tuple(
             ("cycle", shorten_cycle(merge_ticks(text))) if name == "turn" else (name, text)
@@ -113,7 +117,7 @@ def display_violation(violation: Violation) -> Violation:
 
 
 def shorten_cycle(cycle: str) -> str:
-    """Keep the first steps of a list that would not fit on a line. The trace has them all."""
+    """Cut the text of a cycle's steps after those that fit on a line. The trace shows all steps."""
     if len(cycle) <= MAX_CYCLE_LENGTH:
         return cycle
     end = max(cycle.rfind("), ", 0, MAX_CYCLE_LENGTH - 1), cycle.find("), "))

@@ -1,12 +1,12 @@
-"""Show advice with keywords in place of flags, for Python and pytest.
+"""Rewrite command-line flags in messages as keyword arguments, for users of Python and pytest.
 
-Warnings and reasons name flags, and JSON and sweeps store those texts. So, as in `display.py`, they
-are translated for display only.
+For example, "--max-states 100" becomes "max_states=100". JSON and other result files store the
+messages with their flags, so the translation is for display only.
 """
 
 import re
 
-# Only these are translated, since a text may quote the user's own strings.
+# Only the flags listed here are translated, since a message may quote the user's own strings.
 VALUE_FLAGS = (
     "brokers concurrent-moves deviations events examples filters graph kinds losses max-depth"
     " max-memory max-states moves nodes periods protocol radio readings seconds seed steps strategy"
@@ -21,7 +21,8 @@ SWITCHES = {
     "--strict": "strict=True",
 }
 MAPPINGS = {"--reading": "reading", "--set": "params"}
-# A whole command is for the shell, so it stays as it is.
+# Matches a flag with its value. It also matches a whole shell command, so that the flags within the
+# command stay as they are.
 ADVICE = (
     r"`(?:roamcheck|check|hunt|search|replay|sweep) [^`]*`|roamcheck [a-z]+ \S+ --.*"
     r"|(?<![\w'\"-])(?P<flag>--[a-z][a-z-]*)"

@@ -1,12 +1,14 @@
-"""Find the line of the user's code that makes each change to a node, while a call runs again.
+"""Find the line of the user's code that makes each change to a node, so that a trace can cite it.
 
-No hook sees `self.sessions.pop(key)`, and the source does not say what an alias refers to. So a
-trace function takes a *picture* of the node whenever the user's code reaches another line, and
-blames the previous line for the difference. What a library changes is thus blamed on the line that
-has called it.
+No hook sees a change such as `self.sessions.pop(key)`, and the source does not say what an alias
+refers to. So the node's handler is run again under `sys.settrace`. At each new line of the user's
+code, the trace function takes a *picture*: a record of all values that the node holds. Any
+difference from the previous picture is attributed to the previous line. A change that a library
+makes is thus attributed to the line that called the library.
 
-A picture holds addresses, never objects: a reference would put off a finalizer, and so change the
-call. Nor does it run any of the user's code. This is far too slow for a search.
+A picture holds the addresses of objects, since a reference could delay a finalizer and so change
+what the handler does. Taking a picture runs none of the user's code, but is far too slow for use
+during a search.
 """
 
 from __future__ import annotations
@@ -25,22 +27,27 @@ from roamcheck.nodes.values.identity import SCALARS, attributes
 
 from .changes import SourceLine
 
-MAX_PARTS = 500_000  # in all pictures of one call, which take about a second
-MAX_PATHS = 4  # by which one object is watched; this also ends cycles
-# Where asyncio's events and locks keep what a trace shows. The rest lists their waiters.
+MAX_PARTS = 500_000  # the most values in all pictures of one call; so many take about a second
+MAX_PATHS = 4  # the most paths under which one object is watched; this also ends cycles
+# The attributes of asyncio's events and locks that a trace shows. The other attributes list
+# waiters.
 ASYNCIO_VALUES = ("._value", "._locked")
-ANY_KEY = "[…]"  # labels the entries whose keys only the user's code could print
+ANY_KEY = "[…]"  # the label of dict entries whose keys cannot be printed without running user code
 
-address = object.__hash__  # a node may have a stub for `id`
-Picture = dict[tuple[str, int], dict[str, object]]  # by path and address, a mark for each part
+address = object.__hash__  # used in place of `id`, which a model may replace with a stub
+# Maps the path and address of each object to the `mark` of each of its items or attributes.
+Picture = dict[tuple[str, int], dict[str, object]]
 
 
 class LineWatch:
-    """Watches one call of `node`. A path is as in traces, with a leading dot: ".sessions['d1']"."""
+    """Records which source line changes which value of `node`, during one call of a handler.
+
+    A value is named by its attribute path, with a leading dot: ".sessions['d1']".
+    """
 
     def __init__(self, node: object) -> None:
         self.node = node
-        self.changes: list[tuple[str, SourceLine]] = []  # by path, in their order
+        self.changes: list[tuple[str, SourceLine]] = []  # (path, line), in the order of execution
         self.running: SourceLine | None = None  # the user's innermost line, if any is on the stack
         self.picture: Picture = {}
         self.budget = MAX_PARTS
@@ -54,7 +61,8 @@ class LineWatch:
         try:
             yield
         finally:
-            # A debugger or a stack overflow may have ended the watch, and so hidden later changes.
+            # If the watch ended early, as after a stack overflow or under a debugger, later changes
+            # were missed. Report none then.
             if sys.gettrace() != self.enter or self.budget <= 0:
                 self.changes.clear()
             sys.settrace(previous)
@@ -63,7 +71,10 @@ class LineWatch:
         return self.follow(frame, event, argument) if self.is_watched(frame) else None
 
     def is_watched(self, frame: FrameType) -> bool:
-        """Generated code, such as a dataclass's `__init__`, has no line that could be shown."""
+        """Return whether the frame runs user code that has source lines.
+
+        Generated code, such as a dataclass's `__init__`, has none.
+        """
         code = frame.f_code
         if code not in self.is_users:
             has_source = not code.co_filename.startswith("<")
@@ -71,11 +82,11 @@ class LineWatch:
         return self.is_users[code]
 
     def follow(self, frame: FrameType, event: str, argument: Any) -> Any:
-        """Take an event of the user's code."""
+        """Handle a trace event: record the changes since the last event, and the current line."""
         try:
             if self.budget > 0:
                 self.compare()
-        except Exception:  # such as a stack overflow, which the user's code must not get
+        except Exception:  # such as RecursionError, which must not reach the user's code
             self.budget = 0
         if event != "return":
             self.running = line_of(frame)
@@ -86,7 +97,7 @@ class LineWatch:
 
     def caller_of(self, frame: FrameType) -> SourceLine | None:
         caller = frame.f_back
-        # Beyond the handler lies the code that started the check, which may be the user's too.
+        # Stop at the handler's caller: the code that started the check may be the user's too.
         while caller and caller.f_globals.get("__name__") != "roamcheck.nodes.class_node":
             if self.is_watched(caller):
                 return line_of(caller)
@@ -107,14 +118,14 @@ class LineWatch:
                 )
 
     def roots(self) -> Iterator[tuple[str, object, dict[str, Any]]]:
-        """Yield the path, the object and the parts of each place from which state is reached."""
+        """Yield (path, object, attributes by label) for each object at which a picture starts."""
         yield "", self.node, labelled_attributes(self.node)
 
     def take_picture(self) -> Picture:
         picture: Picture = {}
         visits: Counter[int] = Counter()
         queue = [(path, holder, parts, False) for path, holder, parts in self.roots()]
-        for path, holder, parts, is_in_library in queue:  # it grows during the loop
+        for path, holder, parts, is_in_library in queue:  # the queue grows during the loop
             known = picture[path, address(holder)] = {}
             self.budget -= len(parts) + 1
             for label, part in parts.items():
@@ -123,7 +134,7 @@ class LineWatch:
                     continue
                 visits[address(part)] += 1
                 is_foreign = self.origin(part) is not Origin.USER and not is_container(part)
-                # One object of a library leads to most of the others.
+                # Do not enter a library's object from within another: they all refer to each other.
                 if not (is_foreign and is_in_library) and (inner := self.parts(part)) is not None:
                     queue.append((path + label, part, inner, is_foreign or is_in_library))
         return picture
@@ -165,25 +176,25 @@ class LineWatch:
 
 
 class LastLineWatch(LineWatch):
-    """Takes no pictures, so `running` is just the last line that has run and is not hidden."""
+    """Records only the last line that has run, in `running`. It skips hidden files."""
 
     def __init__(self, node: object, hides_file: Callable[[str], bool]) -> None:
         super().__init__(node)
         self.hides_file = hides_file
 
     def follow(self, frame: FrameType, event: str, argument: Any) -> Any:
-        # A return does not count: it would name the line that only dispatches on the message.
+        # Ignore returns, or the last line would be the caller's, which only dispatches the message.
         if event == "line" and not self.hides_file(frame.f_code.co_filename):
             self.running = line_of(frame)
         return self.follow
 
 
 class Marks(list[object]):
-    """The marks of several parts, which have no labels of their own."""
+    """The results of `mark` for items that have no path of their own, such as those of a set."""
 
 
 def mark(value: object) -> object:
-    """Return what differs once a part has been replaced."""
+    """Return a token that changes if the value is replaced: a scalar itself, or an address."""
     kind = type(value)
     if kind is float:
         return repr(value)  # NaN differs from itself
@@ -192,7 +203,7 @@ def mark(value: object) -> object:
 
 def is_plain(key: object) -> bool:
     if type(key) is int:
-        return key.bit_length() < 1_000  # `repr` refuses one with too many digits
+        return key.bit_length() < 1_000  # `repr` refuses an int with too many digits
     return all(map(is_plain, key)) if type(key) is tuple else type(key) in SCALARS
 
 
@@ -209,10 +220,10 @@ def line_of(frame: FrameType) -> SourceLine:
 
 
 def lines_changing(path: str, changes: list[tuple[str, SourceLine]]) -> list[SourceLine]:
-    """Return the lines that have made the value at `path` what it is.
+    """Return the source lines that gave the value at `path` its present content.
 
-    They are the last that has replaced the value or its holder, and all that have since changed it
-    in place.
+    These are the last line that replaced the value or an enclosing object, and all later lines that
+    changed the value in place.
     """
     lines: list[SourceLine] = []
     for changed, line in changes:

@@ -1,11 +1,14 @@
-"""Describe how a step changed a class node, whose attributes may share objects.
+"""Describe how a step changed the attributes of a node, for the lines of a trace.
 
-A state does not record which of its objects is which in the next state. So both object graphs are
-walked together, and two objects are taken to be the same if they are first met at the same path,
-their *home*. Any such matching gives a true description, because each other path to them is
-reported when it comes to lead elsewhere. To give the expected one, a shared object is met as late
-as possible: first as the value in a dict, which tends to own it, then as an attribute, and last as
-an item of a list, whose positions shift.
+The node is a mutable Python object, and several of its attributes may refer to one *shared* object.
+Its states before and after the step are separate copies, which do not record which object became
+which. So both object graphs are walked together. Two objects count as the same if they are first
+met at the same attribute path, which is called their *home*.
+
+Any choice of homes gives a true description, because a change of any other reference to the object
+is reported too. To get the description that a reader expects, shared objects are visited last.
+Their preferred home is a dict entry, since a dict tends to own its values. Next comes an attribute,
+and then a list item, whose position may shift.
 """
 
 from __future__ import annotations
@@ -23,10 +26,10 @@ from .readable import ReadablePrinter, printer_of, running_timers
 from .shortening import abridged, format_change
 
 ABSENT = object()
-RANKS = {MAPPING: 1, OBJECT: 2}  # of a shared object, by the style of its holder
+RANKS = {MAPPING: 1, OBJECT: 2}  # by kind of holder; a shared object's home has the lowest rank
 LAST_RANK = 3
-MAX_ADDED = 400  # characters of a value that a step adds or removes
-Position = tuple[int, ...]  # the index of each part along a path; orders the lines
+MAX_ADDED = 400  # the most characters shown of a value that a step adds or removes
+Position = tuple[int, ...]  # the index of each part along a path, by which the output is sorted
 UNSEEN = "changes only in the order, sharing or internal state of its values"
 
 
@@ -44,7 +47,7 @@ def diff_objects(old: Snapshot, new: Snapshot, otherwise: Sequence[str] = (UNSEE
 
 
 class Side:
-    """One of the two states."""
+    """The state of the node before the step, or the state after it."""
 
     def __init__(self, printer: ReadablePrinter) -> None:
         self.printer = printer
@@ -78,12 +81,13 @@ class ObjectDiff:
     def __init__(self, before: ReadablePrinter, after: ReadablePrinter) -> None:
         self.before = Side(before)
         self.after = Side(after)
-        # (rank, depth, position, path, whether an enclosing value gets the line, old, new)
+        # A heap of the pairs of values to compare: (rank, depth, position, path, is_covered, old,
+        # new). `is_covered` means that the output line of an enclosing value includes this pair.
         self.queue: list[tuple[int, int, Position, str, bool, Term, Term]] = []
         self.matched: set[str] = set()  # the homes of the objects that are in both states
 
     def lines(self) -> Iterator[str]:
-        # Texts name the homes of shared objects, so all homes must be known first.
+        # Finish the walk first, since the text of a value refers to shared objects by their homes.
         for _, path, old, new in sorted(self.walk(), key=lambda entry: entry[0]):
             name = path.removeprefix(".")
             if old is ABSENT:
@@ -93,7 +97,7 @@ class ObjectDiff:
                 text = abridged(self.before.text(path, old), MAX_ADDED)
                 yield PathText.of(path, f"− {name} = {text}")
             else:
-                # A repr may hide the attribute that changed.
+                # If the class's own repr hides the change, try again with all attributes shown.
                 for is_complete in (False, True):
                     was = self.before.text(path, old, is_complete)
                     now = self.after.text(path, new, is_complete)
@@ -102,7 +106,7 @@ class ObjectDiff:
                         break
 
     def walk(self) -> Iterator[tuple[Position, str, Term, Term]]:
-        """Give the objects their homes, and yield the values that are compared as a whole."""
+        """Give each object its home, and yield the pairs of values to compare as a whole."""
         self.enter((), "", False, self.before.printer.form[0], self.after.printer.form[0])
         while self.queue:
             _, depth, position, path, is_covered, old, new = heappop(self.queue)
@@ -166,6 +170,6 @@ class ObjectDiff:
             a, b = was.get(label, ABSENT), now.get(label, ABSENT)
             is_shared = self.before.is_shared(a) or self.after.is_shared(b)
             rank = RANKS.get(style, LAST_RANK) if is_shared else 0
-            # The last two numbers keep the entries of the two states apart.
+            # The two flags give different positions to parts found in the old and the new state.
             place = (*position, index, old is ABSENT, new is ABSENT)
             heappush(self.queue, (rank, len(place) // 3, place, path + label, is_covered, a, b))

@@ -1,4 +1,8 @@
-"""Describe class nodes by attribute path, such as `h2.streams[1].state`."""
+"""List the differences between two states of a node, for the lines of a trace.
+
+Each state is given as a mapping from attribute paths, such as `streams[1].state`, to the texts of
+their values.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +10,7 @@ import re
 from collections.abc import Iterator, Mapping
 from itertools import takewhile
 
-MAX_VALUE = 120  # characters of one value in a change
+MAX_VALUE = 120  # the most characters shown of one value in a change
 MAX_PARTS = 4  # an added or removed object with more values than this is summarized
 TOKEN = re.compile(r"""'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|[][.]""")
 EMPTY = re.compile(r"\w*\(?(\[\]|\{\}|\(\))\)?")
@@ -15,7 +19,7 @@ EMPTY = re.compile(r"\w*\(?(\[\]|\{\}|\(\))\)?")
 def prefixes(path: str) -> list[str]:
     """Return the path of each enclosing value, then the path itself: `a`, `a[1]`, `a[1].b`."""
     enclosing = []
-    depth = 0  # of brackets; TOKEN skips those inside quotes
+    depth = 0  # the nesting of brackets; TOKEN skips brackets inside quotes
     for token in TOKEN.finditer(path):
         # `token[0]` is the matched text. At offset 0 there is no enclosing value yet.
         if token[0] in ("[", ".") and not depth and token.start():
@@ -29,7 +33,8 @@ def prefixes(path: str) -> list[str]:
 
 def diff_paths(old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[str]:
     """Yield the differences between two states of a class node, each given as text by path."""
-    # The caller found the states different, so they differ in what the texts do not show.
+    # The caller knows that the states differ, so equal texts mean that the difference is not
+    # printed.
     if old == new:
         yield "changes only in the order, sharing or types of its values"
     for path, text in new.items():
@@ -40,11 +45,11 @@ def diff_paths(old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[str]:
 
 
 def missing_parts(paths: Mapping[str, str], other: Mapping[str, str]) -> Iterator[str]:
-    """Yield the values that `other` lacks. A large object takes one line.
+    """Yield "path = text" for each path of `paths` that `other` lacks.
 
-    Both arguments map attribute paths to text. The missing paths are grouped by their outermost
-    prefix that is no container in `other`. An empty container is not missing if `other` has it
-    filled.
+    A missing object with more than `MAX_PARTS` values gets a single line. To find such objects, the
+    paths are grouped by their shortest prefix that is not a container in `other`. An empty
+    container does not count as missing if it has items in `other`.
     """
     containers = {prefix for path in other for prefix in prefixes(path)[:-1]}
     containers |= {path for path, text in other.items() if EMPTY.fullmatch(text)}
@@ -77,7 +82,7 @@ def excerpt(text: str, start: int = 0, limit: int = MAX_VALUE) -> str:
 
 
 class PathText(str):
-    """The description of a change, which knows the path of its value or file."""
+    """The text of a change, with the `path` of the value or file that has changed."""
 
     path: str
 

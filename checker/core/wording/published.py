@@ -1,4 +1,7 @@
-"""Recognize the values of the published protocols, whose modules a user's model never loads."""
+"""Recognize and format the messages and nodes of the bundled publish/subscribe protocols.
+
+The imports of `roamcheck.spec` are deferred, so that checking a user's own model never loads it.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +10,11 @@ from typing import Any
 
 
 def message_kind(value: object) -> str | None:
-    """Return the kind of a bundled or a variant's message, such as "SUB", or else None."""
+    """Return the kind of a message, such as "SUB", or None if the value is no such message.
+
+    The messages are those of the bundled protocols, and those that a user's variant of them
+    declares.
+    """
     if type(value).__module__ != "roamcheck.spec.messages":
         if "roamcheck.spec.own" not in sys.modules:  # then no variant has declared a message
             return None
@@ -33,7 +40,7 @@ def message_data(message: Any) -> Any:
 
 def is_published_node(value: object) -> bool:
     """Return whether the value is a broker, subscriber or publisher of a published protocol."""
-    # Test the module's name first, so that other models never import it.
+    # Compare module names first, so that other models never import `roamcheck.spec.state`.
     if all(base.__module__ != "roamcheck.spec.state" for base in type(value).__mro__):
         return False
     from roamcheck.spec.state import Broker, Publisher, Subscriber

@@ -1,7 +1,11 @@
-"""Show values as their author would write them.
+"""Format nodes and messages for display, with the user's own `__repr__` where there is one.
 
-The texts of `nodes/objects/text.py` and `model/support/text.py` are stored in traces and JSON, so
-they cannot change. These are for display only, and nothing may store or compare them.
+`nodes/objects/text.py` and `model/support/text.py` also format values, but their texts are stored
+in traces and JSON, and so cannot change. The texts made here must never be stored or compared.
+
+A mutable object arrives as a *form*: a frozen copy made of nested tuples, in which a *term* encodes
+one value and a *record* one object. An object with several references is spelled out at one
+attribute path, its *home*.
 """
 
 from __future__ import annotations
@@ -34,14 +38,14 @@ from .paths import prefixes
 from .published import message_kind, message_text
 
 MAX_REPR_SECONDS = 0.5
-MAX_TEXT = 4_000  # characters of one value
-# Their `__repr__` lists the fields, as the printer does, but with `<Status.READY: 1>` and unsorted
-# sets.
+MAX_TEXT = 4_000  # the most characters kept of one value's repr
+# A `__repr__` from these packages is not used. It lists the fields, as `ReadablePrinter` does, but
+# prints enums as `<Status.READY: 1>` and leaves sets unsorted.
 GENERIC_PACKAGES = {"roamcheck", "pydantic", "attr", "attrs", *sys.stdlib_module_names} - {
     "__main__"
 }
 INTERNAL = re.compile(r"__pydantic_\w+__|__fields_set__|__orig_class__")
-USER_DICTS = ("__pydantic_extra__", "__pydantic_private__")  # hold the user's own attributes
+USER_DICTS = ("__pydantic_extra__", "__pydantic_private__")  # dicts of the user's own attributes
 PUNCTUATION = re.compile(r"""'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|[][(){}]|, """)
 SLOW_CLASSES: WeakSet[type] = WeakSet()
 
@@ -63,12 +67,12 @@ def call_safely(method: Callable[[Any], str], value: Any) -> str | None:
 
     previous = sys.gettrace()
     text = None
-    # A print would corrupt exports.
+    # Discard what the method prints, which would corrupt output such as JSON.
     with redirect_stdout(StringIO()), redirect_stderr(StringIO()):
         try:
             sys.settrace(watch)
             text = method(value)
-        except (Exception, SystemExit, TooSlow):  # must not cost the user a counterexample
+        except (Exception, SystemExit, TooSlow):  # a bad repr must not lose a counterexample
             pass
         finally:
             sys.settrace(previous)
@@ -78,7 +82,7 @@ def call_safely(method: Callable[[Any], str], value: Any) -> str | None:
 
 
 def has_own_repr(kind: Any) -> bool:
-    """Return whether someone wrote the class's `__repr__` for it."""
+    """Return whether the class's `__repr__` is hand-written, and not generated or generic."""
     owner = next(base for base in kind.__mro__ if "__repr__" in vars(base))
     method = getattr(kind.__repr__, "__wrapped__", kind.__repr__)
     code = getattr(method, "__code__", None)
@@ -102,12 +106,16 @@ class ReadablePrinter(FormPrinter):
 
     def __init__(self, form: Form, references: References) -> None:
         super().__init__(form, references)
-        self.path = ""  # of the value that is being formatted
-        self.printed: set[int] = set()  # the objects with a home that this text has spelled out
+        self.path = ""  # the attribute path of the value that is being formatted
+        # The record numbers of the shared objects already spelled out.
+        self.printed: set[int] = set()
         self.is_complete = False  # whether to show even what a class's repr leaves out
 
     def format_at(self, path: str, term: Term) -> str:
-        """Return the value at `path`. An object whose home is elsewhere is named by that home."""
+        """Return the text of `term`, which is the value at the attribute path `path`.
+
+        A shared object whose home is elsewhere is shown as the path of that home.
+        """
         self.path = path
         self.printed = set()
         return self.format(term)
@@ -160,9 +168,9 @@ class ReadablePrinter(FormPrinter):
         root = next(((LINK, number) for number in numbers), record)
         try:
             copies = [thaw((root, *self.form[1:]), self.references) for _ in range(2)]
-        except Exception:  # it cannot be rebuilt, like a generator
+        except Exception:  # the object cannot be rebuilt, as with a generator
             return None
-        # The reprs of two copies differ if they show an address in any notation.
+        # Reject a repr that shows a memory address. In any notation, it differs between two copies.
         first, second = (call_safely(repr, copy) for copy in copies)
         return first if first == second else None
 
@@ -182,7 +190,7 @@ def printer_of(value: Any) -> ReadablePrinter | None:
 
 
 def readable(value: Any) -> str:
-    """Return a node, message or timer on one line. A string has no quotes."""
+    """Return the text of a node, message or timer, on one line. A string gets no quotes."""
     if message_kind(value):
         return message_text(value)
     if type(value) is str:
@@ -193,7 +201,7 @@ def readable(value: Any) -> str:
 
 
 def readable_repr(value: Any) -> str:
-    """Return a value in the words of its own repr, or else in constructor syntax."""
+    """Return the value's hand-written repr if it has one, or else a text like `Class(field=…)`."""
     kind = type(value)
     if printer := printer_of(value):
         if is_a(value, Snapshot):
@@ -244,9 +252,10 @@ def node_attributes(node: Snapshot) -> dict[str, str]:
         label.removeprefix("."): printer.format_at(label, term)
         for label, term in printer.children(printer.form[0])
     }
-    if not any(prefixes(path)[0] == "name" for path in paths):  # it only repeats the node's name
+    # Hide `name` if `displayed_paths` omits it because it only repeats the node's name.
+    if not any(prefixes(path)[0] == "name" for path in paths):
         texts.pop("name", None)
-    # A library's base class may keep its own attributes out of the way of its user's.
+    # A library's base class may hide its own attributes, or list them after the user's.
     for name in stored_attribute(node.kind, "__not_shown__", ()):
         texts.pop(name, None)
     for name in stored_attribute(node.kind, "__shown_last__", ()):
@@ -261,17 +270,20 @@ def running_timers(node: Snapshot) -> dict[str, str]:
 
 
 class Bracketed(NamedTuple):
-    """The text of a container or an object, taken apart."""
+    """The text of a container or an object, split into its opening, its items and its closing."""
 
-    opening: str  # up to the last outermost opening bracket, as in "log=deque("
+    opening: str  # the text before the first item, as in "log=deque("
     items: list[str]
     closing: str
 
 
 def bracketed(text: str) -> Bracketed | None:
-    """Split a text that ends in a bracket at that bracket's commas. None if it has no items."""
+    """Split a text such as "f(a, [b, c])" into "f(", its top-level items and ")".
+
+    Return None if the text does not end in balanced brackets that contain an item.
+    """
     depth = 0
-    cuts: list[int] = []  # after the last outermost opening bracket, and after each of its commas
+    cuts: list[int] = []  # the offset at which each top-level item begins
     end = 0
     for token in PUNCTUATION.finditer(text):
         if token[0] in ("(", "[", "{"):
@@ -291,7 +303,7 @@ def bracketed(text: str) -> Bracketed | None:
 
 
 def fold(text: str, width: int = 72) -> Iterator[str]:
-    """Yield the lines of a value. One that is too wide gets an indented line for each item."""
+    """Yield a value's text as lines. A text wider than `width` gets an indented line per item."""
     parts = bracketed(text) if len(text) > width >= 40 else None
     if parts is None:
         yield text

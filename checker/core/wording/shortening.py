@@ -1,7 +1,8 @@
-"""Shorten a large value, or a change of one, to the items that matter.
+"""Shorten the text of a large value, or of a change to it, by leaving out unimportant items.
 
-These functions take texts, since a value may print through the user's own `__repr__`, and a
-violation has only texts. A text without balanced brackets is cut by characters.
+These functions take texts and not objects, because a value may be printed by the user's own
+`__repr__`, and a property's violation stores only texts. A text is split into items at its brackets
+and commas. If its brackets are not balanced, it is cut by characters.
 """
 
 from __future__ import annotations
@@ -15,14 +16,14 @@ from roamcheck.checker.support.text import plural
 from .paths import MAX_VALUE, format_replacement
 from .readable import bracketed
 
-Rank = Callable[[str], int]  # how much an item matters; 0 if nothing points to it
+Rank = Callable[[str], int]  # scores the importance of an item; 0 is the default and the lowest
 
 KEYWORD = re.compile(r"[\w ]+=")  # begins an attribute, as in "term=1" or "global log=[]"
 GAP_WIDTH = len("… 100 more, ")
-MIN_ITEM = 30  # characters, in fewer of which a shortened item says nothing
-MAX_SHARES = 3  # long items that divide the room of their container
-MAX_EDITS = 4  # runs of added or removed items in one change
-MAX_COMPARED = 500  # items, beyond which an alignment would take too long
+MIN_ITEM = 30  # an item that is cut to fewer characters than this says nothing
+MAX_SHARES = 3  # the width of a container is divided among at most this many long items
+MAX_EDITS = 4  # the most groups of added or removed items that are shown for one change
+MAX_COMPARED = 500  # longer lists are compared with difflib's faster `autojunk` heuristic
 
 
 def unranked(item: str) -> int:
@@ -36,9 +37,10 @@ def cut_middle(text: str, limit: int) -> str:
 
 
 def abridged(text: str, limit: int, rank: Rank = unranked) -> str:
-    """Return a value in about `limit` characters.
+    """Shorten the text of a value to about `limit` characters, by leaving out items.
 
-    Each container keeps its items of the highest rank, and among equals those near its two ends.
+    Each container keeps the items that `rank` scores highest. Among equal scores, it prefers the
+    items near its two ends.
     """
     parts = bracketed(text) if len(text) > limit else None
     if parts is None or len(parts.opening) > limit:
@@ -46,7 +48,8 @@ def abridged(text: str, limit: int, rank: Rank = unranked) -> str:
     items = parts.items
     ranks = [*map(rank, items)]
     best = max(ranks)
-    # The attributes of an object differ in kind, so none can stand for the others.
+    # Try to keep all attributes of an object, whatever their rank: unlike list items, they are not
+    # alike.
     wanted = [i for i, item in enumerate(items) if ranks[i] == best or KEYWORD.match(item)]
     wanted.sort(key=lambda i: (-ranks[i], min(i, len(items) - 1 - i)))
     room = limit - len(parts.opening) - GAP_WIDTH * (len(items) > 1)
@@ -66,7 +69,7 @@ def abridged(text: str, limit: int, rank: Rank = unranked) -> str:
 
 
 def with_gaps(items: Sequence[str], kept: dict[int, str]) -> Iterator[str]:
-    """Yield the kept items in order, and the number of items in each gap."""
+    """Yield the kept items in order, with a text such as "… 3 more" where items are left out."""
     is_complete = items[-1] != "…"  # otherwise the text has already lost some items
     for is_kept, run in groupby(range(len(items)), kept.__contains__):
         if is_kept:

@@ -1,9 +1,9 @@
-"""Checkpoints, from which a search resumes however its process ended.
+"""Save the progress of a breadth-first search, so that it can resume after a crash or an interrupt.
 
-A checkpoint stores each state's parent and incoming step, the edges that may lie on a cycle, and a
-manifest. The manifest is replaced atomically after each BFS level; log entries beyond it are
-ignored. Resuming rebuilds the states along the BFS tree, which takes one step per state, and
-verifies their combined fingerprint.
+A checkpoint does not store the states themselves. Its append-only logs hold each state's parent and
+incoming step, and the edges that may lie on a cycle. A manifest, which is replaced atomically after
+each level of the search, says how much of each log is valid. To resume, each state is rebuilt by
+firing its step in its parent, and a combined hash of all states is verified.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ SYNC_INTERVAL = 1.0  # minimum seconds between two fsync calls
 
 
 class Observations(Protocol):
-    """What a search records besides states, and a resumed one must know too."""
+    """Facts that a search collects for its warnings. A checkpoint saves and restores them."""
 
     def collect(self) -> Sequence[Sequence[str]]: ...
 
@@ -55,10 +55,11 @@ class Checkpoint(Manifest):
         resume: bool = False,
         observations: Observations | None = None,
     ) -> None:
-        """`about` holds the inputs of the search, which a stored checkpoint must match.
+        """Prepare to use the checkpoint in `folder`.
 
-        `resume` says that the user asked to continue a stored search. `observations` is what the
-        handlers have recorded for warnings; it is saved and restored with the states.
+        `about` holds the inputs of the search, which a stored checkpoint must match. `resume` says
+        that the user asked to continue a stored search. `observations` is what the handlers have
+        recorded for warnings, and is saved and restored with the states.
         """
         super().__init__(folder, about, resume)
         self.observations = observations
@@ -80,7 +81,7 @@ class Checkpoint(Manifest):
         if manifest is not None:
             self._restore(search, manifest, observe)
             if self.observations is not None:
-                # A manifest without observations may have only the texts of warnings.
+                # If the manifest has no "observations", fall back on its texts of warnings.
                 warnings = [("warning", "", text) for text in manifest.get("warnings", ())]
                 self.observations.merge(manifest.get("observations", warnings))
         return manifest is not None
@@ -104,7 +105,8 @@ class Checkpoint(Manifest):
                 )
         search.initial = manifest["initial"]
         search.levels = manifest["levels"]
-        # The memo tables are not saved, so restored edges cannot name their memoized effects.
+        # The memo tables are not saved, so the reaction ids stored with the edges are now
+        # meaningless.
         search.has_edge_reactions = False
         # The edges of the states that partial-order reduction later expanded in full.
         search.reexpanded = [
@@ -160,7 +162,7 @@ class Checkpoint(Manifest):
             "logs": {name: (len(log), log.checksum) for name, log in search.logs.items()},
             "digest": f"{search.digest:016x}",
         }
-        if self.observations is not None:  # the guards of class nodes must pass before saving
+        if self.observations is not None:  # collecting also verifies that the handlers were pure
             body["observations"] = self.observations.collect()
         self.write(body, durable=should_sync)
 
@@ -179,7 +181,8 @@ def restore_states(
     for depth, (lo, hi) in enumerate(pairwise([*search.levels[1:], states]), 1):
         before = level
         search.frontier = []
-        # This level holds the successors of states re-expanded for the cycle proviso.
+        # The parents may lie before the previous level, if partial-order reduction has expanded old
+        # states in full (the cycle proviso). Rebuild those parents first.
         if lo < hi and int(search.parent.read(lo, lo + 1)[0]) < search.levels[depth - 1]:
             parent_ids = np.unique(search.parent.read(lo, hi))
             restore_children(search, rebuild(search, parent_ids), parent_ids, lo, hi)
@@ -226,7 +229,7 @@ def restore_children(
 def mark_visited(search: BatchExpander, states: Chunk) -> None:
     """Insert states into the visited set. Raises ReconstructionError on a duplicate."""
     n = len(states)
-    # The visited set takes successors, so present each state as the only one of its row.
+    # The visited set accepts only candidates (successors of rows), so give each state its own row.
     candidates = search.reserve_candidates(n, ranges=1, per_row=1)
     candidates.fingerprints[:n] = states.fingerprints
     candidates.start[:n] = np.arange(n)

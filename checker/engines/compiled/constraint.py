@@ -1,4 +1,7 @@
-"""Apply the state constraint: a step that leaves it is counted, but its target is dropped."""
+"""Enforce the model's state constraint, a predicate that bounds which states the search explores.
+
+A step to a state that violates the constraint is counted, but that state is dropped.
+"""
 
 from __future__ import annotations
 
@@ -16,8 +19,8 @@ from .tables.constraint_table import OUTSIDE, UNDECIDED, VARIES
 def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
     """Turn steps that leave the state constraint into self-loops, so that they add no state.
 
-    `batch` must just have been expanded. The outcome is memoized by *reaction*, the id of a step's
-    effect, so that most successors need not be built.
+    `batch` must just have been expanded. Whether a step leaves the constraint is memoized by its
+    *reaction*, the id of its effect, so that most successors need not be built.
     """
     candidates = search.candidates
     table = search.tables.constraints
@@ -30,7 +33,8 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
 
     reactions = candidates.reaction.take(indices)
     outcomes = table.outcomes.array.take(reactions)
-    # One successor decides an UNDECIDED reaction for good; one that VARIES needs every successor.
+    # A new reaction is UNDECIDED, and one successor suffices to classify it. If its class is
+    # VARIES, the outcome depends on the rest of the state, so every successor must be tested.
     if len(undecided := np.flatnonzero(outcomes == UNDECIDED)):
         distinct, first = np.unique(reactions[undecided], return_index=True)
         table.decide(distinct, successors(undecided[first]))
@@ -55,9 +59,11 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
 def report_admitted(
     search: BatchExpander, cut_offs: CutOffs, batch: Chunk, origin: Integers, indices: Integers
 ) -> None:
-    """Tell `cut_offs` of the steps that it awaits, once for each of their reactions.
+    """Tell `cut_offs` which of the steps that it waits for have stayed within the constraint.
 
-    `indices` are the candidates that stay in bounds, and `origin` their rows in `batch`.
+    `cut_offs` finds the handlers whose every call leaves the constraint. Each reaction (memoized
+    effect) is reported once. `indices` are the successors that stay within the constraint, and
+    `origin` their parents' rows in `batch`.
     """
     model = search.model
     steps = search.candidates.step.take(indices)

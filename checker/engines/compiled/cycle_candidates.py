@@ -1,9 +1,13 @@
-"""Rule out edges that cannot lie on a cycle, using only the memo tables.
+"""Speed up the search for cycles in the state graph, by ruling out edges that cannot lie on one.
 
-Around a cycle, every slot returns to its old value. A reaction can therefore be on a cycle only if
-each of its changes stays within one SCC of that slot's value graph. Reactions that fail this test
-are removed until a fixed point is reached. Usually none remains, which proves the state graph
-acyclic. Otherwise only the edges of the remaining reactions need to be searched.
+A state is a tuple of *slots*, such as nodes and channels. Each edge has a *reaction*: the memoized
+effect of its step, which changes a few slots. Around a cycle, every slot returns to its old value.
+So a reaction can lie on a cycle only if other reactions can undo each of its changes, which the
+memo tables alone can tell.
+
+Reactions that fail this test are removed until a fixed point is reached. Usually none remains,
+which proves the state graph acyclic. Otherwise only the edges of the remaining reactions are
+searched.
 """
 
 # mypy: disable-error-code="assignment,no-any-return,return-value"
@@ -28,13 +32,17 @@ from .state_graph import StateGraph
 from .storage.arrays import I64, U8, U16, U32, Integers, Mask
 from .tables.model_tables import Tables
 
-MAX_EDGES = 1 << 22  # with more candidate edges, the whole graph is trimmed instead
-VALUE_BITS = 32  # in a lookup key
+MAX_EDGES = 1 << 22  # if more edges remain, the whole graph is searched instead
+VALUE_BITS = 32  # the low bits of a key of the lookup trie, which hold a value id
 VALUE_MASK = (1 << VALUE_BITS) - 1
 
 
 class SlotChanges(NamedTuple):
-    """The slot changes of some reactions (`owner`), each with its possible value transitions."""
+    """The changes that some reactions make to slots, as parallel arrays.
+
+    A *change* concerns one slot, and belongs to one reaction, its `owner`. It has one *transition*
+    for each pair of values, before and after, that it can connect.
+    """
 
     owner: I64  # [change]
     change: I64  # [transition]
@@ -52,8 +60,8 @@ class EdgeList(NamedTuple):
 def reversible_owners(changes: SlotChanges, owners: int, values: int) -> Mask:
     """Return a mask of the step effects (*owners* of `changes`) that may lie on a cycle.
 
-    This is the largest set in which every change to a variable can be undone by effects of the set.
-    `owners` and `values` count the effects and the interned values.
+    This is the largest set in which every change to a slot can be undone by effects of the set.
+    `owners` is the number of effects, and `values` the number of distinct values.
     """
     owner = changes.owner
     order = np.argsort(changes.source, kind="stable")  # `components` needs sorted sources
@@ -77,10 +85,8 @@ def reversible_owners(changes: SlotChanges, owners: int, values: int) -> Mask:
 def slot_changes(tables: Tables, is_relevant: Mask) -> SlotChanges:
     """Return the (old, new) value pairs that the reactions of the relevant steps can cause.
 
-    A write has one pair. A receive or an append has one for each known value of its channel to
-    which it applies.
-
-    A *reaction* is a memoized effect of a step. `is_relevant` is indexed by step.
+    Writing a slot gives one pair. Receiving from a channel, or appending to it, gives a pair for
+    each known content of the channel to which it applies. `is_relevant` is indexed by step.
     """
     owner: list[int] = []  # by change: its reaction
     written: list[tuple[int, int, int]] = []  # change, old value, new value
@@ -91,7 +97,7 @@ def slot_changes(tables: Tables, is_relevant: Mask) -> SlotChanges:
         if not is_relevant[step]:
             continue
         columns = tables.reactions[reaction]
-        channel = columns[TAKES]  # -1 once a change accounts for the receive
+        channel = columns[TAKES]  # the channel received from; -1 once that is recorded
         for slot, new in tables.change.items[columns[CHANGES] : columns[CHANGES + 1]]:
             written.append((len(owner), old[slot], new))
             owner.append(reaction)
@@ -118,12 +124,11 @@ def slot_changes(tables: Tables, is_relevant: Mask) -> SlotChanges:
 
 
 def append_transitions(tables: Tables, looked_up: list[tuple[int, int]]) -> I64:
-    """Return the rows (change, old value, new value) for each (change, trie node) given.
+    """Return the rows (change, old value, new value) for the changes that append to a channel.
 
-    The transitions of a node are its entries, which are adjacent once the keys are sorted.
-
-    Such a node maps a slot's old value id to its new one. A trie key has the node in its high bits
-    and the old value id in its low VALUE_BITS. A change is a number that is passed through.
+    `looked_up` lists (number of the change, trie node). The node's entries map the channel's old
+    value id to its new one. A key has the node in its high bits and the old value id in its low
+    VALUE_BITS, so sorting the keys groups them by node.
     """
     entries = tables.lookup.entries
     keys = np.fromiter(entries, np.int64, len(entries))
@@ -187,9 +192,9 @@ def cyclic_states(search: StateGraph, alive: U8) -> scc.CyclicStates:
 
 
 def candidate_edges(search: StateGraph) -> EdgeList | None:
-    """Return the edges that may lie on a cycle, excluding those added by the cycle proviso.
+    """Return the recorded edges that may lie on a cycle, apart from `search.extra_edges()`.
 
-    Returns None if the edges' memoized effects (reactions) are unknown, as after resuming, or if
+    Returns None if the edges' reactions are unknown, as after resuming from a checkpoint, or if
     more than MAX_EDGES edges remain.
     """
     if not search.has_edge_reactions:
@@ -200,7 +205,7 @@ def candidate_edges(search: StateGraph) -> EdgeList | None:
     if search.reversible_cache is None or search.reversible_cache[0] != table_size:
         search.reversible_cache = table_size, reversible_reactions(search)
     reversible = search.reversible_cache[1]
-    # Edge labels have 16 bits, so all later reactions share the label UNKNOWN_REACTION.
+    # An edge stores its reaction in 16 bits, so all higher ids share the value UNKNOWN_REACTION.
     wanted = np.zeros(UNKNOWN_REACTION + 1, np.uint8)
     wanted[: len(reversible)] = reversible[: UNKNOWN_REACTION + 1]
     wanted[UNKNOWN_REACTION] = reversible[UNKNOWN_REACTION:].any()
@@ -236,7 +241,7 @@ def reversible_reactions(search: StateGraph) -> Mask:
         is_relevant = np.ones(len(search.model.steps), bool)
     changes = slot_changes(tables, is_relevant)
     can_be_undone = reversible_owners(changes, len(tables.reactions.items), len(tables.values))
-    # The other reactions have no entries in `changes`, so they would pass vacuously.
+    # Reactions of irrelevant steps have no entries in `changes`, so they would pass vacuously.
     relevant = [reaction for reaction, (step, _, _) in tables.operands.items() if is_relevant[step]]
     reversible = np.zeros_like(can_be_undone)
     reversible[relevant] = can_be_undone[relevant]

@@ -1,7 +1,9 @@
-"""Debug mode: validate the memo tables and reduction hints against `fire` in every state.
+"""Check the compiled engine's shortcuts against direct execution of every step (`--debug`).
 
-The tables are wrong if a step is not a pure function of its declared footprint. A wrong hint would
-make partial-order reduction unsound.
+The engine memoizes each step's effect by the *slots* (parts of the state) that the step declares in
+its *footprint*. These tables are wrong if the step depends on anything else. A model may also give
+*hints* for partial-order reduction, and a wrong hint makes the reduction unsound. So in every
+state, both are compared with `fire`, the function that defines what a step does.
 """
 
 from __future__ import annotations
@@ -48,7 +50,7 @@ def table_mismatch(
     try:
         after = fire(search.model, step, state)
         repeated = fire(search.model, step, state)
-    # Either the tables have no successor too, or the step depends on an undeclared input.
+    # If the step raises but the tables have a successor, the step depends on an undeclared input.
     except Exception:
         return None if memoized is None else f"{step} raises here but succeeds {SAME_INPUTS}"
     if isinstance(after, Disabled) != isinstance(repeated, Disabled) or (

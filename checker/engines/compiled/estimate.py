@@ -9,16 +9,16 @@ from math import exp, log
 FITTED_LEVELS = 8
 MAX_PROJECTED_LEVELS = 10_000
 MAX_LOG_GROWTH = 50.0  # per level; keeps `exp` from overflowing
-# A nearly flat line projects billions of times the states so far, which says nothing of the model.
+# Give no estimate above this multiple of the states so far. If growth barely slows, the
+# extrapolation can reach billions of times as many, which says nothing about the model.
 MAX_PROJECTED_FACTOR = 100
 
 
 def estimate_total_states(sizes: Sequence[int]) -> int | None:
-    """Extrapolate the total by a least-squares line through the levels' log growth rates.
+    """Estimate the total number of states from `sizes`, the number in each completed BFS level.
 
-    Returns None if there are too few levels, or the growth is slowing down too little.
-
-    `sizes` has the number of states in each completed BFS level.
+    A line is fitted to the logarithms of the recent levels' growth rates, and extrapolated. Returns
+    None if there are too few levels, or if growth is slowing too little.
     """
     recent = sizes[-FITTED_LEVELS - 1 :]
     if len(recent) <= FITTED_LEVELS or min(recent) <= 0:

@@ -1,4 +1,8 @@
-"""Liveness for the compiled engine, on a model whose quiescence follows from its enabled steps."""
+"""Check the liveness properties of a user's model on the graph that the compiled engine explored.
+
+The check runs after the search, and `CycleWatch` also runs it early, on the first states. The
+bundled protocols are checked by `termination.py` instead.
+"""
 
 from __future__ import annotations
 
@@ -26,10 +30,10 @@ def has_liveness(model: Model) -> bool:
 def check_expanded(
     search: BatchExpander, model: Model, count: int, is_constrained: bool
 ) -> LivenessResult:
-    """Check liveness on the first `count` states.
+    """Check liveness on the first `count` states, which must all have been expanded.
 
-    Those must all be expanded. `is_constrained` says that the state constraint pruned the graph.
-    The graph recorded during the search is used if it is complete, and is rebuilt otherwise.
+    `is_constrained` says that the state constraint pruned the graph. The graph recorded during the
+    search is used if it is complete, and is rebuilt otherwise.
     """
     recording = None if search.quiescence is None else search.quiescence.recording
     # There is a recording only if the model has a liveness property.
@@ -42,20 +46,24 @@ def check_expanded(
 
 
 class CycleWatch:
-    """Lets a `EarlyCycleSearch` see the first states of a network's search, between two batches."""
+    """A callback that checks liveness on the first states, while the search is still running.
+
+    The search calls it between two batches of states. Each such check is a *look*, and
+    `EarlyCycleSearch` decides when one is due.
+    """
 
     def __init__(self, search: CompiledSearch, model: Model) -> None:
-        self.search = proxy(search)  # a cycle would keep a discarded search's states in memory
+        self.search = proxy(search)  # a reference cycle would keep a discarded search in memory
         self.model = model
         self.lookout = EarlyCycleSearch(model, search.context.findings, search.first)
-        # Of one look. A memory limit leaves room for one batch.
+        # The most states in one early check. A memory limit leaves room for only one batch.
         self.max_states = MAX_STATES if search.memory.limit is None else search.memory.batch
 
     def __call__(self, expanded: int, starts_level: bool) -> None:
-        """Take the looks that are due. Raises StopSearch if they decide the outcome."""
+        """Run the early liveness checks that are due. Raises StopSearch if they end the search."""
         lookout = self.lookout
         while lookout.next_size <= self.max_states and lookout.is_due(expanded, starts_level):
-            self.search.drain()  # the committing thread writes the graph, and runs properties
+            self.search.drain()  # wait for the thread that writes the graph and runs properties
             lookout.look(self.graph_of, lookout.next_size)
             if lookout.is_decided:
                 raise StopSearch
@@ -64,7 +72,8 @@ class CycleWatch:
     def take_last_looks(self) -> None:
         search = self.search
         quiescence = search.quiescence
-        # States can be expanded again only with the visited set, which a MemoryError has freed.
+        # Expanding states again needs the visited set. If a MemoryError has freed that set, use
+        # only the recorded states.
         count = quiescence.expanded if search.visited.shards else quiescence.recording.count
         self.lookout.take_last_looks(self.graph_of, min(count, self.max_states))
 
@@ -89,7 +98,7 @@ def expand_again(search: BatchExpander, recording: RecordedGraph, count: int) ->
         batch = states.part(first, first + search.memory.batch)
         search.expand_again(batch)
         _, indices = search.candidates.by_row(len(batch))
-        # As a signed number, UNKNOWN is -1: outside the graph.
+        # Viewed as signed, UNKNOWN_STATE is -1, which marks a target outside the graph.
         target = look_up_targets(search, len(batch))[indices].view(np.int32)
         recording.add_edges(len(batch), search.candidates, target, search.candidates.step[indices])
     return states.rows

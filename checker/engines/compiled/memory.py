@@ -1,8 +1,13 @@
-"""Enforce the memory limit by spilling the logs, then the frontier, then the visited set.
+"""Keep a search within its memory limit (`--max-memory`) by *spilling*: moving data to disk.
 
-That is the order of increasing cost: the logs are read only after the search and the frontier
-once, but every batch must load each spilled shard. Interned values and memo tables cannot spill,
-so the search stops if they alone reach the limit.
+The data whose spilling costs least goes first:
+
+1. The *logs* of each state's parent and edges, which are read only after the search.
+2. The *frontier*, the states still to be expanded, which is read once.
+3. The *shards* (parts) of the visited set. Every batch of states must load each spilled shard.
+
+The distinct values in states and the memoized results of steps cannot spill. So the search stops if
+they alone reach the limit.
 """
 
 from __future__ import annotations
@@ -31,9 +36,10 @@ TABLE_RESERVE = 96 << 20  # bytes for the memo tables and temporary arrays
 HEADROOM = 8 << 20  # bytes by which the interned values may grow between two measurements
 MAX_RESIDENT_EDGE_BYTES = 64 << 20
 MIN_STATES_TO_SPILL = 1 << 20  # smaller searches leave enough memory for the liveness check
-# Reserve, in shard sizes: one shard is loaded and grows, or two grow at once.
+# The memory to keep free, as a multiple of the largest shard's size. It suffices for one shard to
+# be loaded and grow, or for two to grow at once.
 SHARD_GROWTH_FACTOR = 3
-BYTES_PER_BATCH_ROW = 1 << 10  # including its candidates
+BYTES_PER_BATCH_ROW = 1 << 10  # the memory for one state of a batch, with its successors
 
 
 NO_MEMORY = f"{OUT_OF_MEMORY}; pass --max-memory SIZE to spill states to disk"
@@ -47,7 +53,8 @@ class MemoryManager:
     def __init__(self, limit: int | None, workers: int) -> None:
         """Choose the batch size for `workers` threads. Raises EngineSetupError.
 
-        `limit` bounds the resident bytes of the whole process, and may shrink a batch to an eighth.
+        `limit` bounds the resident bytes of the whole process. Under a tight limit, a batch shrinks
+        to as little as an eighth of its usual size.
         """
         self.limit = limit
         self.batch = BATCH_ROWS * workers  # states expanded at a time
@@ -82,9 +89,9 @@ class MemoryManager:
         return (self.limit or 0) - reserved
 
     def require_available(self, needed: int = RESERVED_BYTES) -> None:
-        """Raise StoreError if the search must stop, because moving data to files cannot help.
+        """Raise StoreError if memory is so short that spilling cannot help.
 
-        `needed` is the number of bytes that must be left. It applies only if there is no limit.
+        Without a limit, that means that fewer than `needed` bytes are available.
         """
         if self.limit is None:
             if available() < needed:
@@ -152,7 +159,7 @@ class MemoryManager:
         return [partial(self._write, log.flush) for log in logs]
 
     def _write(self, write: Callable[[], None]) -> None:
-        """Run a write. If it fails and there is no memory limit, keep the edges in memory."""
+        """Call `write`. If it fails and there is no memory limit, keep the edges in memory."""
         try:
             write()
         except StoreError:
@@ -161,7 +168,10 @@ class MemoryManager:
             self.is_disk_full = True
 
     def spill_all(self, search: StateGraph) -> None:
-        """Free memory for the liveness check, which reads block by block. Raises StoreError."""
+        """Spill the logs and the visited set, to make room for the liveness check.
+
+        This happens only in a large search with a memory limit. Raises StoreError.
+        """
         if self.limit is None or search.states < MIN_STATES_TO_SPILL:
             return
         for log in (*search.logs.values(), search.edge_reactions):
@@ -187,7 +197,10 @@ def release_freed_memory() -> None:
 
 
 def retain_freed_memory() -> None:
-    """Make glibc reuse freed memory, because the system zeroes new pages one thread at a time."""
+    """Make glibc keep freed memory for reuse.
+
+    New pages are slow, because the system zeroes them for only one thread at a time.
+    """
     with suppress(OSError, AttributeError, TypeError):
         library = ctypes.CDLL(None)
         library.mallopt(MMAP_THRESHOLD, 1 << 25)

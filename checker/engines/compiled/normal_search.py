@@ -1,4 +1,11 @@
-"""The compiled search on a quotient: states with the same normal form count as one."""
+"""A variant of the compiled search in which states that behave alike count as one.
+
+States may differ only in ways that do not matter, such as the size of their sequence numbers. A
+`NormalForm` (`checker/engines/normal_form.py`) maps them all to one state. Its *rules* rewrite the
+values in a state, depending on *marks*: flags of each value, such as "holds the number 3". It may
+also identify states that differ by a *renaming* of nodes. This module caches each value's marks and
+rewrites in arrays, so that native code can normalise whole batches of states.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +33,7 @@ from .workers import Workers
 
 
 class NormalTables:
-    """What a normal form says about each interned value."""
+    """For each distinct value: its marks, load, hash keys and rewrites under a `NormalForm`."""
 
     def __init__(self, tables: Tables, form: NormalForm, threads: Workers) -> None:
         self.threads = threads
@@ -38,7 +45,7 @@ class NormalTables:
         self.words = -(-self.used_marks.bit_length() // 64)
         self.needs = self.as_words([rule.needs for rule in form.rules])
         self.unless = self.as_words([rule.unless for rule in form.rules])
-        self.size = 0  # of the columns below, which have spare rows
+        self.size = 0  # the number of values in the arrays below, which have spare rows
         self.marks = np.zeros((0, self.words), np.uint64)
         self.load = np.zeros(0, np.uint32)
         self.is_marked = np.zeros(0, np.uint8)
@@ -64,7 +71,9 @@ class NormalTables:
         self.load[new] = [*map(form.load, slots, values)]
         self.is_marked[new] = self.marks[new].any(axis=1) | (self.load[new] > 0)
         self.rewritten[new] = kernels.NOT_REWRITTEN
-        if form.renamings == 1:  # the check of cycles computes these fingerprints too
+        # Without renamings, use the ordinary keys, since the check for cycles computes fingerprints
+        # with them too.
+        if form.renamings == 1:
             self.keys[new] = self.tables.key.array[new]
         else:
             keys = np.frombuffer(b"".join(map(form.keys, slots, values)), np.uint64)
@@ -72,9 +81,9 @@ class NormalTables:
         self.size = new.stop
 
     def arrays(self) -> kernels.NormalArrays:
-        """Return the view of one thread."""
+        """Return the up-to-date arrays for a native call, with scratch space for one thread."""
         if self.size < len(self.tables.values):
-            with self.tables.lock:  # `load` may run a variant's code
+            with self.tables.lock:  # `form.load` may run the user's code
                 self.add_values()
         return kernels.NormalArrays(
             marks=self.marks,
@@ -90,7 +99,10 @@ class NormalTables:
         )
 
     def run(self, kernel: Callable[[kernels.NormalArrays, U32], int], rows: int) -> None:
-        """Call a kernel on its unfinished rows, and rewrite what it misses, until none is left."""
+        """Run a native `kernel` on the first `rows` states, in passes until all are finished.
+
+        Between two passes, Python computes the rewrites that the kernel found missing.
+        """
         parts = [np.arange(lo, hi, dtype=np.uint32) for lo, hi in self.threads.split(rows)]
         while parts:
             counts = self.threads.starmap(kernel, [(self.arrays(), todo) for todo in parts])
@@ -125,10 +137,11 @@ def grown(array: NDArray[Any], size: int) -> NDArray[Any]:
 
 
 class NormalSearch(CompiledSearch):
-    """Knows a state by its normal form. Rules and renamings take fingerprints of 64 bits.
+    """A search that identifies each state by the fingerprint (hash) of its normal form.
 
-    A new state is stored and checked as `fire` leaves it, and is normalised when it is expanded.
-    It is never renamed. So commits and paths are those of any search.
+    A new state is stored and checked just as its step produced it. It is normalised only when it is
+    expanded, and is never renamed. So storing states and building paths work as in any search. With
+    rules or renamings, fingerprints must have 64 bits.
     """
 
     def __init__(self, model: Model, form: NormalForm, **keywords: Any) -> None:
@@ -136,8 +149,8 @@ class NormalSearch(CompiledSearch):
         super().__init__(replace(model, initial_states=initial_states), **keywords)
         self.normal = NormalTables(self.tables, form, self.threads)
         self.has_rules = bool(form.rules) or form.renamings > 1
-        # The shortcut of `cycle_candidates` assumes that only steps change values. It would miss a
-        # cycle on which a step raises a number, and a rule lowers it.
+        # Turn off the shortcut of `cycle_candidates`, which assumes that only steps change values.
+        # It would miss a cycle on which a step raises a number and a rule lowers it.
         self.has_edge_reactions = False
 
     def row_type(self) -> DTypeLike:
@@ -163,7 +176,7 @@ class NormalSearch(CompiledSearch):
         return fired
 
     def resolve_misses(self, batch: Chunk, misses: list[list[int]], resolved: set[int]) -> None:
-        """Take them step by step, so that each step's code stays in the processor's caches."""
+        """Evaluate the missing steps, grouped by step so that its code stays in the CPU cache."""
         super().resolve_misses(batch, sorted(misses, key=itemgetter(1)), resolved)
 
     def fingerprint_successors(

@@ -1,15 +1,16 @@
-"""What partial-order reduction adds before, during and after a breadth-first search.
+"""Drive a compiled search with partial-order reduction, which skips equivalent orders of steps.
 
-Before, a sample decides whether to reduce. Reduction doubles the cost of expanding a state. It
-prunes almost nothing if messages converge on a few nodes, where their order matters, as happens
-when every node may move.
+Before the search, a sample decides whether to reduce, since reduction doubles the cost of expanding
+a state. It prunes almost nothing if many messages go to a few nodes, where their order matters.
+That happens when every node may move.
 
-During the search, the *cycle proviso* requires every cycle of the reduced graph to contain a fully
-expanded state. Otherwise a step could be postponed forever (the ignoring problem). One state of
-each SCC of reduced states is expanded fully and the search continues, until no such SCC remains.
+During the search, every cycle of the reduced graph must contain a *fully expanded* state, in which
+no step was skipped. Otherwise a step could be postponed forever. This rule is the *cycle proviso*.
+So in each strongly connected component (SCC) of the other states, one state is expanded fully, and
+the search continues until no such SCC remains.
 
-Afterwards, a small unreduced search shortens the counterexamples to invariants. Stubborn sets
-preserve only the shortest paths to states without enabled steps.
+Afterwards, a small unreduced search shortens the counterexamples to invariants, since the reduction
+preserves shortest paths only to states without enabled steps.
 """
 
 from __future__ import annotations
@@ -28,15 +29,16 @@ from .reconstruct import rebuild
 from .search import CompiledSearch
 from .storage.store import StoreError
 
-SAMPLE_STATES = 5_000  # rounded up to a whole level
-MAX_FULLY_EXPANDED_RATIO = 0.93  # in the last sampled level
+SAMPLE_STATES = 5_000  # the size of the sample, which is rounded up to a whole BFS level
+# Reduce only if less than this fraction of the last sampled level was fully expanded.
+MAX_FULLY_EXPANDED_RATIO = 0.93
 MAX_SHORTENING_STATES = 100_000
 
 
 def is_reduction_worthwhile(search: CompiledSearch) -> bool:
     """Return whether partial-order reduction prunes enough to justify its cost.
 
-    Samples whole BFS levels, so a resumed search makes the same decision.
+    The sample consists of whole BFS levels, so that a resumed search makes the same decision.
     """
     search.initialize()
     with suppress(StopSearch):  # a step raised; the real search will report it
@@ -50,11 +52,9 @@ def is_reduction_worthwhile(search: CompiledSearch) -> bool:
 
 
 def run_to_completion(search: CompiledSearch, observe: Callable[[Progress], None] | None) -> None:
-    """Start or continue a search until it is exhausted and satisfies the cycle proviso.
+    """Start or continue a search until no state is left. Raises StopSearch if it ends early.
 
-    Raises StopSearch if it ends early.
-
-    The proviso applies under partial-order reduction: every cycle must contain a fully expanded
+    Under partial-order reduction, it also expands states fully until every cycle contains such a
     state, so that no step is postponed forever.
     """
     if not search.states:
@@ -78,12 +78,11 @@ def run_to_completion(search: CompiledSearch, observe: Callable[[Progress], None
 def shorten(
     reduced: CompiledSearch, counterexamples: Mapping[str, Counterexample]
 ) -> tuple[dict[str, Counterexample], frozenset[str]]:
-    """Search for shortest invariant counterexamples with a bounded, unreduced BFS.
+    """Look for shortest counterexamples to the violated invariants, with a small unreduced search.
 
-    Returns those found, and the names of the properties whose counterexample may not be shortest.
-
-    `reduced` is the search with partial-order reduction that found `counterexamples`. Lassos are
-    never shortened.
+    `reduced` is the reduced search that found `counterexamples`. Returns the shortest
+    counterexamples found, and the names of the properties whose counterexample may still not be
+    shortest. Counterexamples that end in a cycle (lassos) are never shortened.
     """
     model = reduced.model
     sought = {
@@ -132,7 +131,7 @@ def explore_next_level(search: CompiledSearch) -> bool:
     try:
         search.run(observe=None)
     except StopSearch:
-        # With neither of those causes, the search has only reached its depth limit.
+        # If the state limit was not hit and no step failed, only the depth limit was reached.
         if search.states < MAX_SHORTENING_STATES and search.failed is None:
             return False
         raise

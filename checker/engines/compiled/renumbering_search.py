@@ -1,10 +1,16 @@
-"""The compiled search for a normal form under which a step may have several successors.
+"""A variant of the compiled search that renumbers the counters in each state, to keep it finite.
 
-The kernels find one candidate for each enabled step. Most have the numbers of their parent, and so
-are normal. Each of the others is replaced by one candidate for each of its normal forms.
+A `Renumbering` (`checker/engines/normal_form.py`) maps the numbers in a state to a *normal form*,
+which may forget how far apart two numbers are. A step that brings them closer then has several
+successors: the numbers are still far apart, or no longer.
 
-A step no longer determines its successor, so each state also records its *choice*: the mapping
-that has made it. A path still lists only steps, since real numbers leave no choice.
+Native code finds one successor, a *candidate*, for each enabled step. Most candidates have the same
+numbers as their parent, and so are already normal. Any other candidate is replaced by one for each
+of its normal forms.
+
+Since a step no longer determines its successor, each state also records its *choice*: the mapping
+of numbers that produced it. A counterexample still lists only steps, because it is replayed with
+the exact numbers.
 """
 
 from __future__ import annotations
@@ -28,13 +34,14 @@ from .storage.store import Chunk, SpillableLog
 from .tables.predicates import group_rows
 from .tables.renumbering_tables import RenumberingTables
 
-UNCHANGED = -1  # in place of a candidate's mapping
+UNCHANGED = -1  # the id of the mapping for a successor that needs no renumbering
 
 
 class RenumberingSearch(NormalSearch):
-    """Stores and checks each state in normal form. Without a renumbering, it is a `NormalSearch`.
+    """A search that stores and checks each state in its normal form, with its numbers renumbered.
 
-    Each initial state must have only one form, as it does if its numbers are exact.
+    If `form` has no renumbering, it behaves as a `NormalSearch`. Each initial state must have only
+    one normal form, which is so if its numbers are exact.
     """
 
     def __init__(self, model: Model, form: NormalForm, **keywords: Any) -> None:
@@ -43,8 +50,9 @@ class RenumberingSearch(NormalSearch):
             starts = tuple(state for (state,) in map(form.all, model.initial_states))
             model = replace(model, initial_states=starts)
         super().__init__(model, form, **keywords)
-        self.choices = SpillableLog(np.int32, self.folder)  # by state, after the initial ones
-        self.mappings: Integers = np.empty(0, np.int64)  # by candidate of the latest batch
+        self.choices = SpillableLog(np.int32, self.folder)  # each non-initial state's mapping
+        # The mapping of each candidate of the batch.
+        self.mappings: Integers = np.empty(0, np.int64)
         if form.renumbering is not None:
             kept = self.context.cache.get(RenumberingTables)
             if not kept or kept.tables is not self.tables or kept.renumbering != form.renumbering:
@@ -55,7 +63,8 @@ class RenumberingSearch(NormalSearch):
         if not self.renumbers:
             super().process_batch(batch, starts_level)
             return
-        # A commit renumbers too, so it cannot run beside the next expansion.
+        # Storing a batch's new states renumbers them too, so it must not overlap the next
+        # expansion.
         expansion = self.expand_batch(batch, starts_level)
         self.renumber_candidates(batch)
         expansion.candidates = self.candidates
@@ -72,7 +81,7 @@ class RenumberingSearch(NormalSearch):
             self.renumber_candidates(batch)
 
     def successors(self, batch: Chunk, origin: Integers, indices: Integers) -> Chunk:
-        """Return the states of some candidates, after the rules but before the renumbering."""
+        """Build the successors `indices`, and apply the form's rules but not its renumbering."""
         states = materialise_candidates(self, batch, origin, indices)
         if self.has_rules:
             self.normal.normalise(states.rows)
@@ -84,10 +93,14 @@ class RenumberingSearch(NormalSearch):
         return chunk_from_rows(self, rows).fingerprints
 
     def renumber_candidates(self, batch: Chunk) -> None:
-        """Replace each candidate of a batch by its normal forms. An *edge* counts them by row."""
+        """Replace each successor of a batch by one candidate for each of its normal forms.
+
+        `edges` holds positions in the list of all the batch's candidates, ordered by parent.
+        """
         numbers = self.numbers
         origin, indices = self.candidates.by_row(len(batch))
-        # A step that leaves the state constraint has its parent's fingerprint too.
+        # A step that leaves the state constraint has its parent's fingerprint, so it is skipped
+        # too.
         has_effect = self.candidates.fingerprints[indices, 0] != batch.fingerprints[origin, 0]
         edges = np.flatnonzero(has_effect)
         raw = self.successors(batch, origin[edges], indices[edges]).rows
@@ -118,7 +131,11 @@ class RenumberingSearch(NormalSearch):
         self.mappings[replaced] = mappings
 
     def report_returns(self, sources: StateVectors, successors: StateVectors) -> None:
-        """Call `Renumbering.on_return`, once for each distinct change."""
+        """Report the steps whose changed result is renumbered back to their source state.
+
+        `Renumbering.on_return` is called once for each distinct change from `sources` to
+        `successors`.
+        """
         if not len(sources):
             return
         numbers = self.numbers
@@ -133,14 +150,14 @@ class RenumberingSearch(NormalSearch):
     def repeat_candidates(
         self, rows: int, origin: Integers, indices: Integers, copies: Integers
     ) -> Integers:
-        """Make so many copies of each candidate, and return the index of each one's first."""
+        """Repeat candidate `indices[i]` `copies[i]` times, and return each first copy's index."""
         old = self.candidates
         ranges = self.split(rows)
         size = np.bincount(origin, copies, rows).astype(np.int64)
         if size.max() > np.iinfo(old.size.dtype).max:
             raise MemoryError
         per_row = max(int(size[lo:hi].mean()) + 1 for lo, hi in ranges)
-        new = self.reserve_candidates(rows, len(ranges), per_row)  # it may be `old`
+        new = self.reserve_candidates(rows, len(ranges), per_row)  # `new` may be `old`
         new.size[:rows] = size
         for task, (lo, hi) in enumerate(ranges):
             new.start[lo:hi] = new.range_offset(task, lo) + np.cumsum(size[lo:hi]) - size[lo:hi]
@@ -198,7 +215,7 @@ class RenumberingSearch(NormalSearch):
             self.renumber(states, self.choices.take(state_ids - len(self.initial)))
 
     def vector(self, i: int) -> State:
-        """Return the normal form of state i, by the reference semantics."""
+        """Return the normal form of state i, by replaying its path in Python."""
         form = self.normal.form
         ancestors = []
         while i >= len(self.initial):

@@ -1,4 +1,10 @@
-"""The explored part of the state graph: visited set, BFS tree, edges and violations."""
+"""Hold what the compiled engine's breadth-first search (BFS) has found so far.
+
+That is the visited set, each state's parent and incoming step, the edges, and the violations.
+States are numbered in order of discovery. The visited set keeps only their hashes (*fingerprints*),
+so a state is recovered by replaying its path. Most of the data is in append-only *logs*, which can
+*spill* to disk.
+"""
 
 from __future__ import annotations
 
@@ -32,8 +38,8 @@ from .tables.stubborn import Reduction
 from .tables.value_table import Memos
 from .workers import Workers
 
-BLOCK_STATES = 1 << 16  # few enough for their edges to stay in the CPU cache
-EDGE_BLOCK_SIZE = 1 << 22  # large, so that few state blocks span two log blocks
+BLOCK_STATES = 1 << 16  # the states in a block: few enough for their edges to fit the CPU cache
+EDGE_BLOCK_SIZE = 1 << 22  # large, so that a block of states rarely spans two blocks of edges
 
 
 class StateGraph:
@@ -63,7 +69,7 @@ class StateGraph:
         self.threads = Workers(options.workers)
         self.starmap = self.threads.starmap
         self.split = self.threads.split
-        # A committing thread needs its own view of the tables.
+        # With several workers, the thread that stores new states needs its own view of the tables.
         views = 2 if options.workers > 1 else 1
         wide = options.fingerprint_bits == 128
         self.tables: Tables = (
@@ -79,8 +85,8 @@ class StateGraph:
         # Per state: its BFS parent and incoming step (0 for initial states).
         self.parent = SpillableLog(np.uint32, folder)
         self.arrival = SpillableLog(np.uint16, folder)
-        # Per expanded state: its recorded out-degree and targets, and whether it was fully
-        # expanded.
+        # Per expanded state: its number of recorded edges, their targets, and whether partial-order
+        # reduction skipped none of its steps.
         self.degree = SpillableLog(np.uint16, folder)
         self.edges = SpillableLog(np.uint32, folder, EDGE_BLOCK_SIZE)
         self.full = SpillableLog(np.uint8, folder)
@@ -92,13 +98,15 @@ class StateGraph:
             "edges": self.edges,
             "full": self.full,
         }
-        # Per edge: its reaction or UNKNOWN_REACTION. Unavailable after resuming, because the memo
-        # tables are not part of a checkpoint.
+        # Per edge: the id of its step's memoized effect (*reaction*), or UNKNOWN_REACTION. These
+        # ids are unavailable after resuming, because a checkpoint does not save the memo tables.
         self.edge_reactions = SpillableLog(np.uint16, folder, EDGE_BLOCK_SIZE)
         self.has_edge_reactions = True
-        # The table sizes, and the reactions that may lie on a cycle at those sizes.
+        # Caches which memoized effects may lie on a cycle, with the sizes of the memo tables for
+        # which that was computed.
         self.reversible_cache: tuple[tuple[int, int], Mask] | None = None
-        # Edge sources and targets of the states re-expanded for the cycle proviso.
+        # The edges (sources, targets) of the states that partial-order reduction had to expand
+        # again with all steps, because they lay on a cycle.
         self.reexpanded: list[tuple[Integers, Integers]] = []
         # The index in `model.initial_states` of each state at depth 0.
         self.initial: list[int] = []
@@ -106,19 +114,19 @@ class StateGraph:
         # The counts of all states and of quiescent ones, and the XOR of their fingerprints.
         self.states = self.quiescent = self.digest = 0
         self.fired = np.zeros(len(model.steps), np.int64)  # by step: its transitions
-        self.violations: dict[int, tuple[int, int]] = {}  # by property: the state and the check
+        self.violations: dict[int, tuple[int, int]] = {}  # by property: state id, predicate id
         # By property, with one spare entry: whether it is still checked.
         self.active = np.ones(len(model.properties) + 1, np.uint8)
-        self.failed: tuple[int, int] | None = None  # the state and the step
+        self.failed: tuple[int, int] | None = None  # (state, step), if a step has raised
         self.frontier: list[Chunk | SpilledChunk] = []
-        self.quiescence: QuiescenceChecker | None = None  # unless the model declares idle slots
+        self.quiescence: QuiescenceChecker | None = None  # None if the model declares quiescence
 
     def is_outcome_decided(self) -> bool:
-        """Return whether the violations and witnesses so far end a search with `first`."""
+        """Return whether the violations and reached goals so far end a search with `first` set."""
         traced = {self.model.properties[prop].name for prop in self.violations}
         if self.quiescence is None:
             return is_outcome_decided(self.model, traced)
-        # `self.model` lacks some properties, and presents reachability goals as invariants.
+        # Use the full model: `self.model` lacks some properties, and has goals as invariants.
         return is_outcome_decided(self.quiescence.model, {*traced, *self.quiescence.violations})
 
     def row_type(self) -> DTypeLike:
@@ -159,7 +167,7 @@ class StateGraph:
         return scc.BlockGraph(blocks, *self.extra_edges())
 
     def extra_edges(self) -> tuple[Integers, Integers]:
-        """Return the sources and targets of the edges added by the reduction's cycle proviso."""
+        """Return the sources and targets of the edges in `reexpanded`, which the logs lack."""
         if not self.reexpanded:
             return np.empty(0, np.int64), np.empty(0, np.int64)
         sources, targets = zip(*self.reexpanded, strict=True)
@@ -180,7 +188,7 @@ class StateGraph:
 
     def depth(self, i: int) -> int:
         """Return the depth of state i in the BFS tree."""
-        if self.reexpanded:  # the cycle proviso adds levels whose parents are at any depth
+        if self.reexpanded:  # then a level's parents may be at any depth
             _, steps = self.path(i)
             return len(steps)
         return bisect_right(self.levels, i) - 1
@@ -205,11 +213,11 @@ class StateGraph:
         return self.initial[i], tuple(reversed(steps))
 
     def vector(self, i: int) -> State:
-        """Return state i, by the reference semantics."""
+        """Return state i, by replaying its path in Python."""
         return state_after(self.model, *self.path(i))
 
     def counterexample(self, prop: int) -> Counterexample:
-        """Return a violated property's counterexample, replayed with the reference semantics."""
+        """Return a violated property's counterexample, replayed without the memo tables."""
         i, check = self.violations[prop]
         initial, steps = self.path(i)
         predicate = self.tables.checks.predicates[check]
@@ -220,7 +228,7 @@ class StateGraph:
         return Counterexample(initial, steps, None, violation)
 
     def failure(self) -> StepFailed:
-        """Replay the failed step with the reference semantics and return its error."""
+        """Replay the failed step without the memo tables, and return its error."""
         assert self.failed is not None
         i, step = self.failed
         initial, steps = self.path(i)

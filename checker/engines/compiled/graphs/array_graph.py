@@ -1,8 +1,13 @@
-"""The state graph of the compiled and Spark engines, and its fair SCCs, in NumPy arrays.
+"""Find the fair cycles of a large state graph with NumPy, for checking liveness properties.
 
-The algorithms are those of `checker/engines/liveness/graph.py`, applied to all SCCs at once.
-A set of states is a mask, and a set of edges is two parallel arrays, `source` and `edges`, sorted
-by source. A set of fairness classes for each state or SCC is one sorted array of packed `pairs`.
+A liveness property is violated only by a fair execution. So the check looks for fair SCCs (strongly
+connected components): those in which a cycle can take every fairness class that stays enabled. A
+*fairness class* is a group of steps, such as the deliveries on one channel.
+
+The algorithms are those of `checker/engines/liveness/graph.py`, applied to all SCCs at once. A set
+of states is a boolean mask. A set of edges is two parallel arrays, `source` and `edges`, sorted by
+source. The classes of all states or SCCs are kept in one sorted array of integers, each of which
+packs an id with a class (see `pairs`).
 """
 
 from __future__ import annotations
@@ -34,14 +39,13 @@ from .array_region import ArrayRegion
 from .edge_arrays import EdgeArrays, run_bounds
 
 UNLABELLED = -3  # the fairness class depends on the state, and is not computed yet
-CLASS_BITS = 32  # a state or an SCC shares one integer with a fairness class
+CLASS_BITS = 32  # the low bits of a packed pair hold the class, and the high bits a state or an SCC
 
 
 class ArrayGraph(ExploredGraph):
-    """States as `rows` of indices into `values`, and every enabled step as an edge.
+    """An explored state graph in arrays, with one edge for every enabled step.
 
-    A set of states is a boolean mask. A fairness class is a group of steps that share one fairness
-    obligation, such as the deliveries on one channel.
+    Each state is one of `rows`, a vector of indices into `values`.
     """
 
     def __init__(
@@ -55,8 +59,8 @@ class ArrayGraph(ExploredGraph):
     ) -> None:
         """Find the terminal states, in which no fair step is enabled, and the SCCs with a cycle.
 
-        `depth` returns a state's distance from the initial states. `path` returns a shortest way
-        there, as the index of an initial state and the steps.
+        `depth` returns a state's distance from the initial states. `path` returns a shortest path
+        to a state, as the index of an initial state and the steps from there.
         """
         self.model = model
         self.fairness = Fairness(model)
@@ -71,7 +75,8 @@ class ArrayGraph(ExploredGraph):
         self.states = np.ones(len(rows), bool)  # the set of all states
         self.terminal = edges.without_steps(np.array([s.kind.is_fair for s in model.steps], bool))
         self.scc_ids = edges.cyclic_sccs()  # by state; -1 if it is on no cycle
-        self.cyclic = self.scc_ids[:-1] >= 0  # the last id is that of the targets outside
+        # The last entry stands for all states outside the graph.
+        self.cyclic = self.scc_ids[:-1] >= 0
 
     def mask(self, states: Integers | slice) -> Mask:
         """Return a mask over all state ids in which `states` are set."""
@@ -105,14 +110,14 @@ class ArrayGraph(ExploredGraph):
         return bool(states[state])
 
     def shortest_paths(self, sources: Mask, among: Mask, bound: int) -> ShortestPaths:
-        """Find the shortest paths from an initial state through `sources`, then within `among`.
+        """Find the shortest paths that lead to a state of `sources` and then stay within `among`.
 
-        Return each state's path length, which is UNREACHED from `bound` on, and a function that
-        gives its previous state and step. The search is breadth first; each source joins the
-        frontier at its own depth.
+        Returns each state's path length, and a function that gives a state's previous state and
+        step. Lengths count from an initial state, and are UNREACHED if they would be `bound` or
+        more. The search is breadth first, and each source joins it at its own depth.
         """
         graph = self.edges
-        # The sources that have not joined yet. Ids are in breadth-first order, so by depth.
+        # The sources that have not joined the search yet. Sorting by id also sorts them by depth.
         waiting = np.flatnonzero(sources)
         # The states that the search may still enter.
         is_open = np.append(among & ~sources, False)  # the extra entry is for targets outside
@@ -130,7 +135,7 @@ class ArrayGraph(ExploredGraph):
             edges = edges[is_open[graph.target[edges]]]
             targets = graph.target[edges]
             np.minimum.at(arrival, targets, edges)
-            # Keep each target once, by its least edge.
+            # Keep each target once: for the edge with the lowest index that reaches it.
             level = targets[arrival[targets] == edges].astype(np.int64)
             is_open[level] = False
 
@@ -175,8 +180,8 @@ class ArrayGraph(ExploredGraph):
         return np.array(classes, np.int32)[group]
 
     def merge_by_head(self, channels: Integers) -> Integers:
-        """Replace the ids of channel values that start with the same message by one of them."""
-        # The table first counts each id, and then maps those that occur to their replacements.
+        """Map the ids of all channel contents that begin with the same message to a single id."""
+        # `table` first counts each id, and is then reused to map each id to its replacement.
         table = np.bincount(channels)
         by_head = dict[ExactTuple, int]()
         values: list[Any] = self.values
@@ -224,11 +229,11 @@ class ArrayGraph(ExploredGraph):
     def apply_fairness(
         self, scc_ids: Integers, source: Integers, edges: Integers
     ) -> tuple[Integers, Integers, Mask]:
-        """Keep only the edges of the weakly fair SCCs; return their sources, indices and a mask.
+        """Drop the edges of the SCCs that are not weakly fair, and return (source, edges, mask).
 
-        `edges` lie within SCCs, `source` gives the state that each leaves, and `scc_ids` each
-        state's SCC. An SCC is weakly fair if it takes every class that is enabled in all its
-        states. The mask is false for the losses of messages that their SCC never delivers.
+        An SCC is weakly fair if it takes every class that is enabled in all its states. The mask is
+        false for each edge that loses a message which its SCC never delivers. The given `edges` lie
+        within SCCs, `source` has the state that each leaves, and `scc_ids` each state's SCC.
         """
         fair = self.is_fair[self.edges.step[edges]]
         # `taken`, `always`, `starved` and `lost` hold pairs of an SCC and a class, each packed into
@@ -246,10 +251,10 @@ class ArrayGraph(ExploredGraph):
         return source, edges, kept
 
     def always_enabled(self, scc_ids: Integers, states: Integers) -> Integers:
-        """Return each SCC with each fairness class that is enabled in all of its `states`.
+        """Return the pairs (SCC, fairness class) whose class is enabled throughout the SCC.
 
-        `scc_ids` gives each state's SCC. An entry packs both numbers: the SCC above the low
-        CLASS_BITS bits, and the class in them.
+        `states` lists the states of the SCCs, and `scc_ids` gives each state's SCC. Each pair is
+        packed into one integer, with the class in the low CLASS_BITS bits.
         """
         source, edges = self.edges.leaving(states)
         fair = self.is_fair[self.edges.step[edges]]

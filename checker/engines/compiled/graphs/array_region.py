@@ -1,4 +1,9 @@
-"""Present the fair SCCs of an array graph to the lasso search."""
+"""Help to build a liveness counterexample from a state graph that is stored in NumPy arrays.
+
+The counterexample is a *lasso*: a path that leads into a fair cycle. The cycle lies within one
+strongly connected component (SCC). `checker/engines/liveness/lasso.py` builds it from Python
+objects, which this module makes from the arrays on demand.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +41,7 @@ class ArrayRegion:
         self._inside = self.inside.data
 
     def with_sccs(self, states: Integers, scc_ids: Integers) -> FairRegion:
-        """Return the region of `states`, given the SCC id of each."""
+        """Group `states` into SCCs by their `scc_ids`, and return them as a `FairRegion`."""
         order = np.argsort(scc_ids, kind="stable")
         members = tuple(states[order].tolist())
         bounds = run_bounds(scc_ids[order]).tolist()
@@ -60,15 +65,15 @@ class ArrayRegion:
     def path_to(self, start: int, goal: Goal, wanted: Mask) -> tuple[Edge, ...]:
         """Return a shortest path from `start`, inside its SCC, whose last edge meets `goal`.
 
-        This is `lasso.path_to`, searching a whole level at a time. `wanted` marks the states of
-        which the cycle must visit one.
+        The result is the same as that of `lasso.path_to`, but a whole BFS level is searched at a
+        time. The cycle must visit one of the states marked in `wanted`.
         """
         graph = self.graph
-        # The rank of an unreached state. It exceeds the position of any edge.
+        # `unseen` is the `rank` of a state not yet reached. It exceeds the position of any edge.
         unseen = len(self.inside)
         level = np.array([start])
-        # By state: the position of the first edge that reaches it, among those of its level. Taking
-        # that edge keeps each level in the order of the scalar search's queue.
+        # By state: the position of the first edge that reaches it, among the edges of one level.
+        # Choosing that edge orders each level as the queue of `lasso.path_to` would.
         rank = np.full(graph.count, unseen)
         rank[start] = 0
         arrival = np.empty(graph.count, np.int64)  # by state: the edge that first reached it
@@ -92,11 +97,11 @@ class ArrayRegion:
         return tuple(map(self.edge, reversed(path)))
 
     def meets(self, edges: Integers, goal: Goal, wanted: Mask) -> Mask:
-        """Return a mask of the `edges` that discharge one of the goal's fairness obligations.
+        """Return a mask of the `edges` that meet one of the fairness obligations left in `goal`.
 
-        An edge does so if it takes a class in `goal.pending` or `goal.lost`, or leads to a state in
-        which a class in `goal.pending` is disabled. The pseudo class VISIT is discharged by
-        reaching a `wanted` state. With no obligation left, the edge must lead to `goal.end`.
+        An edge does so if its fairness class is in `goal.pending` or `goal.lost`, or if it leads to
+        a state in which a class of `goal.pending` is disabled. The special class VISIT is met by
+        reaching a `wanted` state. If no obligation is left, the edge must lead to `goal.end`.
         """
         graph = self.graph
         targets = self.graph.target[edges]
@@ -111,6 +116,6 @@ class ArrayRegion:
             source, following = graph.leaving(states)
             fair = self.is_fair[graph.step[following]]
             source, enabled = source[fair], self.classes[following[fair]]
-            for class_id in classes:  # met by a target in which the class is disabled
+            for class_id in classes:  # a class is also met by a target that disables it
                 result |= ~np.isin(states, source[enabled == class_id])[positions]
         return result

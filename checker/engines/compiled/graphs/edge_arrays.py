@@ -1,4 +1,7 @@
-"""A graph in compressed sparse rows, with NumPy algorithms that ignore fairness."""
+"""Store the edges of a state graph in flat NumPy arrays (compressed sparse rows), and find cycles.
+
+Fairness plays no part here. `array_graph.py` adds it, to check liveness properties.
+"""
 
 from __future__ import annotations
 
@@ -12,9 +15,10 @@ from . import scc
 
 
 class EdgeArrays:
-    """The target and step of each edge; those of state i are out[i] up to out[i + 1].
+    """The edges of a graph of `count` states, as the arrays `target` and `step`.
 
-    `target` is changed in place: every target outside the graph becomes `count`.
+    The edges of state i have the indices from out[i] up to, but not including, out[i + 1]. The
+    given `target` is changed in place: every target outside the graph becomes `count`.
     """
 
     def __init__(self, degree: U16, target: I32, step: Integers) -> None:
@@ -22,7 +26,7 @@ class EdgeArrays:
         self.degree = degree  # by state: the number of its edges
         self.out = scc.edge_offsets(degree)
         self.target, self.step = target, step
-        # Viewed as unsigned, negative targets are too large as well.
+        # Clamp targets to `count`. Viewed as unsigned, negative targets are clamped too.
         np.minimum(target.view(np.uint32), self.count, out=target.view(np.uint32))
 
     @classmethod
@@ -56,7 +60,10 @@ class EdgeArrays:
         return result
 
     def cyclic_sccs(self) -> Integers:
-        """Return the SCC id of each state and of the target `count`; -1 if it is on no cycle."""
+        """Return the id of each state's strongly connected component, or -1 if it is on no cycle.
+
+        A last entry, always -1, stands for the targets outside the graph.
+        """
         # Trimming first discards states that cannot be on a cycle. The last entry of `alive` is the
         # target `count`, which stands for all states outside the graph.
         block = scc.AdjacencyBlock(0, self.degree, self.target.view(np.uint32))

@@ -1,6 +1,8 @@
-"""Check the quiescent states of a model that does not declare which slots are idle.
+"""Find the quiescent states during a search, and check the properties that apply only there.
 
-Such a state is known to be quiescent only after expansion, when no node step changed it.
+A state is quiescent if no step of a node can change it. The bundled protocols declare which states
+are so. For a user's model, which this module serves, that is known only once the state's successors
+have been computed.
 """
 
 from __future__ import annotations
@@ -25,8 +27,8 @@ class QuiescenceChecker:
 
     def __init__(self, model: Model) -> None:
         self.model = model
-        self.states = 0  # that are quiescent
-        self.expanded = 0  # states whose successors are all known
+        self.states = 0  # the number of quiescent states
+        self.expanded = 0  # the number of states whose successors are all known
         self.bounded = False  # whether the state constraint has pruned a step
         # The first violating state, by property name.
         self.violations: dict[str, int] = {}
@@ -34,12 +36,12 @@ class QuiescenceChecker:
         self.recording = RecordedGraph(model) if needs_graph else None
 
     def check_batch(self, predicates: BatchPredicates, batch: Chunk, enabled_flags: U8) -> bool:
-        """Check the quiescent states of an expanded batch: those with no enabled node step.
+        """Check the quiescent states of an expanded batch: those with no enabled step of a node.
 
         Returns whether a property that affects the exit code failed for the first time.
-
-        `enabled_flags` has, for each state, the union of its enabled steps' flags. RUN properties
-        are checked only where an execution may end, because no fair step is enabled either.
+        `enabled_flags` has, for each state, the union of its enabled steps' flags. Properties of
+        kind RUN are checked only where an execution may end, that is, where no fair step is
+        enabled.
         """
         quiescent = np.flatnonzero(enabled_flags & IS_NODE_STEP == 0)
         terminal = quiescent[enabled_flags[quiescent] & IS_FAIR == 0]

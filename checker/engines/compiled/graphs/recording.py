@@ -13,11 +13,11 @@ from roamcheck.native import extension as kernels
 
 from .edge_arrays import EdgeArrays
 
-MAX_MEMORY_SHARE = 0.25  # of what is available at the start; the search itself needs the rest
+MAX_MEMORY_SHARE = 0.25  # the fraction of the initially free memory; the search needs the rest
 
 
 class RecordedGraph:
-    """The vectors and edges of the first `count` states.
+    """The first `count` states of a search, as vectors of value ids, and their edges.
 
     They are stored in bytearrays, which grow without being copied.
     """
@@ -36,9 +36,11 @@ class RecordedGraph:
         self._edges = bytearray(), bytearray(), bytearray()  # degrees, targets and steps
 
     def record(self, batch: Chunk, candidates: Candidates, first_new: int) -> None:
-        """Add a batch whose successors are in the visited set, the new ones from `first_new` on.
+        """Add the states of an expanded batch, and their edges.
 
-        Nothing is kept if earlier batches are missing, as after resuming, or if memory is short.
+        The successors must already be in the visited set, where the new ones have ids from
+        `first_new` on. The whole recording is dropped if earlier batches are missing, as after
+        resuming, or if it takes too much memory.
         """
         if batch.first != self.count or sum(map(len, (self._rows, *self._edges))) > self.max_bytes:
             self.clear()
@@ -51,12 +53,10 @@ class RecordedGraph:
         self.add_edges(len(batch), candidates, target, step)
 
     def add_edges(self, count: int, candidates: Candidates, target: I32, step: U16) -> None:
-        """Add the transitions of the next `count` states. A target of -1 is outside the graph.
+        """Add the edges of the next `count` states, whose `target` and `step` are sorted by source.
 
-        A step that lacks its required effect gets no edge, and one that a step constraint prunes
-        leads to -1.
-
-        `target` and `step` list the transitions in order of their source state.
+        A target of -1 is outside the graph. A step with `needs_effect` gets no edge if it changes
+        nothing. A step that its own constraint prunes gets an edge to -1.
         """
         degree = candidates.size[:count].copy()
         if self.needs_effect.any():
@@ -85,13 +85,13 @@ class RecordedGraph:
         return rows
 
     def copy(self, count: int) -> RecordedGraph:
-        """Return the first `count` states as a graph of their own, so that this one can grow."""
+        """Return a copy of the first `count` states and their edges, so this graph can grow on."""
         part = RecordedGraph(self.model)
         part.count = count
         part.row_type = self.row_type
         part._rows = self._rows[: count * len(self.model.layout.slots) * self.row_type.itemsize]
         degree, target, step = self._edges
-        degree = degree[: 2 * count]  # the factors are the bytes of an item; see `edges`
+        degree = degree[: 2 * count]  # degrees and steps take 2 bytes each, and targets 4
         edges = int(np.frombuffer(degree, np.uint16).sum(dtype=np.int64))
         part._edges = degree, target[: 4 * edges], step[: 2 * edges]
         return part
@@ -118,7 +118,8 @@ def list_edges(model: Model, candidates: Candidates, rows: int, first_new: int) 
     target = np.empty(count, np.uint32)
     step = np.empty(count, np.uint16)
     all_steps = np.ones(len(model.steps), np.uint8)
-    # The kernel labels edges with their reactions. Passing steps in their place labels by step.
+    # `write_edges` normally labels each edge with the id of its effect. Pass steps as labels
+    # instead.
     end = int((start + size).max(initial=0))
     labels = candidates.step[:end].astype(np.int32)
     degree = np.empty(rows, np.uint16)
@@ -137,7 +138,7 @@ def list_edges(model: Model, candidates: Candidates, rows: int, first_new: int) 
         target,
         step,
     )
-    for origin, indices in candidates.outside:  # these became self-loops
+    for origin, indices in candidates.outside:  # the state constraint made these self-loops
         # By row: what to add to a candidate's index to get that of its edge.
         shift: Integers = np.cumsum(size, dtype=np.int64) - size - start
         listed = origin < rows

@@ -1,7 +1,11 @@
-"""Find the states on cycles: trim sources and sinks, then run Tarjan's algorithm on the rest.
+"""Find the states of a large graph that lie on cycles, and their strongly connected components.
+
+First the graph is *trimmed*: states without a predecessor or a successor are removed repeatedly.
+Then Tarjan's algorithm finds the components (SCCs) of what remains.
 
 The graph is read in blocks of consecutive states, so its edges need not fit in memory. States are
-numbered in BFS order, so most edges lead to higher ids and few trimming passes are needed.
+numbered in breadth-first order, so most edges lead to higher ids and few trimming passes are
+needed.
 """
 
 # mypy: disable-error-code="assignment"
@@ -35,7 +39,11 @@ class AdjacencyBlock(NamedTuple):
 
 
 class BlockGraph(NamedTuple):
-    """A graph read through `blocks(backwards)`, plus a few extra edges as `source`, `target`."""
+    """A graph whose edges are read block by block.
+
+    `blocks(backwards)` yields the blocks, in reverse order if its argument is true. `source` and
+    `target` list a few extra edges that are in no block.
+    """
 
     blocks: Callable[[bool], Iterable[AdjacencyBlock]]
     source: Integers
@@ -50,15 +58,14 @@ class CyclicStates(NamedTuple):
 
 
 def trim(graph: BlockGraph, alive: U8) -> Integers:
-    """Return a sorted superset of the states on cycles within `alive`, which is overwritten.
+    """Return sorted states that include all states on cycles within `alive`.
 
-    On large graphs, trimming stops once a pass removes less than a fifth of the states.
-
-    `alive` has a flag for each state. Each pass removes the states without a live successor, and
-    then those without a live predecessor. States with a self-loop are always returned.
+    `alive` has a flag for each state, and is overwritten. Each pass removes the states without a
+    live successor, and then those without a live predecessor. On large graphs, trimming stops once
+    a pass removes less than a fifth of the states. States with a self-loop are always returned.
     """
     has_self_loop = np.zeros(len(alive), np.uint8)
-    # The kernels see only the blocks, so the extra edges are summarized for them by state.
+    # The native functions read only the blocks. So flag the states that have extra edges.
     has_extra_edges = np.zeros(len(alive), np.uint8)
     has_extra_edges[graph.source] = 1
     looping = graph.source[graph.source == graph.target]
@@ -100,7 +107,8 @@ def on_cycles_of_edges(source: Integers, target: Integers, alive: U8) -> CyclicS
         order = np.argsort(source, kind="stable")
         source, target = source[order], target[order]
     source = np.ascontiguousarray(source, np.uint32)
-    # By state: its 1-based index in `states`, which lists the live sources, or 0.
+    # `states` will list the live states with an outgoing edge. `position` gives each state's
+    # 1-based index there, or 0.
     position = np.zeros(len(alive), np.int32)
     states = np.empty(len(source), np.int64)
     count = list_sources(source, alive, position, states)
@@ -109,7 +117,7 @@ def on_cycles_of_edges(source: Integers, target: Integers, alive: U8) -> CyclicS
 
 
 def induced_edges(source: Integers, target: Integers, position: I32) -> tuple[I32, I32]:
-    """Return the edges between states that have a 1-based `position`, by 0-based positions."""
+    """Return the edges whose two ends have a nonzero `position`, renumbered as `position - 1`."""
     source = np.ascontiguousarray(source, np.uint32)
     target = np.ascontiguousarray(target, np.uint32)
     new_source = np.empty(len(source), np.int32)

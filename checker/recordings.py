@@ -1,4 +1,4 @@
-"""Load a stored trace or a folder of logs, with the system in which it was recorded."""
+"""Load a stored trace or a folder of logs, with the model (`System`) that produced it."""
 
 from __future__ import annotations
 
@@ -49,11 +49,9 @@ def load_recording(
 ) -> tuple[System, Recording]:
     """Parse a trace file and return it with the system in which it was recorded.
 
-    Reading a trace never runs code, so the trace of a network needs its `target`, and that of a
-    variant its `protocol`. With `any_name`, the network may have another name than the recorded
-    one, as a repaired copy may.
-
-    A trace of a TOML scenario contains the scenario.
+    A trace of a TOML scenario contains the scenario. But reading a trace never runs code, so the
+    caller must name a Python network as `target`, and a protocol variant as `protocol`. With
+    `any_name`, the network's name may differ from the recorded one, as for a repaired copy.
     """
     from .core.networks.recordings import load_network_recording
     from .core.traces.stored import network_reader
@@ -79,7 +77,7 @@ def load_recording(
 
 
 def released_states(step: TraceStep) -> Iterator[tuple[State, str]]:
-    """Yield the core's `former_states`, and then that of the bundled AODV router."""
+    """Yield each state that an older release may have reached by this step, and the fix since."""
     # Slow to import.
     from roamcheck.model.papers.aodv_corrections import CORRECTION, former_aodv_state
 
@@ -104,7 +102,7 @@ def config_for_trace(
         return header.base_config()
     if protocol is None:
         if header.variant is not None and is_python(target):
-            # The recorded file, which the usual error names, may be the one before the fix.
+            # Advise `target`: the usual error names the recorded file, which may predate a fix.
             advice = f"--protocol {shell_command(str(target))}, or in Python with protocol="
             raise UsageError(
                 f"{path}: is a trace of the variant {header.variant.name}; name it with {advice}"

@@ -1,1 +1,1 @@
-"""Proofs about a user's own protocol. Those of the papers' are in `papers/proofs/`."""
+"""Z3 proofs about a user's protocol. The bundled protocols have `checker/papers/proofs/`."""

@@ -1,10 +1,11 @@
-"""What a user can ask, and which options each question takes.
+"""Define the options that the command line, the Python API and pytest have in common.
 
-The command line, Python and pytest would drift apart if each worked out for itself what the user
-has asked for. So each kind of *question* is a frozen dataclass whose fields are its options, and
-`asking.question_from` alone chooses the kind and refuses what does not fit it. An *entry* is a
-verb, such as `check`, at one of those three *doors*. Its flags or keywords are the fields of the
-kinds that it can ask, so a new field reaches them all.
+These three interfaces (*doors*) would drift apart if each interpreted options by itself. So each
+kind of request (a *question*), such as an exhaustive check, is a frozen dataclass whose fields are
+its options. `asking.question_from` alone chooses the kind, and refuses options that do not fit.
 
-Every run of pytest reads the fields, so the kinds import what answers them only inside methods.
+An *entry* is a verb, such as `check`, at one door. Its flags or keywords come from those fields, so
+a new field reaches every door.
+
+Every pytest run imports these classes, so they import the checker only inside methods.
 """

@@ -1,4 +1,4 @@
-"""The questions of `check`, which leave out no execution within their bounds."""
+"""The kinds of exhaustive search that `check` can run, each a dataclass of its options."""
 
 from __future__ import annotations
 
@@ -225,7 +225,8 @@ class Scopes(ScopeSizes, Exhaustive, StoresStates, OfProtocol):
             yield NoEffect(["pages"], "with --mutant")
 
     def limits(self) -> EngineOptions:
-        return replace(super().limits(), debug=False)  # it only shows tracebacks and output
+        # here, --debug only shows tracebacks and output.
+        return replace(super().limits(), debug=False)
 
     def load(self) -> ScopesSystem:
         from roamcheck.checker.papers.scopes.scopes import load_scopes
@@ -236,7 +237,7 @@ class Scopes(ScopeSizes, Exhaustive, StoresStates, OfProtocol):
     def examine(
         self, system: Any, limit: TimeLimit, progress: Listener = None, on_found: Listener = None
     ) -> ResultOfScopes:
-        """`progress` gets the scope too."""
+        """Check each network size. `progress` gets the current size (scope) and a snapshot."""
         from roamcheck.checker.papers.scopes.check import check_scopes
 
         return check_scopes(system, self.limits(), progress or ignore, on_found or ignore, limit)
@@ -272,7 +273,7 @@ class GraphScopes(Exhaustive, StoresStates, OfNetwork):
     def examine(
         self, system: Any, limit: TimeLimit, progress: Listener = None, on_found: Listener = None
     ) -> ResultOfGraphScopes:
-        """`progress` gets the scope too."""
+        """Check each network size. `progress` gets the current size (scope) and a snapshot."""
         from roamcheck.checker.scopes.networks.check import check_graph_scopes
 
         listeners = progress or ignore, on_found or ignore
@@ -310,7 +311,7 @@ def ignore(*_: object) -> None:
 
 
 def engine_named(name: str) -> Engine:
-    """The core knows only its own engines, and Spark is loaded when it is asked for."""
+    """Return the search engine of this name. Spark is imported only on demand."""
     from roamcheck.checker.core.dispatch import TABLED, ReferenceEngine
 
     if name == "spark":

@@ -1,4 +1,8 @@
-"""`Question`, the declaration of an option, and the options that most questions share."""
+"""The base classes of a user's request (a `Question`), and the options that most requests share.
+
+Each subclass is one *kind* of request, and declares its options as fields with `option`. A *door*
+is an interface: the command line, Python or pytest.
+"""
 
 from __future__ import annotations
 
@@ -26,13 +30,13 @@ Sizes = int | str | range | tuple[int, int]
 
 
 class Option(NamedTuple):
-    default: Any  # () makes the flag repeatable
-    form: str | tuple[object, ...]  # the choices, or a placeholder such as "N", which gives a type
+    default: Any  # a default of () makes the flag repeatable
+    form: str | tuple[object, ...]  # the choices, or a placeholder like "N" that implies a type
     help: str
-    shown: str = ""  # the default in words, if its value does not tell
+    shown: str = ""  # the default in words, if its value alone would be unclear
     least: int = 1
     most: int | None = None
-    flag: str = ""  # if it is not the field's name
+    flag: str = ""  # the command-line flag, if it differs from the field's name
     doors: tuple[str, ...] = DOORS
     for_suite: bool = False  # whether pytest also has --roamcheck-NAME, for all tests
 
@@ -56,35 +60,35 @@ command_option = partial(option, doors=(COMMAND,))
 
 
 class Conflict(NamedTuple):
-    """Options that are refused if they are given, since to ignore them may misreport a verdict."""
+    """Options that are refused, since ignoring them could make a verdict misleading."""
 
     names: Sequence[str]
     why: str  # continues a sentence that begins with the option
 
 
 class NoEffect(Conflict):
-    """Options that cannot change a verdict, and only get a warning. `why` says when."""
+    """Options that only get a warning, since they have no effect. `why` says in which case."""
 
 
 class Asked(NamedTuple):
-    """How a question was put."""
+    """The command, interface, models and option names with which the user asked a question."""
 
     verb: str = "check"
     door: str = PYTHON
     targets: tuple[Any, ...] = ()
     given: frozenset[str] = frozenset()
-    warnings: tuple[str, ...] = ()  # on the options that have no effect
-    unused_defaults: tuple[str, ...] = ()  # the names of those that a suite sets for all tests
+    warnings: tuple[str, ...] = ()  # warnings about options that have no effect
+    unused_defaults: tuple[str, ...] = ()  # options set for a whole test suite that do not apply
 
 
 @record(frozen=True)
 class Question:
     noun: ClassVar[str]  # names the kind in messages and in the help
-    noun_in_help: ClassVar[str] = ""  # a wider noun, for kinds whose common options are alike
+    noun_in_help: ClassVar[str] = ""  # replaces `noun` in the help, to group similar kinds
     chosen_by: ClassVar[str] = ""
-    advice: ClassVar[Mapping[str, str]] = {}  # what to do instead of an option that it lacks
+    advice: ClassVar[Mapping[str, str]] = {}  # for an option that this kind lacks, what to use
     doors: ClassVar[tuple[str, ...]] = DOORS
-    section: ClassVar[str] = "Output"  # of the help, for the fields that this class declares
+    section: ClassVar[str] = "Output"  # the help section for this class's fields
 
     target: Target | None = None
     _: KW_ONLY
@@ -103,7 +107,7 @@ class Question:
 
     @property
     def case(self) -> str:
-        """The key of this question in the table of released differences."""
+        """The key of this question in `released.LENIENCIES`, the compatibility rules."""
         return type(self).__name__
 
     @property
@@ -115,11 +119,11 @@ class Question:
         return property_names(self.properties)
 
     def values(self, *names: str) -> dict[str, Any]:
-        """Return those of these options that the question has, and that are not None."""
+        """Return the values of the named options, skipping any that are absent or None."""
         return {name: value for name in names if (value := getattr(self, name, None)) is not None}
 
     def conflicts(self) -> Iterator[Conflict]:
-        """Yield the question's own options that its targets or other options rule out."""
+        """Yield the options that cannot be used with this question's models or other options."""
         yield from ()
 
     def validate(self) -> None:
@@ -128,7 +132,7 @@ class Question:
 
 @record(frozen=True, kw_only=True)
 class LocalQuestion(Question):
-    """A question about one configuration, as opposed to a sweep."""
+    """A question about one configuration of a model, unlike a sweep over many."""
 
     section = "Model"
     shrinks_after_limit: ClassVar[bool] = False
@@ -161,7 +165,7 @@ class LocalQuestion(Question):
     def examine(
         self, system: Any, limit: TimeLimit, progress: Listener = None, on_found: Listener = None
     ) -> Result:
-        """Answer for what `load` has returned. `on_found` learns of failures meanwhile."""
+        """Check `system`, as returned by `load`. `on_found` is called as failures are found."""
         raise NotImplementedError
 
     def answer(self, progress: Listener = None) -> Result:
@@ -267,7 +271,7 @@ class OfProtocol(LocalQuestion):
 
 @record(frozen=True, kw_only=True)
 class OfModel(OfProtocol, OfNetwork):
-    """The target is a Python model or a scenario. Only `load` can tell which settings it takes."""
+    """A question about a Python model or a scenario file. `load` decides which options apply."""
 
     periods: int | None = option(
         None,
@@ -287,7 +291,7 @@ class OfModel(OfProtocol, OfNetwork):
 
 
 def like(kind: type[Question], name: str, default: object, **changes: Any) -> Any:
-    """Declare another kind's option, with a default of its own."""
+    """Return a field that copies the option `name` of the class `kind`, with a new default."""
     about = kind.__dataclass_fields__[name].metadata[Option]
     if default != about.default:
         about = about._replace(default=default, shown="")

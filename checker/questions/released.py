@@ -1,4 +1,8 @@
-"""Where some door keeps what a release did, although the fields of a question say otherwise."""
+"""Exceptions that keep the options of earlier releases working as they did.
+
+An option that does not fit the user's request (a `Question`) is normally refused. `LENIENCIES`
+lists where an interface (a *door*: command line, Python or pytest) still tolerates it.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ if TYPE_CHECKING:
 
 class Leniency(NamedTuple):
     doors: tuple[str, ...]
-    cases: str  # the values of `Question.case`; a `Check` goes by its engine
+    cases: str  # values of `Question.case`: class names, or for a `Check` the engine's name
     warns: str = ""  # the options that get a warning instead of a refusal
     allows: Mapping[str, object] = {}  # the values that count as leaving an option out
 
@@ -35,7 +39,7 @@ LENIENCIES = (
     Leniency(
         (PYTEST,), f"Sample {HUNTS}", allows={"engine": "search", "audit": 0, "reduce": False}
     ),
-    # These values have chosen the kind of question.
+    # These values select the class of the question, so they must not be refused.
     Leniency((PYTEST,), HUNTS, allows={"engine": "hunt"}),
     Leniency(DOORS, "GraphHuntSweep", allows={"max_states": 0}),
     Leniency(DOORS, f"{CHECKS} Enumeration", allows={"engine": "tabled", "fingerprint_bits": 64}),
@@ -50,11 +54,11 @@ LENIENCIES = (
         (PYTHON,), "GridSweep ScenarioSweep", allows={"seeds": 3, "strategy": "swarm", "steps": 200}
     ),
 )
-# Python and pytest do no further work, and start no process, unless they are asked to.
+# By default, the API and pytest run no extra search for shorter traces and start no processes.
 LIBRARY_DEFAULTS = {"compare": 0, "workers": 1}
-# check() refuses this beside a Python model, whose function often has a parameter of that name.
+# check() refuses `losses` for a Python model, whose function often has a parameter of that name.
 ONLY_BY_LOAD = Conflict(["losses"], "of a Python model needs check(load(target, losses=...))")
-# `search` still hunts, but has none of what came with `hunt`, and its help leaves these kinds out.
+# `search` can still run hunts, but it lacks the newer options of `hunt`, and its help omits hunts.
 NOT_IN_SEARCH = ("strict", "accept", "workers", "graph")
 UNTAUGHT_BY_SEARCH = ("Hunt", "GraphHunt", "Generation")
 
@@ -63,10 +67,9 @@ def leniencies(door: str, case: str) -> list[Leniency]:
     return [row for row in LENIENCIES if door in row.doors and case in row.cases.split()]
 
 
-# ---- passing without strict mode -----------------------------------------------------------------
-# In strict mode every door shows the result's own answer. docs/reference/gate.md lists for users
-# how they differ without it: besides the two rules below, a clean swept hunt exits with 3, `report`
-# exits with 0, and pytest fails on a suspicion or an unreached goal.
+# In strict mode, all interfaces agree on what passes. Otherwise they differ, as listed in
+# docs/reference/gate.md. Besides the two rules below, a sweep of random runs without failures exits
+# with 3, `report` exits with 0, and pytest fails on a suspected failure or an unreached goal.
 
 
 def passes_unrefuted(verdict: Result) -> bool:
@@ -79,5 +82,5 @@ def passes_unrefuted(verdict: Result) -> bool:
 
 
 def checks_small_graphs(verb: str, is_strict: bool) -> bool:
-    """Return whether a hunt of a model spends some of its `seconds` on all small graphs."""
+    """Return whether some of the time for random runs goes to checking all small graphs."""
     return verb == "hunt" or is_strict

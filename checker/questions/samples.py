@@ -1,4 +1,7 @@
-"""The questions of `search` and `hunt`, which can refute a property but never prove one."""
+"""The kinds of random testing that `search` and `hunt` can run, each a dataclass of its options.
+
+A *hunt* also draws a new network for each run. Random runs can refute a property, but not prove it.
+"""
 
 from __future__ import annotations
 
@@ -82,7 +85,7 @@ class Runs(LocalQuestion):
     )
 
     def run_keywords(self) -> dict[str, Any]:
-        """Return what either kind of hunt is loaded with."""
+        """Return the keywords that `load_hunt` and `load_network_hunt` share."""
         own = {"properties": self.selected, "strategy": self.strategy, "max_steps": self.steps}
         return self.load_keywords() | own
 
@@ -160,13 +163,13 @@ class AnyHunt(Runs, Traced):
 
         options = self.values("seed", "examples", "first", "workers")
         options |= {"seconds": limit.seconds_left, "progress": progress, "on_finding": on_found}
-        # `search` has no --workers, by which a user could keep it to one core.
+        # Only `hunt` takes all cores, since `search` has no --workers to limit them.
         options["takes_all_cores"] = self.workers is None and self.asked.verb == "hunt"
         found = in_time(limit, partial(self.search, system, **options))
         return self.verdict(found) if self.asked.verb == "hunt" else found
 
     def verdict(self, found: Result) -> HuntVerdict:
-        """Return whether the hunt that has found this passes."""
+        """Wrap a hunt's result in a `HuntVerdict`, which says whether it passes."""
         from .hunt_verdict import HuntVerdict
 
         return HuntVerdict.of(cast("SeedResult[Any]", found), self.gate)
@@ -187,7 +190,7 @@ class HuntedGraphs(Question):
             yield Conflict(["nodes"], "does not apply to a given graph; leave one of them out")
 
     def graph_keywords(self) -> dict[str, Any]:
-        """The file is read here, so that no executor needs it."""
+        """Return the keywords for the graphs. Read the file now, so no Spark worker needs it."""
         from roamcheck.checker.graphs.readers.reading import read_topology
 
         topology = None if self.graph is None else read_topology(self.graph)

@@ -1,4 +1,4 @@
-"""The sizes that take the place of a model: those of scopes, and of generated scenarios."""
+"""Options such as --brokers, which describe networks to generate for a bundled protocol."""
 
 from __future__ import annotations
 

@@ -1,5 +1,6 @@
-"""Scopes: check all networks of some small sizes, under any number of moves.
+"""Check all networks of a small size exhaustively. The networks of one size are a *scope*.
 
-`networks/` has the scopes of a user's own protocol, and `papers/scopes/` those of the papers'.
-Both kinds share `verdict.py` and `ladder.py`.
+A scope allows any number of moves, such as link changes, but only a few at a time. `networks/`
+checks a user's protocol, and `checker/papers/scopes/` the bundled ones. Both use `verdict.py` and
+`ladder.py`.
 """

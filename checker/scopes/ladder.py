@@ -1,7 +1,8 @@
-"""Give a part of a hunt's time to a *ladder* of scopes, the smallest first.
+"""Share a time limit between random runs (a *hunt*) and exhaustive checks of small networks.
 
-Random runs find shallow bugs at any size, and scopes find deep bugs in small networks. A user
-cannot know which kind a protocol has, so a hunt that is limited by time alone tries both.
+Random runs find shallow bugs at any size, and exhaustive checks find deep bugs in small networks. A
+user cannot know which kind a protocol has, so a hunt that is limited only by time tries both. A
+*scope* is all networks of one size, and the *ladder* checks ever larger scopes.
 """
 
 from __future__ import annotations
@@ -13,14 +14,14 @@ from typing import Any
 
 from roamcheck.checker.hunts.search import SeedSearch
 
-# The runs come first, since they find a shallow bug within a second or two. Then the ladder gets
-# most of the time until it has had its half, so that `--first` need not wait long for a deep bug.
-HEAD_START = 2.0  # seconds, or a tenth of the hunt
-LADDER_PACE = 4  # its seconds for each of the runs
+# The random runs start first, since they find a shallow bug within seconds. Then the ladder gets
+# most of the time until it has used half of the limit, so that `--first` finds a deep bug early.
+HEAD_START = 2.0  # seconds, but at most a tenth of the time limit
+LADDER_PACE = 4  # the ladder's seconds for each second of random runs
 
 
 class Ladder(ABC):
-    """Takes turns with the runs of a hunt."""
+    """An exhaustive search of ever larger scopes, which takes turns with the random runs."""
 
     def __init__(self, search: SeedSearch[Any, Any, Any]) -> None:
         assert search.options.seconds is not None
@@ -41,7 +42,7 @@ class Ladder(ABC):
             self.allowance = 0
 
     def take_turn(self) -> None:
-        """Climb until the runs are due again."""
+        """Search scopes until it is the turn of the random runs again."""
         search = self.search
         while not search.is_over():
             self.seconds_left = min(self.allowance - self.spent, self.seconds - search.elapsed)

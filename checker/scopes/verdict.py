@@ -1,4 +1,7 @@
-"""What both kinds of scope report: which are closed, their counts, and what an open one shows."""
+"""The results of checking all networks of one size (a *scope*), for any kind of protocol.
+
+A scope is *closed* once it is fully explored, and *open* otherwise.
+"""
 
 from __future__ import annotations
 
@@ -130,10 +133,10 @@ def open_verdict(stats: ScopesStats, is_judged: bool) -> Verdict:
 
 @dataclass(frozen=True, repr=False, kw_only=True)
 class ListsScopes(SeedResult[Any]):
-    """The result of a check of scopes, or of a hunt with its ladder."""
+    """A result that lists scopes: from `check`, or from a `hunt` that also searched scopes."""
 
     scopes: tuple[SearchedScope[Any], ...]
-    unfired: tuple[str, ...] = ()  # the kinds of move that no closed scope of brokers has
+    unfired: tuple[str, ...] = ()  # moves that never fired in a closed scope of a bundled protocol
 
     def footer(self) -> list[str]:
         lines = [line for scope in self.scopes for line in scope.lines()]

@@ -1,1 +1,1 @@
-"""What all parts of the checker need: options, text, interrupts and memory."""
+"""Helpers that all parts of the checker need: options, text, interrupts, memory and files."""

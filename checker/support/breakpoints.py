@@ -1,7 +1,7 @@
-"""Pass over `breakpoint()` while the checker runs a model.
+"""Skip `breakpoint()` calls in a user's code while the checker runs it.
 
-A handler is run many times, for executions that exclude each other, and perhaps in a worker that
-has no terminal. `replay` runs a trace once more for the debugger; see `audit/debugging.py`.
+A debugger would be useless there: a handler runs many times, for unrelated executions, perhaps in a
+worker without a terminal. `roamcheck replay` does stop at breakpoints.
 """
 
 from __future__ import annotations
@@ -48,10 +48,10 @@ def debugger_name() -> str:
 
 @contextmanager
 def skipping_breakpoints() -> Iterator[None]:
-    """Skip them, and say so unless they are `expected`."""
+    """Skip breakpoints within the block, and log a note on each unless they are `expected`."""
     original = sys.breakpointhook
     is_skipping = isinstance(original, SkippedBreakpoints) and COLLECTOR.value in (None, original)
-    # Nodes that are deployed run each handler once.
+    # A deployed node (`is_live`) runs each step only once, so its breakpoints stay active.
     if is_skipping or THIS_THREAD.is_live or debugger_name() == "0":
         yield
         return

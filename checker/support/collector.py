@@ -1,4 +1,4 @@
-"""Keep the cyclic garbage collector away from the tables of a search."""
+"""Stop Python's garbage collector from wasting time on the large state tables of a search."""
 
 from __future__ import annotations
 
@@ -30,12 +30,12 @@ def gc_disabled(*, may_collect: bool = True) -> Iterator[None]:
 
 
 def collect_rarely() -> None:
-    """Tune the collector for a process that exits after its searches, without freeing the last."""
+    """Make collections rare, for a command that exits after its searches and need not free them."""
     gc.set_threshold(COMMAND_THRESHOLD)
     atexit.register(gc.freeze)  # so that the collection at exit skips the tables
 
 
 def exempt_imports() -> None:
-    """Keep later collections away from the loaded modules, which stay until the process exits."""
+    """Exempt all existing objects, mostly modules, from later garbage collections."""
     if gc.get_threshold()[0] == COMMAND_THRESHOLD:  # not in a program that merely calls a command
         gc.freeze()

@@ -1,4 +1,7 @@
-"""`Fact`: one statement about a run, such as a bound or an assumption."""
+"""The rows of the summary that ends a check's output, such as "assumes: FIFO links".
+
+Each row is a `Fact`: a labelled statement about the check, such as a bound or an assumption.
+"""
 
 from __future__ import annotations
 
@@ -6,16 +9,16 @@ from typing import Any, Self
 
 
 class Fact(str):
-    """A labelled row of the closing block.
+    """A labelled row of the final summary.
 
-    As a string it is a line that makes sense alone, which is what pages show and sweeps store. A
-    plain string may stand for a fact. It counts as a note that limits the verdict, so no statement
-    is hidden because someone forgot to classify it.
+    Its string value is a self-contained line, which HTML pages show and sweeps store. A plain
+    string may stand for a fact. It then counts as a note that qualifies the verdict, so that
+    nothing unclassified is hidden.
 
     Attributes:
         label: One or two words, such as "assumes".
         text: What follows the label. It may have several lines.
-        is_detail: Whether the verdict means the same without it, so that it needs `-v`.
+        is_detail: Whether it is shown only with `-v`, since it does not qualify the verdict.
         phrases: The parts of `text`, if `listing` has joined it.
     """
 
@@ -44,7 +47,7 @@ class Fact(str):
 class Coverage(Fact):
     """A fact about the search: how its runs were drawn, or what it has left out.
 
-    It limits a pass. A counterexample stands however it was found, so there it needs `-v`.
+    It qualifies a pass but not a counterexample, so after a failure only `-v` shows it.
     """
 
 
@@ -66,7 +69,7 @@ def coverage_line(label: str, line: str) -> Coverage:
 
 
 def detail(label: str, line: str) -> Fact:
-    """As `labelled`, for a line that does not limit the verdict."""
+    """Return a fact that only `-v` shows, for a line that makes sense without its label."""
     return Fact(label, line, line, is_detail=True)
 
 

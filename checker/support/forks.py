@@ -24,20 +24,21 @@ Reply = TypeVar("Reply")
 Owner = TypeVar("Owner")
 
 CAN_FORK = hasattr(os, "fork")  # Windows cannot
-IS_FORK_SAFE = sys.platform == "linux"  # the system libraries of macOS may crash after one
-SECONDS_BEFORE_WORKERS = 3  # a shorter search gains little, and warms the caches that forks inherit
+IS_FORK_SAFE = sys.platform == "linux"  # macOS's system libraries may crash after a fork
+# A shorter search gains little from workers, and this delay fills the caches that they inherit.
+SECONDS_BEFORE_WORKERS = 3
 MAX_UNASKED_WORKERS = 64  # as many as --workers allows
-WORKER_GROWTH = 2  # a later run may need more memory than any that the main process has seen
+WORKER_GROWTH = 2  # assume that a worker needs this multiple of the main process's peak memory
 POLL_SECONDS = 0.1
 PR_SET_PDEATHSIG = 1  # from <linux/prctl.h>
 
 
 class ProcessDiedError(Exception):
-    """The message says how, as in "was killed by SIGSEGV"."""
+    """A child process has died. The message says how, as in "was killed by SIGSEGV"."""
 
 
 class WorkerDied(RoamcheckError):
-    """A part of a search is missing, so nothing may pass."""
+    """A worker process has died, so the search is incomplete and must not pass."""
 
 
 class ForkedFunction(Generic[Request, Reply]):
@@ -56,7 +57,7 @@ class ForkedFunction(Generic[Request, Reply]):
 
     def __call__(self, request: Request) -> Reply:
         """Return or raise what the function does. Also raises ProcessDiedError."""
-        if self.pid is not None and self.connection.poll():  # it has ended while it was idle
+        if self.pid is not None and self.connection.poll():  # the child has exited while idle
             self.close()
         try:
             self.send(request)
@@ -73,7 +74,7 @@ class ForkedFunction(Generic[Request, Reply]):
             self.connection.send(request)
 
     def receive(self) -> Reply:
-        """Wait for the call to end. Return or raise what the function has, or ProcessDiedError."""
+        """Wait for the call's result or exception. Raises ProcessDiedError if the child died."""
         reply, error = self.answer()
         if error is None:
             return reply
@@ -83,8 +84,8 @@ class ForkedFunction(Generic[Request, Reply]):
     def start(self) -> None:
         self.connection, other_end = Pipe()
         parent = os.getpid()
-        flush_output()  # or both processes would print it
-        # Python warns about any other thread. The child uses none of Arrow's or Spark's.
+        flush_output()  # or else both processes would print the buffered text
+        # Python warns of forking with threads, but the child uses none of Arrow's or Spark's.
         with closing(other_end), warnings.catch_warnings():
             warnings.simplefilter("ignore", DeprecationWarning)
             self.pid = os.fork()
@@ -144,7 +145,7 @@ class ForkedFunction(Generic[Request, Reply]):
 
 
 class PendingCalls(Generic[Owner]):
-    """Waits for many forks. `connection.wait` would register each of them again for every reply."""
+    """Calls in progress in many children. `connection.wait` would re-register all per reply."""
 
     def __init__(self) -> None:
         # Unlike epoll, poll has no file that later forks would inherit. Windows lacks it.
@@ -174,7 +175,7 @@ def depend_on(parent: int) -> None:
     for number in STOP_SIGNALS:
         if callable(signal.getsignal(number)):
             signal.signal(number, signal.SIG_DFL)
-    # Elsewhere, an orphan ends after its job, when it finds the pipe closed.
+    # Linux kills the child with its parent. Elsewhere it exits on finding the pipe closed.
     if sys.platform == "linux":
         import ctypes
 
@@ -205,7 +206,7 @@ def describe_death(status: int | None) -> str:
 
 
 def may_fork_unasked() -> bool:
-    """Return whether a command may fork without `--workers`, by which the user takes the risk."""
+    """Return whether forking is safe enough to use when the user has not passed `--workers`."""
     return CAN_FORK and IS_FORK_SAFE
 
 

@@ -1,4 +1,8 @@
-"""The cuts that delta debugging tries, for any list that is to be shrunk."""
+"""Choose which blocks of a list to try deleting, to shrink a counterexample by delta debugging.
+
+A *miss* is a deletion that is not kept. A *burst* is many items of one kind, such as the 256 events
+that overflow a counter.
+"""
 
 from __future__ import annotations
 
@@ -8,18 +12,19 @@ from math import inf
 from typing import TypeVar
 
 MAX_MISSES = 3
-MIN_REPEATS = 12  # of one kind of item, in a burst; a race needs fewer moves in all
+MIN_REPEATS = 12  # this many items of one kind make a burst; a race needs fewer moves in all
 ALIKE_MISSES = 2
-# A burst cannot get short, so it would use up any budget. Its steps count so many times.
+# Steps count this many times against a shrinking budget if the run has a burst. A burst cannot get
+# short, so it would use up any budget.
 BURST_COST = 4
 T = TypeVar("T")
 
 
 def blocks(current: Callable[[], Sequence[T]], sampled_above: float = inf) -> Iterator[Sequence[T]]:
-    """Yield the halves of a list that shrinks meanwhile, then its quarters, down to its items.
+    """Yield the halves of `current()`, then its quarters, down to single items.
 
-    While the list is longer than `sampled_above`, a few vain cuts in a row end those of their size.
-    So a list that needs its length takes a logarithmic number of tries.
+    The caller may delete each block. While the list is longer than `sampled_above`, `MAX_MISSES`
+    misses in a row end a block size. So an irreducible list takes a logarithmic number of tries.
     """
     size = len(current())
     while size:
@@ -43,10 +48,10 @@ def repeated(kinds: Iterable[Hashable]) -> set[Hashable]:
 def distinct_blocks(
     current: Callable[[], Sequence[T]], kind_of: Callable[[T], Hashable]
 ) -> Iterator[Sequence[T]]:
-    """As `blocks`, without the cuts of a burst that are like those that have just been in vain.
+    """Yield `blocks`, but skip a block of a burst if similar blocks have just been misses.
 
-    If 256 events wrap a number, it does not matter which of them is dropped. A rarer item ends the
-    burst, though: the events before a client leaves may be needless, and those after it needed.
+    If 256 events overflow a number, it does not matter which is dropped. A rarer item resets the
+    count, though: the events before a client leaves may be needless, and those after it needed.
     """
     misses = Counter[Hashable]()
     length = None

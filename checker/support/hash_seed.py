@@ -1,6 +1,6 @@
-"""The seed of this process's string hashes, which decides the order of a set of strings.
+"""Find the seed of this process's string hashes, which decides the order of a set of strings.
 
-Every command imports this before it may restart, so it must stay quick to import.
+Every command imports this module before it may restart with a fixed seed, so keep it light.
 """
 
 import os
@@ -32,7 +32,7 @@ def hash_seed() -> str:
 
 
 def is_in_effect(seed: int) -> bool:
-    """Compare the key of the hash function with what CPython's `lcg_urandom` makes of a seed."""
+    """Return whether this process hashes with `seed`, by recomputing CPython's `lcg_urandom`."""
     expected = []
     for _ in range(8):
         seed = (seed * 214_013 + 2_531_011) % SEED_COUNT

@@ -5,8 +5,8 @@ garbage collector callback (Hypothesis has one), the exception is printed and lo
 handler only sets a flag, which long loops poll with `check_interrupt`. Batch systems soon kill a
 process that ignores SIGTERM, so after `GRACE_SECONDS` the exception is raised regardless.
 
-The same polls serve `--seconds`; see `time_limit.py`. Once a run has failed, `winding_up.py`
-decides what they do.
+The same polls enforce `--seconds` (`time_limit.py`). While a failure is being confirmed or shrunk,
+`winding_up.py` decides whether they raise.
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ _pending = threading.Event()
 
 
 class PolledLimit(ABC):
-    """What a poll needs of a `TimeLimit`."""
+    """The interface of `TimeLimit` that `check_interrupt` uses."""
 
-    has_seen_signal = False  # a real Ctrl-C, which goes before the limit
+    has_seen_signal = False  # whether a real Ctrl-C came, which takes precedence over the limit
 
     @abstractmethod
     def poll(self) -> bool:
@@ -122,7 +122,7 @@ def _record_interrupt(signum: int, frame: FrameType | None) -> None:
     """Signal handler: record a first interrupt and start its grace period; raise on a second."""
     if THREAD.time_limit is not None:
         THREAD.time_limit.has_seen_signal = True
-    # The grace period is for work that fails to poll. A confirmation is meant to go on.
+    # Ignore the alarm while a failure is confirmed: it is meant for work that fails to poll.
     is_excused = signum not in STOP_SIGNALS and not is_interrupt_pending()
     if _pending.is_set() and not is_excused:
         _set_alarm(0)
@@ -148,7 +148,7 @@ def exception_setter() -> Callable[[int, type[BaseException]], object]:
 
 
 def raise_in(thread: int, error: type[BaseException]) -> None:
-    """Raise `error` in another thread, at whichever instruction that has reached."""
+    """Raise `error` in another thread, at whichever instruction that thread has reached."""
     exception_setter()(thread, error)
     # A blocking call delays the exception. In the main thread, a signal ends that call.
     is_main = thread == threading.main_thread().ident

@@ -12,20 +12,22 @@ from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.support.records import record
 
 ENGINES = ("tabled", "reference", "spark")
-# Beyond this many steps, a sampled trace of programs may not say which outcome each step has. A
-# replay then tells it by the recorded state.
+# After this many steps, a random trace of asyncio programs need not number each step's outcome. A
+# replay then finds the outcome by the recorded state.
 NUMBERED_STEPS = 60
 COMPARED_STATES = 20_000
-COMPARED_PROGRAM_STATES = 100  # each costs as much as a hundred sampled steps
+COMPARED_PROGRAM_STATES = 100  # a state of an asyncio program costs as much as 100 random steps
 STRATEGIES = ("hypothesis", "random", "swarm")
-HUNT_BOUNDS = ("brokers", "subscribers", "moves", "kinds")  # these take the place of a model
+# The options that describe random networks, in place of a model file.
+HUNT_BOUNDS = ("brokers", "subscribers", "moves", "kinds")
 OVERLAP_BOUNDS = ("concurrent_moves", "pending")
 SCOPE_BOUNDS = ("brokers", "subscribers", "filters", "events", "kinds", *OVERLAP_BOUNDS)  # likewise
 DEFAULT_RUNS = 2_000
 DEFAULT_RUN_LENGTH = 200
-MAX_RUN_LENGTH = 100_000  # of the commands' `--steps`
+MAX_RUN_LENGTH = 100_000  # the largest value of `--steps`
 
-KERNEL_OPTIONS = ("checkpoint", "max_memory", "debug", "workers")  # a search in Python has none
+# These need the compiled extension.
+KERNEL_OPTIONS = ("checkpoint", "max_memory", "debug", "workers")
 
 
 @record(frozen=True, slots=True)
@@ -79,7 +81,7 @@ class EngineOptions:
 
     def validate(self, engine: str) -> None:
         """Raise UsageError for an invalid value, or an option that needs the missing extension."""
-        from roamcheck import native  # loads the extension, which pytest's plugin must not
+        from roamcheck import native  # imported late: the pytest plugin must not load the extension
 
         require_choice("engine", engine, ENGINES)
         require_choice("fingerprint_bits", self.fingerprint_bits, (64, 128))
@@ -93,12 +95,13 @@ class EngineOptions:
         if self.deviations is not None:
             return
         needs_kernels = ["--engine spark"] if engine == "spark" else self.kernel_flags()
-        needs_kernels = [flag for flag in needs_kernels if flag != "--debug"]  # it does more
+        # --debug has other uses.
+        needs_kernels = [flag for flag in needs_kernels if flag != "--debug"]
         if needs_kernels and not native.is_built():
             raise UsageError(f"{needs_kernels[0]} is unavailable: {native.why_missing()}")
 
     def kernel_flags(self) -> list[str]:
-        """Return the flags of the options that are set, and that only the kernels implement."""
+        """Return the flags of the options that are set and that need the compiled extension."""
         return [
             f"--{name.replace('_', '-')}"
             for name in KERNEL_OPTIONS
@@ -106,7 +109,7 @@ class EngineOptions:
         ]
 
 
-UNREDUCED = EngineOptions(reduce=False)  # as the reference explorer searches
+UNREDUCED = EngineOptions(reduce=False)  # no reductions, as in the reference engine
 
 
 @record(frozen=True, slots=True)
@@ -120,10 +123,11 @@ class SamplingOptions:
     seed: int = 0
     seconds: float | None = None
     database: Path | None = None  # Hypothesis's example database
-    # The states searched breadth first for the shortest length. None: as suits the model.
+    # How many states to search breadth first, to see if traces are shortest. None: a default.
     compare: int | None = None
     first: bool = False  # stop at the first violation
-    deviates: bool = True  # give up to half of the budget to deviations, if the runtime has those
+    # Spend up to half of the budget on systematic changes to an asyncio program's default schedule.
+    deviates: bool = True
     shrinks: bool = True  # False if only the verdicts are wanted
 
     def validate(self) -> None:
@@ -143,7 +147,7 @@ class SamplingOptions:
 
     @property
     def method(self) -> str:
-        """How the runs came about. "By hypothesis" would read as "by assumption"."""
+        """A phrase for how runs were drawn. A bare "by hypothesis" would mean "by assumption"."""
         if self.strategy == "hypothesis":
             return "drawn by Hypothesis"
         return "drawn at random" if self.strategy == "random" else "drawn by swarm testing"

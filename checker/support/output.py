@@ -1,8 +1,8 @@
-"""Hide what handlers print, log and warn during a search, and keep it for a counterexample.
+"""Hide what a user's model prints, logs and warns in a search, and keep it for counterexamples.
 
-A search runs each handler many times, for executions that exclude each other. Replacing
-`sys.stderr` would not hide that: a logging library keeps the stream that it saw when it was set up.
-So the methods of the streams themselves are replaced, and ask who is calling.
+A search runs each handler many times, for unrelated executions, so that output is noise. Replacing
+`sys.stderr` would not hide it: a logging library keeps the stream that it saw when it was set up.
+So the streams' own methods are replaced, by versions that check who is calling.
 """
 
 from __future__ import annotations
@@ -30,8 +30,9 @@ from roamcheck.nodes.runtime import RUNTIME_PACKAGES
 
 LOG_FORMAT = logging.Formatter("%(levelname)s %(name)s: %(message)s")
 EMIT = logging.StreamHandler.emit.__code__
-ACTIVE: list[HandlerOutput | None] = []  # the last one takes the output; None lets it pass
-# Its `args` are those of the latest call of `gc.callbacks`. A callback in Python would lose Ctrl-C.
+ACTIVE: list[HandlerOutput | None] = []  # a stack; the top takes the output, or is None to show it
+# `COLLECTION.args[0]` is "start" during a garbage collection. `Exception.__init__` serves as the gc
+# callback, since a callback written in Python would lose Ctrl-C.
 COLLECTION = Exception("stop")
 
 
@@ -43,7 +44,7 @@ def is_called_by_model(frame: FrameType | None) -> bool:
             return False
         origin = origin_of(frame.f_globals)
         is_own_program = module.startswith(OWN_PROGRAMS) and CURRENT.value is not None
-        # A runtime writes nothing itself, but calls libraries that log, such as asyncio.
+        # Output from roamcheck's runtime for programs really comes from libraries such as asyncio.
         if origin.is_checked or is_own_program or module.startswith(tuple(RUNTIME_PACKAGES)):
             return True
         if origin is Origin.CHECKER and frame.f_globals is not globals():
@@ -61,14 +62,14 @@ def is_within_checker(frame: FrameType | None) -> bool:
 
 
 def receiver() -> HandlerOutput | None:
-    """Return what takes the output that is being written; None if it is not to be hidden."""
+    """Return the `HandlerOutput` that captures the current write, or None to let it through."""
     output = next(reversed(ACTIVE), None)
     if output is None:
         return None
     if get_ident() != output.thread and not is_within_checker(sys._getframe()):
         return None  # a thread of the application that has asked for the check
-    # A finalizer runs below whatever started the collection. Meanwhile, another thread may draw
-    # the progress line.
+    # A finalizer's stack shows only what triggered the collection, so hide its output too. Other
+    # threads are exempt, since one may be drawing the progress line.
     is_finalizer = COLLECTION.args[0] == "start" and get_ident() == output.thread
     return output if is_finalizer or is_called_by_model(sys._getframe()) else None
 
@@ -78,7 +79,7 @@ def write_text(original: Callable[[str], int], text: str) -> int:
     if not isinstance(text, str) or (output := receiver()) is None:
         return original(text)
     caller = sys._getframe(1)
-    if caller.f_code is EMIT:  # of a handler that is too new to have the filter
+    if caller.f_code is EMIT:  # from a logging handler added later, without `may_emit`
         output.receive_record(caller.f_locals["record"])
     else:
         output.receive(text)
@@ -93,7 +94,7 @@ def write_bytes(original: Callable[[bytes], int], data: bytes) -> int:
 
 
 def flush(original: Callable[[], None]) -> None:
-    """Keep the checker's own pending text from reaching the buffer as if it were the model's."""
+    """Flush, unless the model calls: the checker's buffered text would be hidden as the model's."""
     if receiver() is None:
         original()
 
@@ -113,14 +114,18 @@ def show_warning(
 
 
 def may_emit(record: logging.LogRecord) -> bool:
-    """A filter, because changing a level would change what `isEnabledFor` tells a handler."""
+    """Capture the model's log records, and return whether a record may be emitted instead.
+
+    This is a filter because changing the log level would change what `isEnabledFor` tells the
+    model.
+    """
     if (output := receiver()) is not None:
         output.receive_record(record)
     return output is None
 
 
 def divert(owner: Any, name: str, function: Callable[..., Any], undo: ExitStack) -> None:
-    """Pass the calls of an object's method to `function`, unless that is the case already."""
+    """Replace an object's method by `function`, which gets the original first. Do so only once."""
     original = getattr(owner, name, None)
     attributes = getattr(owner, "__dict__", None)
     if original is None or attributes is None or getattr(original, "func", None) is function:
@@ -140,11 +145,14 @@ class HandlerOutput:
         self.thread = get_ident()
         self.has_output = False
         self.texts: list[str] = []
-        self.last_record: logging.LogRecord | None = None  # each logging handler sees it
+        self.last_record: logging.LogRecord | None = None  # avoids duplicates from several handlers
 
     @contextmanager
     def diverted(self, runs_own_handlers: bool = False) -> Iterator[None]:
-        """With `runs_own_handlers`, the model's own kinds of logging handler still run."""
+        """Capture the model's output within the block.
+
+        With `runs_own_handlers`, logging handlers whose class the model defines still run.
+        """
         with ExitStack() as undo:
             for stream in (sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__):
                 divert(stream, "write", write_text, undo)
@@ -206,5 +214,5 @@ def output_hidden() -> AbstractContextManager[None]:
 
 
 def with_output_shown(callback: Callable[..., Any] | None) -> Callable[..., Any] | None:
-    """Let a `progress` callback print. As the user's code, it would be taken for the model's."""
+    """Wrap a user's `progress` callback so that its output is not hidden like the model's."""
     return None if callback is None else output_shown()(callback)

@@ -13,8 +13,8 @@ from pathlib import Path
 
 from roamcheck.nodes.errors import EngineSetupError
 
-DEFAULT_SHARE = 0.75  # of the machine's or container's memory
-RESERVED_BYTES = 1 << 26  # for reporting the result
+DEFAULT_SHARE = 0.75  # the fraction of the machine's or container's memory that a search may use
+RESERVED_BYTES = 1 << 26  # memory kept free for reporting the result
 OUT_OF_MEMORY = f"no memory is left (a search uses at most {DEFAULT_SHARE:.0%} of the total)"
 CGROUP = Path("/sys/fs/cgroup")
 OWN_CGROUPS = Path("/proc/self/cgroup")
@@ -56,7 +56,7 @@ def cgroups(controller: str, root: Path) -> list[Path]:
 
 @cache
 def memory_limits(root: Path) -> list[Path]:
-    """Return the files that set a limit. Searches ask often, so the others are read only once."""
+    """Return the cgroup files that set a memory limit. It is cached, as searches ask often."""
     files = []
     for folder in cgroups("memory", root):
         for file in (folder / "memory.max", folder / "memory.limit_in_bytes"):  # v2 and v1
@@ -113,7 +113,7 @@ def resident() -> int:
 
 
 def peak_resident() -> int:
-    """Return the most bytes that this process has had. `ru_maxrss` may be those of its parent."""
+    """Return this process's peak resident bytes. `ru_maxrss` may report its parent's instead."""
     with suppress(OSError):
         if found := re.search(rb"VmHWM:\s*(\d+)", Path("/proc/self/status").read_bytes()):
             return int(found[1]) << 10

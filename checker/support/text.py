@@ -11,7 +11,7 @@ from itertools import zip_longest
 from textwrap import wrap
 
 ITEM = "  - "  # begins a line of a list
-MIN_PROSE_COLUMN = 32  # a narrower last column moves its long cells to their own lines
+MIN_PROSE_COLUMN = 32  # if the last column is narrower, its long cells get their own lines
 GAP = 2
 INDENT = "    "
 # Control characters, line separators, bidirectional overrides, and what UTF-8 or XML cannot hold.
@@ -37,7 +37,7 @@ def plural(count: int, noun: str) -> str:
 
 def text_width() -> int:
     """Return the variable COLUMNS, else the terminal's width, else 80, as for a pipe."""
-    # As `shutil.get_terminal_size` does. That module would load three compression libraries.
+    # This copies `shutil.get_terminal_size`, since `shutil` imports three compression libraries.
     if (columns := os.environ.get("COLUMNS", "").strip()).isdecimal() and int(columns):
         return int(columns)
     with suppress(OSError):
@@ -46,7 +46,7 @@ def text_width() -> int:
 
 
 def without_lists(lines: Iterable[str]) -> list[str]:
-    """Join the items of each list to the line that introduces it, where lines cannot be kept."""
+    """Return the lines with each bulleted list joined onto the line that introduces it."""
     joined: list[str] = []
     for line in lines:
         if line.startswith(ITEM):

@@ -1,14 +1,15 @@
-"""`--seconds`: end a check or search as Ctrl-C would, whatever it is doing.
+"""Enforce `--seconds`, by interrupting a check or search as Ctrl-C would.
 
-Every search already knows how to stop at a KeyboardInterrupt and keep what it has found, so the
-limit raises one. An exception at an arbitrary instruction may skip a clean-up, though, and a test
-session outlives the check. So the limit has two stages:
+Every search already stops at a KeyboardInterrupt and keeps what it has found, so the limit raises
+one. But an exception at an arbitrary instruction may skip a clean-up, which matters in a long test
+session. So the limit has two stages:
 
-1. From the deadline on, `check_interrupt` raises. Searches call it where their state is consistent.
-2. If nobody calls it, as in an import or a slow step, a thread *forces* the exception. It repeats
-   that for as long as the work neither ends nor polls, since the model may swallow one.
+1. From the deadline on, `check_interrupt` raises. Searches call (*poll*) it where their state is
+   consistent.
+2. If nothing polls, as in an import or a slow step, another thread *forces* the exception. It does
+   so until the work ends or polls, since the model may swallow the exception.
 
-Neither needs the main thread. Only there, however, does a signal also end a blocking call.
+Both stages work in any thread, but only in the main thread can they end a blocking call.
 """
 
 from __future__ import annotations
@@ -27,26 +28,27 @@ from .options import require_seconds
 
 T = TypeVar("T")
 SECONDS_TO_POLL = 2.0  # from the deadline until the first forced stop
-OVERTIME_TO_POLL = 0.5  # the same for `run_in_overtime`, which has no result to lose
+OVERTIME_TO_POLL = 0.5  # `SECONDS_TO_POLL` for `run_in_overtime`, which has no result to lose
 WATCH_INTERVAL = 0.1  # seconds
 MIN_SECONDS_LEFT = 1e-9  # a sampling search takes no limit of 0
-OWN_CATCHERS = ("roamcheck", "contextlib")  # the latter for a `suppress` of ours
+# Packages that may catch a forced stop. `contextlib` does so for roamcheck's own `suppress`.
+OWN_CATCHERS = ("roamcheck", "contextlib")
 
 if hasattr(os, "register_at_fork"):  # a worker process is stopped by its parent
     os.register_at_fork(after_in_child=lambda: setattr(THREAD, "time_limit", None))
 
 
 class TimeLimitReached(RoamcheckError, TimeoutError):
-    """The time was up before there was a model to give a verdict on."""
+    """The time ran out before the search began, as while the model was loading."""
 
     seconds: float | None = None
 
 
 class TimeLimit(PolledLimit):
-    """The wall time of one check or search, counted from now. None is no limit.
+    """A limit on the wall time of one check or search, counted from now. None is no limit.
 
-    A sampling search watches the clock itself, and then confirms its failures. With
-    `only_if_stalled`, the limit leaves it alone for as long as it polls.
+    With `only_if_stalled`, work is interrupted only if it stops polling. That suits a random
+    search, which watches the clock itself and then confirms its failures.
     """
 
     def __init__(self, seconds: float | None, *, only_if_stalled: bool = False) -> None:
@@ -57,7 +59,7 @@ class TimeLimit(PolledLimit):
         self.force_at = self.deadline + SECONDS_TO_POLL
         self.shields = 0  # the active `never_forced` blocks
         self.has_raised = False
-        self.was_swallowed = False  # by the model's code, whose results are then not its own
+        self.was_swallowed = False  # whether the model caught a forced stop, spoiling its results
 
     def __str__(self) -> str:
         return f"the time limit of {self.seconds:g} s"
@@ -75,7 +77,7 @@ class TimeLimit(PolledLimit):
         now = monotonic()
         if now < self.deadline:
             return False
-        self.force_at = now + GRACE_SECONDS  # the time to wind up
+        self.force_at = now + GRACE_SECONDS  # allow time to finish before forcing a stop
         if self.only_if_stalled and not self.has_raised:
             return False
         self.has_raised = True
@@ -101,7 +103,7 @@ class TimeLimit(PolledLimit):
                 if not self.has_stopped:
                     raise
             except Exception:
-                if not self.was_swallowed:  # otherwise the error may be of the limit's making
+                if not self.was_swallowed:  # or else the forced stop may have caused the error
                     raise
             finally:
                 THREAD.time_limit = outer
@@ -117,7 +119,7 @@ class Enforcer(threading.Thread):
 
     def __init__(self, limit: TimeLimit) -> None:
         super().__init__(name="roamcheck-time-limit", daemon=True)
-        exception_setter()  # later, the model may be in the middle of an import
+        exception_setter()  # import ctypes now; later, the model may be in the middle of an import
         self.limit = limit
         self.target = threading.get_ident()
         self.lock = threading.Lock()
@@ -153,7 +155,7 @@ class Enforcer(threading.Thread):
 
 @contextmanager
 def never_forced() -> Iterator[None]:
-    """Let a block finish that is certain to end, and whose loss would cost more than the wait."""
+    """Suspend forced stops in a block that is certain to end and too valuable to lose."""
     limit = THREAD.time_limit
     if not isinstance(limit, TimeLimit):
         yield
@@ -173,7 +175,7 @@ def is_out_of_time() -> bool:
 
 
 def run_in_overtime(work: Callable[[], object], seconds: float) -> bool:
-    """Give optional work `seconds` after an interrupt. Ctrl-C ends it, and is not raised again.
+    """Run optional `work` for up to `seconds` after an interrupt. Ctrl-C ends it without raising.
 
     Return False if the model has caught the forced stop, so that the work cannot be trusted.
     """

@@ -1,12 +1,13 @@
-"""Keep a failure that has been found, although Ctrl-C, SIGTERM or `--seconds` stops the search.
+"""Make sure that a failure is still reported if Ctrl-C, SIGTERM or `--seconds` stops the search.
 
-Two kinds of work lie between a failing run and its report, and a stop treats them differently:
+A failing run goes through two phases before it is reported. Each has a context manager:
 
-* `shrinking` is optional. A stop ends the block quietly, and the caller goes on with its best run.
-* `confirming` makes the trace. It sees no stop, except a second signal.
+* `shrinking` shortens the run, which is optional. A stop ends the block quietly, and the caller
+  keeps its best run so far.
+* `confirming` replays the run to make the trace. Only a second signal interrupts it.
 
-Both change what `check_interrupt` does, so they also govern any search that runs within them. The
-innermost block decides. The stop stays pending, and the first poll outside them raises it.
+Long loops notice a stop by calling (*polling*) `check_interrupt`. The innermost block decides
+whether that raises. The stop stays pending, and the first poll outside the blocks raises it.
 """
 
 from __future__ import annotations
@@ -21,7 +22,8 @@ from time import monotonic
 from .interrupts import STOP_SIGNALS, THREAD, PolledLimit, is_stop_requested, never
 from .time_limit import never_forced
 
-# Even after a stop. The first cuts are the largest, and save more in the replay than they cost.
+# Shrink at least this long, even after a stop. The first deletions are the largest, and save more
+# time in the replay than they cost.
 MIN_SHRINKING_SECONDS = 1.0
 
 
@@ -42,14 +44,15 @@ def must_hurry() -> bool:
 
 @contextmanager
 def shrinking(is_too_large: Callable[[], bool] = never) -> Iterator[None]:
-    """End the block at a stop, but not while the best run `is_too_large` to be confirmed."""
-    must_hurry()  # by which a `StopRelay` learns of the failure
+    """Let a stop end the block quietly, but not while the best run `is_too_large` to confirm."""
+    must_hurry()  # this call tells a `StopRelay` that a failure has been found
     earliest = monotonic() + MIN_SHRINKING_SECONDS
     try:
         with _polling(lambda: must_hurry() and monotonic() >= earliest and not is_too_large()):
             yield
     except KeyboardInterrupt:
-        if is_too_large() or not must_hurry():  # no later poll would raise this one again
+        # Not a pending stop, so no later poll would raise it.
+        if is_too_large() or not must_hurry():
             raise
         note_unfinished()
 
@@ -59,7 +62,7 @@ def note_unfinished() -> None:
 
 
 def unfinished_shrinkings() -> int:
-    """Return how many a stop has ended in this thread. Their results depend on timing."""
+    """Return how many `shrinking` blocks were cut short in this thread, so that timing mattered."""
     return THREAD.unfinished_shrinkings
 
 
@@ -86,9 +89,10 @@ class StopRelay(PolledLimit):
         return bool(self.flags[self.HURRY])
 
     def in_child(self, ends_search: bool = False) -> AbstractContextManager[None]:
-        """Leave the signals to the parent: a terminal sends them to the whole process group.
+        """Return the context for a child's work, in which the parent's stop ends any shrinking.
 
-        With `ends_search`, a stop also interrupts the search that would go on after a failure.
+        The child ignores signals, which a terminal sends to the whole process group. With
+        `ends_search`, a stop also interrupts the search that would go on after a failure.
         """
 
         def is_hurried() -> bool:  # only a shrinker asks
@@ -100,12 +104,16 @@ class StopRelay(PolledLimit):
                 signal.signal(number, signal.SIG_IGN)
             THREAD.time_limit = self if ends_search else None
         if ends_search:
-            # The child begins within `awaiting`, whose polls would pass for those of a shrinker.
+            # Drop the hook inherited from `awaiting`, whose polls would signal a failure.
             THREAD.must_stop = None
         return hurry_when(is_hurried)
 
     def awaiting(self, has_failure: bool = False) -> AbstractContextManager[None]:
-        """Let the polls pass a stop on. They raise it only if there is no failure to wait for."""
+        """Return the context in which the parent waits for its children.
+
+        In it, each poll passes a stop on to them, and raises only if there is no failure to wait
+        for.
+        """
 
         def must_stop() -> bool:
             self.flags[self.HURRY] = must_hurry()

@@ -12,7 +12,7 @@ from typing import NoReturn
 from roamcheck.nodes.errors import UsageError
 
 IS_WINDOWS = sys.platform == "win32"
-# PowerShell splits a word like -a.b in two, so a single dash admits less.
+# Words that PowerShell needs no quotes for. It would split a word like -a.b in two.
 PLAIN_WORD = r"(?!-[^-].*[.:])[\w./\\:=+-]+"
 SINGLE_QUOTES = "['\u2018-\u201b]"  # PowerShell takes the typographic ones for quotes too
 

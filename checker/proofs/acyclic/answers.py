@@ -1,4 +1,4 @@
-"""What the prover answers. This module needs no Z3."""
+"""The results of proving that a routing protocol forms no loops. This module needs no Z3."""
 
 from __future__ import annotations
 
@@ -41,14 +41,15 @@ class Verdict:
     name: str
     answer: str = NOT_PROVED
     rank: str | None = None  # "(-node.round, node.hops)"
-    peers: int | None = None  # it holds while a node deals with at most so many others
-    premises: tuple[str, ...] = ()  # the initial states and inputs, a sentence each
-    raising: tuple[str, ...] = ()  # "KeyError in receive (router.py:12)"; taken as no step
+    peers: int | None = None  # the property holds while no step names more other nodes than this
+    premises: tuple[str, ...] = ()  # the assumed initial states and inputs, a sentence each
+    # Handlers that may raise, as "KeyError in receive (router.py:12)". Such a step changes nothing.
+    raising: tuple[str, ...] = ()
     broken_step: BrokenStep | None = None
     obstacle: Obstacle | None = None
     hunt: Any = None  # if violated: the result of the hunt or check that has replayed the loop
     statistics: dict[str, int] = field(default_factory=dict)
-    tried: tuple[str, ...] = ()  # by the second opinion: "84 states of its network"
+    tried: tuple[str, ...] = ()  # the extra searches for a loop: "84 states of its network"
     exception: Any = None  # the result of a hunt or check in which a handler has raised
     is_rank_guessed: bool = False
     lacks_hop: bool = False  # whether no node had a next hop in the prover's random runs
@@ -70,12 +71,12 @@ class ModelProof:
     model: str
     verdicts: list[Verdict] = field(default_factory=list)
     not_judged: tuple[str, ...] = ()  # the names of the other properties
-    peers: int | None = None  # the bound that the user has accepted
+    peers: int | None = None  # a bounded verdict passes if its `peers` equals this
     interrupted: bool = False
     seconds: float = 0.0
     warnings: tuple[
         CodedWarning, ...
-    ] = ()  # about the parameters, the given map and skipped graphs
+    ] = ()  # warnings about the parameters, the user's graph and skipped graphs
     file: str | None = None
     unchecked_networks: tuple[str, ...] = ()
 

@@ -1,7 +1,11 @@
-"""What is still believed of one form. It starts with every template, and only ever weakens.
+"""Candidate invariants of node states and messages, for the proof that routes form no loops.
 
-A form's *vector* is [0, its integers, its names' places, its names' ranks]. Each rank begins with a
-tier: -1 for a root, 0 for a node with a rank, and 1 for one without.
+A *form* is the shape of a state or message, without its integers and node names. Its `Facts` start
+as all the guesses (*templates*) that fit one example. Each counterexample weakens them.
+
+Facts refer to a *vector*: 0, the form's integers, its names' sorted positions, and those nodes'
+ranks. A *rank* is a tuple that must fall along a route. It begins with -1 for the destination, 0
+for a node with a rank, or 1 for a node without.
 """
 
 from __future__ import annotations
@@ -15,12 +19,12 @@ from .forms import Named, Path
 from .solver import all_of, lower
 from .symbols import term
 
-Side = tuple[tuple[int, int, int], ...]  # each part is sign * vector[index] + constant
+Side = tuple[tuple[int, int, int], ...]  # a tuple of `sign * vector[index] + constant`
 ZERO = (0, 0, 0)
 
 
 class Hints(NamedTuple):
-    """These choose the templates. A bad choice can only lose a proof."""
+    """Traits of the protocol that choose the templates. A bad choice cannot make a proof false."""
 
     columns: Sequence[tuple[int, type]]  # the sign and the type of each part of the rank
     large: Sequence[int]  # numbers in the code that may mean "no route"
@@ -28,9 +32,9 @@ class Hints(NamedTuple):
 
 
 class Layout(NamedTuple):
-    paths: Sequence[Path]  # of the integers
+    paths: Sequence[Path]  # where each integer is stored
     names: int
-    me: int | None  # None for a message
+    me: int | None  # the index of the node's own name; None for a message
 
 
 class Claim(NamedTuple):
@@ -50,7 +54,7 @@ class Claim(NamedTuple):
         return not self.is_strict
 
     def implied(self) -> Iterator[Claim]:
-        """Yield the other claims that follow from this one because they say less of the same."""
+        """Yield the weaker claims: the non-strict version, and comparisons of prefixes."""
         if self.is_strict:
             yield self._replace(is_strict=False)
         for width in range(1, len(self.left)):
@@ -72,7 +76,7 @@ class Claim(NamedTuple):
 
 
 def rank_like(layout: Layout, hints: Hints, places: range) -> list[Side]:
-    """Return the tuples, of integers that stand together or under one name, that may be a rank."""
+    """Return the tuples that may be a rank. Their integers share a container or a name as key."""
     groups: dict[object, list[int]] = defaultdict(list)
     for index, path in enumerate(layout.paths, 1):
         for key in (path[:-1], *(part for part in path if type(part) is Named)):
@@ -94,7 +98,10 @@ def rank_like(layout: Layout, hints: Hints, places: range) -> list[Side]:
 
 
 def templates(layout: Layout, hints: Hints) -> Iterator[Claim]:
-    """The rank of another node is only ever on the left. The whole argument rests on that."""
+    """Yield all candidate claims about a form.
+
+    Another node's rank is only bounded from above. Ranks never rise, so such a bound stays true.
+    """
     width = 1 + len(hints.columns)
     places = range(1 + len(layout.paths), 1 + len(layout.paths) + layout.names)
     ranks = [
@@ -128,7 +135,7 @@ class Facts:
         self.text: str | None = None
 
     def admit(self, vector: Sequence[int]) -> bool:
-        """Drop or widen whatever the vector contradicts, and return whether there was any."""
+        """Weaken the facts until `vector` satisfies them, and return whether any has changed."""
         wrong = [(i, j) for (i, j), bound in self.bounds.items() if vector[i] - vector[j] > bound]
         for i, j in wrong:
             limits = [-1, 0, 1, *(n + d for n in self.large for d in (-1, 0) if not j)]
@@ -152,7 +159,7 @@ class Facts:
         return self.text.format(*terms)
 
     def conjuncts(self) -> Iterator[str]:
-        """Leave out what follows from the rest, since Z3 reads this for each path."""
+        """Yield the facts as SMT-LIB text. Omit implied facts, since Z3 rereads the text often."""
         bounds = self.bounds
         for (i, j), bound in bounds.items():
             if not ((i, 0) in bounds and (0, j) in bounds and bounds[i, 0] + bounds[0, j] <= bound):

@@ -1,7 +1,9 @@
-"""Split a value into its *form*, its integers and its names, and put it together again.
+"""Split a node's state or a message into its shape, integers and node names, and rebuild it.
 
-`{"n07": (4, True)}` has the form "a dict from name 0 to an integer and True". A protocol has few
-forms, so no types need declaring, and "the next hop is in the table" is known at no cost.
+The shape is called a *form*: `{"n07": (4, True)}` has the form "a dict from name 0 to an integer
+and True". The proof that routes form no loops treats each form separately. A protocol has few
+forms, so the user need declare no types. A form also shows facts such as "the next hop is in the
+table".
 """
 
 from __future__ import annotations
@@ -30,14 +32,15 @@ INTEGER = ("int", None, None)
 
 
 def overrides_send(broadcast: FrameType) -> bool:
-    """Return whether the model's code sees each receiver of this call of `Node.broadcast`."""
+    """Return whether the node in this `Node.broadcast` frame has its own `send` method."""
     return getattr(broadcast.f_locals["self"].send, "__func__", None) is not Node.send
 
 
 class Everyone:
-    """Stands for a list of all nodes, which is good only for `broadcast`.
+    """A placeholder for a list of all nodes. Only `broadcast` may use it.
 
-    Each list has its own. Two lists may differ, and a tuple takes one object for equal unasked.
+    Each list needs its own instance: two lists may differ, but tuples skip `==` for identical
+    items.
     """
 
     def __init__(self, kind: type) -> None:
@@ -68,7 +71,7 @@ class Everyone:
 
 
 class AllNames(str):
-    """The only member of the real list that a plain run has in the place of `Everyone`."""
+    """The sole member of the list that replaces `Everyone` in a repetition on real values."""
 
     __slots__ = ()
 
@@ -83,7 +86,7 @@ UNIQUE = (bool, NoneType, Enum, type, Logger, Later, Everyone)
 
 
 class Named(NamedTuple):
-    """In a path, a key that is a node's name."""
+    """A dict key that is a node's name, as part of the path to an integer."""
 
     name: str
 
@@ -91,8 +94,8 @@ class Named(NamedTuple):
 class Parts(NamedTuple):
     form: Form
     integers: list[Any]
-    paths: list[Path]  # of the integers
-    names: list[str]  # a form numbers them as it meets them
+    paths: list[Path]  # where each integer is stored
+    names: list[str]  # the form refers to node names by their index here
 
 
 def is_mutable(kind: Any) -> bool:
@@ -107,23 +110,26 @@ def is_frozen(kind: type) -> bool:
 
 
 class Forms:
-    """`shared` has, by address, the objects that the code reaches without its node."""
+    """Splits and rebuilds values. `shared` holds the model's global objects, by `id`."""
 
     def __init__(self, spellings: Spellings, shared: Mapping[int, Any]) -> None:
         self.spellings = spellings
         self.shared = shared
         self.kept: dict[int, Any] = {}
-        self.has_frozen_nodes = False  # whose messages are not copies
+        self.has_frozen_nodes = False  # immutable nodes, whose messages are not copied
         self.aliased: set[type] = set()  # classes of which one object may be in two places
         self.slots: dict[type, dict[str, Any]] = {}
 
     def is_unique(self, value: Any) -> bool:
-        """Return whether a form holds this very object. The guards keep it constant."""
+        """Return whether forms keep `value` by identity. Run-time checks forbid changing it."""
         kind = type(value)
         return issubclass(kind, UNIQUE) or (id(value) in self.shared and is_mutable(kind))
 
     def keeps_address(self, value: Any) -> bool:
-        """Return whether `is` has its real answer. A network copies even a global list."""
+        """Return whether `is` gives the same answer for `value` as in a real run.
+
+        That is not so for a global list, which a real network copies when it is sent.
+        """
         kind: Any = type(value)
         if kind is Everyone:
             return False
@@ -132,7 +138,7 @@ class Forms:
     def split(self, root: Any, first: Iterable[str] = ()) -> Parts:
         splitter = Splitter(self, first)
         form = splitter.walk(root, ())
-        # Sets come last, so that the places with an order number the names.
+        # Sets are unordered, so walk them last, when the ordered parts have numbered the names.
         sets = tuple(splitter.members(each) for each in splitter.sets)
         return Parts((form, sets), splitter.integers, splitter.paths, [*splitter.names])
 
@@ -168,7 +174,7 @@ class Forms:
         return build(form[0])
 
     def fill(self, made: object, stored: Mapping[str, Any]) -> object:
-        """Return `made` with these attributes. As in a network, no descriptor of the model runs."""
+        """Set these attributes on `made` and return it. As in a check, no user descriptor runs."""
         kind = type(made)
         if kind not in self.slots:
             members = (item for base in reversed(kind.__mro__) for item in vars(base).items())
@@ -182,7 +188,7 @@ class Forms:
         return made
 
     def mutable_parts(self, value: Any) -> list[Any]:
-        """Their order is the same for all values of one form."""
+        """Return the mutable objects in `value`, in the same order for all values of one form."""
         splitter = Splitter(self, ())
         splitter.walk(value, ())
         return [*splitter.seen.values()]
@@ -193,7 +199,7 @@ class Forms:
             return self.join(form, integers, names, is_symbolic)
         except MemoryError:
             raise
-        except Exception as error:  # the handler must not get it, since a network may raise none
+        except Exception as error:  # hide it from the handler, since a real run may not raise
             refuse(f"copying a {type(value).__name__} raises {type(error).__name__} in the prover")
 
 
@@ -205,7 +211,7 @@ class Splitter:
         self.paths: list[Path] = []
         self.sets: list[Any] = []
         self.seen: dict[int, Any] = {}  # the mutable parts, by address
-        self.frozen: set[int] = set()  # the addresses of the others
+        self.frozen: set[int] = set()  # the addresses of the immutable parts
 
     def members(self, members: Any) -> Form:
         items = [*plain_iterator(members)]
@@ -214,14 +220,20 @@ class Splitter:
         return tuple(sorted([self.walk(item, None) for item in items], key=repr))
 
     def outline(self, member: Any) -> str:
-        """Any order of a set gives a right form. This one mostly gives equal sets the same."""
+        """Return a sort key for a set's member, so that equal sets usually get the same form.
+
+        Any order would be sound.
+        """
         if type(member) is Text or type(member) is str:
             pieces = self.forms.spellings.pieces(spelling(member))
             return repr((pieces[::2], [self.names.get(name) for name in pieces[1::2]]))
         return repr(self.forms.split(member, self.names).form)
 
     def walk(self, value: Any, path: Path | None) -> Form:
-        """`path` is None within a key or a set, whose integers belong to the form."""
+        """Return the form of `value`, and collect its integers and names.
+
+        `path` is None inside a dict key or a set, where integers stay part of the form.
+        """
         kind = type(value)
         if kind is int or kind is Int:
             if path is None:
@@ -291,9 +303,12 @@ class Splitter:
 
 
 def sort_key(member: Any) -> str:
-    """Order the members of a set alike for all values and spellings, so that a choice is stable."""
+    """Return a sort key for a set's member that does not depend on how nodes are named.
+
+    So a choice by index picks the same member in the symbolic run and in its plain repetition.
+    """
     run = RUN.value
-    if type(member) is Text or type(member) is str:  # as every timer is
+    if type(member) is Text or type(member) is str:  # the common case, as for timers
         pieces = run.spellings.pieces(spelling(member))
         names = [*run.places]
         return repr([names.index(each) if each in run.places else each for each in pieces])

@@ -1,4 +1,10 @@
-"""Find the fewest forms, and the most facts about each, that one node's steps preserve."""
+"""Prove that routes form no loops, by induction over the steps of a single node.
+
+No step may raise the node's *rank*, a tuple such as (-seqno, metric), or leave it with a next hop
+of higher rank. A *form* is the shape of a state or message, without its integers and node names.
+Each event runs on each form, with symbols for those values. Z3 finds the new forms and weakens the
+*facts* (candidate invariants) of each form, until nothing changes.
+"""
 
 from __future__ import annotations
 
@@ -24,13 +30,13 @@ from .solver import VARIABLES, Solver, all_of, any_of, lower
 from .steps import Local, RaisingStep, Step
 from .symbols import RUN, ConcolicRun, Int, Stop, Unfollowed, as_text, concrete, mark, refuse, term
 
-MAX_CHOICES = 16  # in one step
-MAX_INTEGERS = 40  # in one form
+MAX_CHOICES = 16  # the most nondeterministic choices in one step
+MAX_INTEGERS = 40  # the most integers in one form
 MAX_FORMS = 3_000
-MAX_PINS = 300  # paths of one case that take a number at its value; enough for a byte
-LARGE = 8  # a smaller number in the code is no infinity
-GROUP = 4  # conditions that one query negates together, since most have no other side
-INFINITY = VARIABLES[-1]  # the same in all steps; see "What about infinity?" in `__init__.py`
+MAX_PINS = 300  # paths per case on which one line fixes a symbol's value; enough for a byte
+LARGE = 8  # the least constant in the user's code that may mean "no route"
+GROUP = 4  # branch conditions negated in one query, since most can never be false
+INFINITY = VARIABLES[-1]  # the Z3 variable for `math.inf` in ranks; see `__init__.py`
 RISES = "a node's rank can rise"
 NOT_LOWER = "a node can take a next hop whose rank is not lower"
 
@@ -41,12 +47,12 @@ class Broken(Stop):
 
 
 class Event(NamedTuple):
-    """Names are numbers: first those of the state, and then new ones."""
+    """An input to a node. Node names are indices: first those in its state, then new ones."""
 
     kind: str
-    others: tuple[int | None, ...] = ()  # the handler's arguments, but for a message
+    others: tuple[int | None, ...] = ()  # the node names that are passed to the handler
     letter: Form = None
-    names: tuple[int, ...] = ()  # of the letter
+    names: tuple[int, ...] = ()  # the node names in `letter`, the message
 
 
 class Target(NamedTuple):
@@ -64,7 +70,7 @@ class Path(NamedTuple):
 
 
 def placements(wanted: int, first: int, known: int) -> Iterator[tuple[int, ...]]:
-    """Yield all ways for distinct names to be among the `known` ones from `first` on, or new."""
+    """Yield each way to number `wanted` distinct names, each in `range(first, known)` or new."""
     for chosen in product(range(first, known + 1), repeat=wanted):
         new = count(known)
         numbers = tuple(next(new) if k == known else k for k in chosen)
@@ -93,8 +99,9 @@ class Induction:
         self.fixed = len(protocol.constants(protocol.ring))
         self.solver = Solver()
         self.facts: dict[Form, Facts] = {}
-        self.states: dict[Form, Local] = {}  # each with an example
-        self.letters: dict[Form, tuple[int, bool]] = {}  # the sender, and if it is the receiver
+        self.states: dict[Form, Local] = {}  # an example of each form of a node's state
+        # For each message form: the sender's index, and whether it sends to itself.
+        self.letters: dict[Form, tuple[int, bool]] = {}
         self.cases: dict[tuple[Form, Event], Case] = {}
         self.raising: set[str] = set()
         self.paths = 0
@@ -110,14 +117,14 @@ class Induction:
         }
 
     def others(self, layout: Layout) -> int:
-        """Return the fewest peers that these names can be."""
+        """Return the least number of other nodes that a form names, not counting common names."""
         names = layout.names - max(self.fixed, (layout.me or 0) + 1)
         return names - len(self.protocol.lookalikes)
 
     def first_rank(self, origin: int, rank: list[str]) -> str:
-        """Return that an origin's rank is at most one with which it may have started."""
+        """Return a formula: `rank` is at most some initial rank of the destination `origin`."""
 
-        def renamed(text: str) -> str:  # to variables that no start uses, one range for each origin
+        def renamed(text: str) -> str:  # move to unused variables, a range for each origin
             offset = len(VARIABLES) // 4 * (2 + origin)
             return re.sub(r"\bv(\d\d?)\b", lambda v: VARIABLES[offset + int(v[1])], text)
 
@@ -137,7 +144,7 @@ class Induction:
         return max((self.others(self.facts[form].layout) for form in self.states), default=0)
 
     def close(self, peers: int) -> None:
-        """Reach the fixpoint of the steps that name at most so many others. Raises Stop."""
+        """Check all steps that name at most `peers` other nodes, to a fixpoint. Raises Stop."""
         self.peers = peers
         self.is_cut = self.protocol.omits_starts
         starts = self.protocol.starts.items()
@@ -154,7 +161,11 @@ class Induction:
         self.protocol.steps.verify()
 
     def visit(self, form: Form, layout: Layout, event: Event) -> bool:
-        """Check a case, and return True, unless its premises are as they were the last time."""
+        """Check one event on one form, and return True.
+
+        Return False instead if the step names too many nodes, or its assumed facts have not
+        changed.
+        """
         names = max([layout.names, *((k or 0) + 1 for k in (*event.others, *event.names))])
         if self.others(layout._replace(names=names)) > self.peers:
             self.is_cut = True
@@ -217,7 +228,11 @@ class Induction:
 
 
 class Case:
-    """One event in one form of a node. `paths` and `regions` together cover all of its inputs."""
+    """One event on one form of a node.
+
+    Each input lies in `paths`, which have been run, or in `regions`, which the facts rule out so
+    far.
+    """
 
     def __init__(self, proof: Induction, form: Form, layout: Layout, event: Event, names: int):
         self.proof = proof
@@ -247,8 +262,9 @@ class Case:
         if letter:
             self.assumed.append((letter, self.vector(self.payload, event.names, self.ranks)))
         self.versions: list[int] | None = None
-        self.paths: dict[object, tuple[Path, list[str]]] = {}  # by result, with their conditions
-        self.regions: list[tuple[str, ...]] = [()]  # each is empty once the case is explored
+        # The explored paths by their result, each with the conditions that lead to that result.
+        self.paths: dict[object, tuple[Path, list[str]]] = {}
+        self.regions: list[tuple[str, ...]] = [()]  # after `explore`, each is unsatisfiable
         self.pins = Counter[str]()
 
     def vector(self, integers: list[str], names: Sequence[int], ranks: Any) -> list[str]:
@@ -294,7 +310,7 @@ class Case:
         return dict.fromkeys(self.choices, 0) | dict(zip(wanted, values, strict=True))
 
     def follow(self, values: dict[str, int]) -> list[str]:
-        """Check the path that these inputs take, and return its condition."""
+        """Run the step on these input values, record its path, and return the path's conditions."""
         proof = self.proof
         proof.paths += 1
         proof.tick(proof)
@@ -305,13 +321,13 @@ class Case:
         raises_type_error = isinstance(result, RaisingStep) and result.exception == "TypeError"
         if run.mistyped is not None and not raises_type_error:
             raise Unfollowed("a TypeError is caught, which a symbol may have caused", run.mistyped)
-        # A second line of defence: real ints and strs must do the same.
+        # In case a symbol has missed something, real ints and strs must behave the same.
         plain = CaseExecution(self, values, self.plain_names(values), is_symbolic=False)
         plain.run.is_repetition = True
         plain.run.needs_operands = run.has_sets
         plain.guarded(plain.repeat, is_watched=True)
-        # Equal results are not enough: a test may go the other way and lead to a further one, which
-        # is false for these values and was never recorded.
+        # Compare the executed instructions too. An unrecorded branch may give the same result for
+        # these values, but a different result for others.
         if (plain.summary, plain.hops, plain.trail) != (
             symbolic.summary,
             symbolic.hops,
@@ -336,7 +352,7 @@ class Case:
         return [*run.condition]
 
     def plain_names(self, values: dict[str, int], is_shown: bool = False) -> list[str]:
-        """Return real names that are in the order of their places."""
+        """Return ordinary strings for the node names, which sort in the order given by `values`."""
         names = [*self.marks]
         literals = self.protocol.spellings.literals
         previous = ""
@@ -348,7 +364,11 @@ class Case:
         return names
 
     def preserve(self, path: Path) -> None:
-        """Weaken the facts until this path keeps them. Raises Broken if it can miss a goal."""
+        """Weaken the facts until this path preserves them.
+
+        Raises Broken if the path can raise the node's rank, or leave it with a next hop that is not
+        lower.
+        """
         proof = self.proof
         wanted = [each for target in path.targets for each in target.vector]
         for attempt in count():
@@ -360,7 +380,8 @@ class Case:
             values = proof.solver.solve(f"(and {path.condition} (not {all_of(claims)}))", wanted)
             if values is None:
                 return
-            # The first step at fault explains more than one from a state that it has spoilt.
+            # Test the goals before weakening any fact. The first faulty step is easier to
+            # understand than a later failure that it causes.
             if not attempt:
                 self.require_goals(path)
             rest = iter(values)
@@ -395,9 +416,9 @@ class CaseExecution:
         self.constants = names[: case.proof.fixed]
         places = dict(zip(names, self.numbers(case.places), strict=True))
         self.run = ConcolicRun(self.protocol.spellings, places, self.numbers(case.choices))
-        self.summary: object = None  # what the step did, in terms that both kinds of call share
+        self.summary: object = None  # the step's result, to compare symbolic and plain runs
         self.hops: set[int] = set()
-        self.trail = self.run.trail  # of the step, and of asking for the next hops after it
+        self.trail = self.run.trail  # the instructions run by the step and by `next_hops`
 
     def numbers(self, variables: list[str]) -> Iterator[Any]:
         return (Int(x, self.values[x]) if self.is_symbolic else self.values[x] for x in variables)
@@ -433,7 +454,10 @@ class CaseExecution:
         return step
 
     def results(self, step: Step, first: Sequence[str]) -> list[Parts]:
-        """Split the new state and each message. That runs no handler, so the hooks can rest."""
+        """Return the `Parts` of the new state and of each sent message.
+
+        No handler runs here, so tracing and the purity checks are paused.
+        """
         values = step.local, *step.letters()
         split = self.protocol.forms.split
         tracer = sys.gettrace()
@@ -454,7 +478,7 @@ class CaseExecution:
             self.hops_after(step)
 
     def judge(self) -> Path | RaisingStep | None:
-        """Return the step's `Path`, or else as `Steps.take`."""
+        """Run the step and return its `Path`, a `RaisingStep` if it raises, or None if disabled."""
         case = self.case
         rank = case.proof.rank
         if not isinstance(step := self.step(), Step):
@@ -462,7 +486,7 @@ class CaseExecution:
         parts = self.results(step, self.constants)
         for name in (name for each in parts for name in each.names):
             self.run.require_known(name)
-        # The results are split already, so it does no harm if the property changes its node.
+        # The results are saved in `parts`, so the user's next-hop function may change the node.
         hops = self.hops_after(step)
         after = [*map(rank_term, rank.of(step.local, self.constants))]
         old = self.state()
@@ -477,7 +501,7 @@ class CaseExecution:
         ranks[case.me] = after
 
         def is_below(hop: str) -> str:
-            """Of two equal ranks, the one that was reached first counts as lower."""
+            """Return a formula: `hop` ranks below the node. In a tie, the earlier rank is lower."""
             if (k := self.names.index(hop)) == case.me:
                 return "false"
             may_tie = "true" if hop in kept else lower(after, before, True)
@@ -532,7 +556,7 @@ class CaseExecution:
         return BrokenStep(reason, step.handler, where, tuple(lines))
 
     def line_at_fault(self) -> str:
-        """Return the last line that changes the rank or the next hops, or else the last to run."""
+        """Return the last line that changes the rank or next hops, or else the last line run."""
         local = self.state()
         trail: list[tuple[str, Any]] = []
 

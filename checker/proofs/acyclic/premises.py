@@ -1,7 +1,11 @@
-"""What the theorem assumes of a model: its keywords, its hooks, and how its nodes start.
+"""Collect what the proof that routes form no loops assumes about a user's model.
 
-A builder is arbitrary code over a whole graph, so it is tested and not proved. All that it is seen
-to build becomes the premise, which the verdict prints.
+The proof covers only the `Network` keywords, node methods and moves that are listed here. It also
+needs the initial states of nodes. Those come from the *builder*, the user's function from a graph
+to a `Network`. A builder is arbitrary code, so it is only run on many graphs. The verdict prints
+the initial states that were seen, as *premises*.
+
+States are grouped by *form*: their shape, without integers and node names.
 """
 
 from __future__ import annotations
@@ -57,11 +61,11 @@ from .steps import CHANGES_SHARED, Contents, Local, Recorder, Steps
 from .symbols import ConcolicRun, Spellings, Unfollowed, refuse, term
 
 Graph = dict[str, list[str]]
-# Any keyword that is not listed, now or in future, must have its default.
+# The `Network` keywords that the proof covers. Any other must keep its default.
 COVERED_KEYWORDS = {
-    # `Protocol.start` reads these.
+    # `Protocol.start` reads these keywords.
     *("nodes", "moves", "may", "crashes"),
-    # Any message may reach anyone at any time, or never, or return; any link may come or go.
+    # The proof lets any message arrive anywhere, be lost or return, and any link come or go.
     *(
         "links",
         "order",
@@ -72,9 +76,9 @@ COVERED_KEYWORDS = {
         "disconnects",
         "world",
     ),
-    # Any running timer may fire at any time, and no node reads a clock.
+    # The proof lets any running timer fire at any time, and no node reads a clock.
     *("latency", "early_timeouts", "time_limit"),
-    # These only leave runs out.
+    # These keywords only exclude runs, and the proof covers all runs.
     *("at_most", "concurrent_moves", "constraint", "capacity", "symmetric"),
     # These change no step.
     *(*PROPERTY_LISTS, "terminates", "converges_within", "describe"),
@@ -84,14 +88,15 @@ COVERED_HOOKS = {
     *("link_up", "opened", "link_down"),
     "open_failed",  # never called, since an `Open` prevents a proof
 }
-COVERED_SETTINGS = {"name", "durable", "ignore"}  # of `Node`; ignored attributes count as state
+# The class attributes of `Node` that the proof covers. Ignored attributes still count as state.
+COVERED_SETTINGS = {"name", "durable", "ignore"}
 COVERED_MOVES = (Inject, Walk, LinkUp, LinkDown, Crash, Restart, Partition, Heal)
 PROBE_SIZE = 12  # large enough to tell "all nodes" from "my neighbours"
-SMALL = 32  # every size up to this is tested
-# If the builder counts, it may compute with a size, as in `len(graph) // 10 == 5`.
+SMALL = 32  # the builder is tested on graphs of every size up to this
+# More graph sizes to test if the builder calls `len`, as in `len(graph) // 10 == 5`.
 COUNTED_SIZES = (*range(SMALL, 131), 160, 200, 256, 320, 400, 512, 640, 800)
-MAX_TESTED = 20_000  # nodes, if the builder names so large a number
-MAX_LISTED = 4  # more combinations of initial numbers are taken to depend on the graph
+MAX_TESTED = 20_000  # the largest constant in the builder that is tried as a graph size
+MAX_LISTED = 4  # with more combinations of initial integers, assume they vary with the graph
 MAX_STARTS = 200
 COPY_HOOKS = {"__deepcopy__", "__reduce__", "__reduce_ex__", "__getstate__", "__setstate__"}
 
@@ -161,7 +166,7 @@ def numbers_in(scan: Scan) -> set[int]:
 
 
 def fingerprint(function: Any, depth: int = 4) -> Any:
-    """Return what is equal for two functions that separate calls of a builder have made alike."""
+    """Return a value that is equal for two functions with the same code, closure and defaults."""
     if type(function) is not FunctionType or not depth:
         return function if type(function).__module__ != "operator" else repr(function)
     held = [cell.cell_contents for cell in function.__closure__ or ()]
@@ -188,7 +193,7 @@ def acyclic_properties(network: Network) -> dict[str, Any]:
 
 
 def own_network(hunt: NetworkHunt) -> Network | None:
-    """Return what `check` would load, if the function needs no graph."""
+    """Return the network that the builder makes without being given a graph, or None."""
     factory = hunt.factory
     with suppress(RoamcheckError), model_errors(factory.file or factory.function):
         network = build_network(factory.name, factory.function, hunt.params)
@@ -197,7 +202,7 @@ def own_network(hunt: NetworkHunt) -> Network | None:
 
 
 def default_graph(hunt: NetworkHunt) -> Graph:
-    """Return the model's own graph. With `graph=None`, only the network shows it."""
+    """Return the builder's default graph, or else the graph of its default network."""
     parameter = signature(hunt.factory.function).parameters.get(GRAPH)
     if parameter and isinstance(parameter.default, dict) and parameter.default:
         return parameter.default
@@ -213,9 +218,10 @@ def default_graph(hunt: NetworkHunt) -> Graph:
 def networks_on(
     hunt: NetworkHunt, graphs: Iterable[Graph], warnings: list[CodedWarning] | None = None
 ) -> Iterator[tuple[Graph, Network]]:
-    """Yield the model's own network, that of the user's map, and those of these graphs.
+    """Yield (graph, network) for the default graph, the user's map and each of `graphs`.
 
-    `warnings` gains one for each graph that is skipped by accident.
+    A graph on which the builder fails is skipped. `warnings` gets an entry if that looks
+    unintended.
     """
     default = default_graph(hunt)
     if len(default) > 1 and (own := own_network(hunt)) is not None:
@@ -231,9 +237,10 @@ def networks_on(
 
 
 def property_names(hunt: NetworkHunt) -> tuple[dict[str, bool], list[str]]:
-    """Return the `acyclic` properties and the others, even those that small graphs lack.
+    """Return the names of the `acyclic` properties, and those of all other properties.
 
-    Each of the former comes with whether it takes a destination.
+    The first result maps each name to whether the property takes a destination. A larger graph is
+    built too, since small graphs may lack a property.
     """
     graphs = [draw_graph(range(3, 4), Random(0)), graph_of("ring", PROBE_SIZE, Random(0))]
     judged: dict[str, bool] = {}
@@ -246,7 +253,7 @@ def property_names(hunt: NetworkHunt) -> tuple[dict[str, bool], list[str]]:
 
 
 def has_copy_hook(kind: type) -> bool:
-    """Return whether `deepcopy` would run the model's code, which a network's copy does not."""
+    """Return whether `deepcopy` runs user code of this class. The checker's copying runs none."""
     is_plain = not any(map(is_native, kind.__mro__[:-1]))
     names = {*COPY_HOOKS, "__new__", "__setattr__"} if is_plain else COPY_HOOKS
     hooks = [getattr(kind, name, None) for name in names]
@@ -260,13 +267,13 @@ class Shown(str):
 
 @dataclass
 class Start:
-    """The initial states of one form. Its names may be any, in any order."""
+    """The initial states that share one form. Any node names may fill it, in any order."""
 
-    count: int  # of the names
+    count: int  # the number of node names in the form
     me: int
     example: Local
     rows: dict[tuple[int, ...], None] = field(default_factory=dict)  # the integers that were seen
-    varies: bool = False  # with the graph, so that unseen ones must be covered too
+    varies: bool = False  # whether the integers vary with the graph, so unseen values count too
 
     def formula(self, terms: Sequence[str]) -> str:
         if not self.varies:
@@ -286,7 +293,7 @@ class Start:
 
 
 class Protocol:
-    """A model as the steps of single nodes, for one property. Raises Stop and ModelError."""
+    """A model prepared for the proof of one property. Raises Stop and ModelError."""
 
     def __init__(self, hunt: NetworkHunt, name: str, literals: Sequence[str]) -> None:
         self.hunt = hunt
@@ -308,16 +315,16 @@ class Protocol:
         self.steps = Steps([*self.kinds, *filter(None, parts)], self.spellings)
         self.forms = self.steps.forms
         self.everyone: set[str] = set()  # the attributes that list all nodes
-        self.roles: list[Callable[..., str]] = []  # each gives a name that all nodes know
+        self.roles: list[Callable[..., str]] = []  # `min` or `max`, if all nodes know that name
         self.roots: list[Callable[..., str]] = []
-        self.origins: list[int] = []  # the constants that `rank_roots` has made of the roots
-        self.has_broken_root = False  # whether an induction has failed at a step of one
-        self.hooked: set[type] = set()  # the classes of arguments with `has_copy_hook`
-        self.lookalikes: set[str] = set()  # texts such as the band "n78", which need name no node
+        self.origins: list[int] = []  # indices of the destinations in `constants`; see `rank_roots`
+        self.has_broken_root = False  # whether a proof has failed at a step of a destination
+        self.hooked: set[type] = set()  # argument classes that customize `deepcopy`
+        self.lookalikes: set[str] = set()  # texts that only look like node names: the band "n78"
         self.starts: dict[Form, Start] = {}
-        self.omits_starts = False  # since they name too many others
-        self.counts_more = False  # whether a restart or an input names others, which then count
-        self.sizes: list[int] = []  # of the graphs that were tested
+        self.omits_starts = False  # whether initial states were left out for naming too many nodes
+        self.counts_more = False  # whether a restart or an injected message names other nodes
+        self.sizes: list[int] = []  # the sizes of the graphs that were tested
         self.skip_warnings: list[CodedWarning] = []
         self.find_common_names()
 
@@ -326,17 +333,18 @@ class Protocol:
             for key, value in attributes(local.node).items():
                 if is_list_of_names(value, self.ring) and len({*value}) >= PROBE_SIZE - 1:
                     self.everyone.add(key)
-        if not self.spellings.literals:  # one of which might be the same node
+        if not self.spellings.literals:  # a literal name might equal the lowest or highest name
             known = [self.forms.split(local).names for local in self.start(self.ring)]
             self.roles = [r for r in (min, max) if all(r(self.ring) in names for names in known)]
 
     def rank_roots(self, most_peers: int) -> None:
-        """Give the roots the same rank as all others, and let every fact speak of it.
+        """Rank the destinations (`roots`) like any other node, instead of below all others.
 
-        An origin that judges offers as all do takes none, since none is better than its own route.
-        That is a bound on its rank from above, like any other fact.
+        This suits a destination that judges route offers as other nodes do. It accepts none, since
+        none beats its own route. To show that, all facts may now bound the destination's rank from
+        above.
         """
-        if not self.spellings.literals:  # one of which might be the same node
+        if not self.spellings.literals:  # a literal name might equal the lowest or highest name
             self.roles += [role for role in self.roots if role not in self.roles]
             self.origins = [*map(self.roles.index, self.roots)]
         self.roots = []
@@ -345,7 +353,7 @@ class Protocol:
         self.collect_starts(most_peers)
 
     def constants(self, graph: Graph) -> list[str]:
-        """Return the names that have the same number in all forms."""
+        """Return the node names that all nodes know. Each has the same index in all forms."""
         return [*self.spellings.literals, *(role(graph) for role in self.roles)]
 
     def plain_run(self, graph: Graph) -> ConcolicRun:
@@ -409,7 +417,7 @@ class Protocol:
         return found
 
     def share_globals(self, given: object) -> None:
-        """As in a check, a global object that compares by its address is passed, and not copied."""
+        """Mark globals in `given` as shared instead of copied, if they compare by identity."""
         shared = self.steps.guards.shared
         parts = [*parts_of(given)]
         for owner in dict.fromkeys(p if isinstance(p, type) else type(p) for p in parts):
@@ -421,7 +429,7 @@ class Protocol:
         for part in parts:
             kind: Any = type(part)
             if kind.__eq__ is object.__eq__ and not is_native(kind):
-                shared.add("", kind)  # its methods may name it
+                shared.add("", kind)  # the object's methods may refer to it as a global
                 spaces = {id(space): space for _, space in shared.scan.code.values()}.values()
                 if any(part is value for space in spaces for value in space.values()):
                     shared.add("argument", part)
@@ -436,14 +444,18 @@ class Protocol:
             self.steps.guards.shared.add("", kind)
 
     def copy_arguments(self, plan: Blueprint, copies: dict[int, Any]) -> Any:
-        """Copy attribute by attribute, as a network does. `copies` is the memo of `deepcopy`."""
+        """Return a deep copy of a constructor's arguments, without running the user's copy hooks.
+
+        `copies` is the memo of `deepcopy`.
+        """
         given = plan.args, plan.kwargs
         parts = parts_of(given) if self.hooked else ()
         hooked = [p for p in parts if type(p) in self.hooked and not self.forms.is_unique(p)]
         for part in hooked:
             if any(map(is_native, type(part).__mro__[:-1])):
                 refuse(f"an argument of type {type(part).__name__} has its own way to be copied")
-            # It may be hashed before its parts are copied, so it begins with the original ones.
+            # The copy may be hashed before it is complete, so first give it the original
+            # attributes.
             copies[id(part)] = self.forms.fill(allocate(type(part)), attributes(part))
         for part in hooked:
             self.forms.fill(copies[id(part)], deepcopy(attributes(part), copies))
@@ -461,7 +473,8 @@ class Protocol:
             try:
                 given = self.steps.guards.paused(self.copy_arguments, plan, copies)
                 shared = [copy for address, copy in copies.items() if address in common]
-                # If each node gets the whole graph, watching large ones would take minutes.
+                # Detect changes to shared arguments only on small graphs. If each node gets the
+                # whole graph, large ones would take minutes.
                 contents = Contents(shared if len(graph) <= PROBE_SIZE else ())
                 initialize(effects, node, *given)
             except Exception as error:
@@ -485,11 +498,14 @@ class Protocol:
         for size, has_all_shapes in dict(sorted({*sizes, *self.thresholds()})).items():
             for shape in ("line", "star", "random") if has_all_shapes else ("star",):
                 yield draw(shape, size)
-        # The others are small or sparse, and a builder may have a setting for dense networks.
+        # The graphs above are small or sparse, but a builder may treat dense ones specially.
         yield from (draw("clique", size) for size in (PROBE_SIZE, SMALL))
 
     def thresholds(self) -> Iterator[tuple[int, bool]]:
-        """Yield the sizes that the builder may treat specially, and if to try more than a star."""
+        """Yield the graph sizes that the builder may treat specially, judging by its constants.
+
+        Each comes with a flag: whether to test other shapes besides a star.
+        """
         builder = self.hunt.factory.function
         settings = {name: each.default for name, each in signature(builder).parameters.items()}
         settings.update(self.hunt.params)
@@ -505,7 +521,7 @@ class Protocol:
             if counts:
                 yield from ((size, False) for size in COUNTED_SIZES)
             for number in (n for n in values if type(n) is int and n >= SMALL):
-                if number <= MAX_TESTED:  # a star needs two more for a greater degree
+                if number <= MAX_TESTED:  # a star of `number + 2` nodes has a degree above `number`
                     yield from ((size, size <= MAX_NODES) for size in (number, number + 2))
                 elif counts:
                     reason = f"the builder may treat graphs of over {number:,} nodes specially"
@@ -535,13 +551,14 @@ class Protocol:
                     start.rows[tuple(integers)] = None
             if len(self.starts) > MAX_STARTS:
                 raise self.endless_starts()
-        if unbuilt := named - built:  # how would that node start, which finds its own name there?
+        # A node with that name was never built, so its start is unknown.
+        if unbuilt := named - built:
             raise Unfollowed(f"nodes start with the name {min(unbuilt)}, which no tested graph has")
         if max(self.sizes, default=0) < MAX_NODES:
             raise Unfollowed(f"the model's function fails on graphs of {MAX_NODES:,} nodes")
 
     def endless_starts(self) -> Unfollowed:
-        """Return the obstacle of too many starts, which names the part that has the most forms."""
+        """Return the error for too many initial forms, naming the attribute that varies most."""
         forms = defaultdict(set)
         for start in self.starts.values():
             local = start.example

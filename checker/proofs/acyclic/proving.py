@@ -1,4 +1,10 @@
-"""`prove_model`: an answer for each `acyclic` property of a model."""
+"""Try to prove each `acyclic` property of a model: that next hops never form a loop.
+
+`prove_model` guesses *ranks* (measures that fall along a route) from random runs, and tries an
+induction with each. It raises `peers`, the number of other nodes that one step may name, until all
+steps are covered or a limit is reached. A short search for a real loop then gives a *second
+opinion*.
+"""
 
 from __future__ import annotations
 
@@ -45,9 +51,10 @@ from .symbols import Spelled, Unfollowed
 
 HUNTED_SIZES = range(3, 9)
 MAX_LITERALS = 3
-# If nodes stop learning names, a step names only these more: a sender, and those in its message.
+# How far beyond `peers` to try for an unbounded proof. If states hold only a few names, a step adds
+# just the sender and the names in the message.
 SPARE_PEERS = 3
-CPU_SECONDS = 100  # for a property, unless the user has asked for a bound
+CPU_SECONDS = 100  # the time limit for each property, unless the user passes `peers`
 MANY_DESTINATIONS = Obstacle(
     "a proof needs a model of one destination, but this property ranges over all",
     advice="let each node keep only its route to one, or search with `roamcheck hunt`",
@@ -65,7 +72,7 @@ class Discarded(io.TextIOBase):
 
 @contextmanager
 def silenced() -> Iterator[None]:
-    """Drop what handlers print and log, since their states are made up."""
+    """Discard what handlers print and log, since they run on states that may be unreachable."""
     logger: Any = Logger
     handle = logger.handle
     logger.handle = drop_record  # `logging.disable` would change what `isEnabledFor` answers
@@ -82,7 +89,7 @@ def prove_model(target: Any, **options: Any) -> ModelProof:
 
 
 def prove_alone(target: Any, **options: Any) -> ModelProof:
-    """Return the prover's own answers. In its tests, a second opinion would cover for it."""
+    """Return the answers without a second opinion, which would hide the prover's bugs in tests."""
     return answers_for(target, is_examined=False, **options)
 
 
@@ -96,9 +103,10 @@ def answers_for(
     progress: Callable[[str], None] | None = None,
     **options: Any,
 ) -> ModelProof:
-    """After Ctrl-C, the result has the bounds reached so far. Raises UsageError and ModelError.
+    """Return a verdict for each `acyclic` property. Raises UsageError and ModelError.
 
-    `progress` gets a line about once a second. `options` are those of `hunt_of`.
+    After Ctrl-C, the result has the bounds reached so far. `progress` gets a line about once a
+    second. `options` are passed to `hunt_of`.
     """
     require_integer("peers", peers, 1)
     began = monotonic()
@@ -147,7 +155,7 @@ def answers_for(
 
 
 class Attempt:
-    """Fills in one verdict, which is true at every moment."""
+    """An attempt to prove one property. It keeps `verdict` valid in case it is interrupted."""
 
     def __init__(
         self,
@@ -165,7 +173,7 @@ class Attempt:
         self.began = self.reported = process_time()
 
     def run(self) -> Induction | None:
-        """Return the induction, if one has succeeded."""
+        """Fill in the verdict, and return the successful induction or None."""
         verdict = self.verdict
         literals: list[str] = []
         while verdict.obstacle is None:
@@ -189,7 +197,7 @@ class Attempt:
 
     def prove(self, protocol: Protocol) -> Induction | None:
         verdict = self.verdict
-        self.warnings = protocol.skip_warnings  # which it fills as it tests graphs
+        self.warnings = protocol.skip_warnings  # `protocol` fills this list as it tests graphs
         samples = Samples(protocol)
         verdict.raising = tuple(sorted(samples.raising))
         verdict.is_rank_guessed = protocol.rank is None
@@ -222,7 +230,7 @@ class Attempt:
             except Broken as broken:
                 self.verdict.retract()
                 failures.append((proof, broken.step))
-        # A wrong rank fails at an innocent step, so take the one that the fewest samples refute.
+        # A wrong rank would blame a correct step, so report the rank that best fits the samples.
         proof, verdict.broken_step = min(
             failures, key=lambda each: (each[0].rank.misses, -each[0].paths)
         )
@@ -231,7 +239,7 @@ class Attempt:
         return None
 
     def climb(self, proof: Induction, samples: Samples) -> None:
-        """Raise the bound until no step is left out. Each fixpoint starts from the last."""
+        """Run the induction with ever more `peers`, until no step is left out or to a limit."""
         verdict = self.verdict
         for peers in range(1, self.peers + SPARE_PEERS + 1):
             is_spare = peers > self.peers

@@ -1,7 +1,10 @@
-"""Guess a rank from random runs. A wrong guess can only lose a proof.
+"""Guess a rank from random runs, for the proof that routes form no loops.
 
-The runs are not a hunt's, since a rank must survive what the proof allows and the model may not: an
-old message that comes again, long after its time.
+A *rank* is a tuple of a node's values (*features*), such as (-seqno, metric). It must never rise,
+and must fall along a route. A wrong guess can make the proof fail, but never false.
+
+This module has its own simulator, since the proof allows more than the model may: for example, an
+old message can arrive again much later.
 """
 
 from __future__ import annotations
@@ -25,15 +28,15 @@ from .steps import Local, RaisingStep, Step
 from .symbols import RUN, Unfollowed, is_infinite, is_integer, position, refuse, spelling
 
 SIZES = (3, 4, 4, 5, 5) * 2
-STEPS = 220  # of each run: enough for routes to form, break and form again
+STEPS = 220  # steps of each run: enough for routes to form, break and form again
 LINE_STEPS = 1_200
 MAX_WIDTH = 4
 MAX_GUESSES = 3
-BEAM = 30  # ranks of each width that `RankGuesser.likeliest` extends
-FAR = 7**120 + 141_421  # in no model, so it can mark an infinite part of a rank for `rank_term`
+BEAM = 30  # how many candidates of each length `RankGuesser.likeliest` extends
+FAR = 7**120 + 141_421  # stands for infinity in a rank, since no model uses this number
 HAS_HOP = "(has a next hop)"
 Keys = tuple[tuple[int, str], ...]  # the sign and the path of each part of a rank
-Pair = tuple[dict[str, Any], dict[str, Any], bool]  # what should be lower, than what, if strictly
+Pair = tuple[dict[str, Any], dict[str, Any], bool]  # (lower features, higher features, is strict)
 
 
 def call(function: Callable[..., Any], node: Any, noun: str) -> Any:
@@ -71,7 +74,7 @@ def as_number(part: Any) -> Any:
 def features(
     protocol: Protocol, node: Any, constants: Sequence[str], only: Keys = ()
 ) -> dict[str, Any]:
-    """Return the numbers, truth values and names at the fixed places of a node, by path."""
+    """Return a node's integers, booleans and names, keyed by paths such as "node.route[0]"."""
     found = {}
     wanted = " ".join(path for _, path in only)
     labels = [*map(repr, protocol.spellings.literals)]
@@ -108,11 +111,12 @@ def features(
 class Rank(NamedTuple):
     text: str
     columns: Sequence[tuple[int, type]]
-    parts: Callable[[Any, Sequence[str]], Sequence[Any]]  # of a node, given the constant names
+    # Returns a node's rank, given the node and the names that all nodes know.
+    parts: Callable[[Any, Sequence[str]], Sequence[Any]]
     misses: float = 0  # see `RankGuesser.misses`; the rank with the fewest explains a failed proof
 
     def of(self, local: Local, constants: Sequence[str]) -> list[Any]:
-        """Return the tier, and then the parts."""
+        """Return a node's rank, after a prefix: -1 for a destination, 1 if unranked, or else 0."""
         chosen = RUN.value.chosen
         parts = () if local.is_root else self.parts(local.node, constants)
         if RUN.value.chosen != chosen:
@@ -151,26 +155,27 @@ class View(NamedTuple):
 
 
 class Samples:
-    """What random runs have shown. Raises Stop."""
+    """The node states seen in random runs, from which ranks are guessed. Raises Stop."""
 
     def __init__(self, protocol: Protocol) -> None:
         self.protocol = protocol
-        self.kinds: dict[Any, type] = {}  # of each feature
-        # By whether old messages came again: what should be lower, than what, and if strictly.
+        self.kinds: dict[Any, type] = {}  # the type of each feature
+        # Triples (should rank lower, should rank higher, is strict). The key says whether the run
+        # had restarts and repeated old messages.
         self.pairs: dict[bool, list[tuple[View, View, bool]]] = {False: [], True: []}
-        # The same of steps that learn a route, with the sender as it was when it sent. So the
-        # steps after a fault do not count against a rank, as they do in `pairs`.
+        # Like `pairs`, but only for steps that learn a route, compared with the sender at the time
+        # of sending. So the steps after a faulty one do not count against a rank.
         self.lessons: list[tuple[View, View, bool]] = []
         self.has_hop = False
         self.has_long_route = False
-        self.known = 0  # the most others that a node on a fixed line has named at once
+        self.known = 0  # the most other nodes that one state has named, on a static graph
         self.raising: set[str] = set()
         self.simulate(graph_of("line", PROBE_SIZE, protocol.rng), is_fixed=True, is_wild=False)
         self.undisturbed = len(self.pairs[False])
         for is_wild in (False, True):
             for size in SIZES:
                 self.simulate(graph_of("random", size, protocol.rng), False, is_wild)
-        if len(protocol.default) == 2:  # each starts like no other, so only a run shows the root
+        if len(protocol.default) == 2:  # both start uniquely, so only a run shows the destination
             u, v = protocol.default
             with suppress(RoamcheckError):  # `collect_starts` judges a graph that cannot be built
                 self.simulate({u: [v], v: [u]}, is_fixed=True, is_wild=False)
@@ -227,7 +232,7 @@ class Samples:
             self.pairs[is_wild].append((view, views[name], False))
             if event == "receive" and arguments[0] in view.hops and view != views[name]:
                 sender = senders[arguments[0], id(arguments[1])]
-                if not is_fixed:  # on a line, names and mere tallies follow the routes too
+                if not is_fixed:  # on a line, names and counters would pass for ranks too
                     self.lessons += (view, views[name], False), (sender, view, True)
             senders.update(((name, id(message)), view) for _, message in step.sends)
             views[name] = view
@@ -243,7 +248,7 @@ class Samples:
         is_fixed: bool,
         is_wild: bool,
     ) -> Iterator[tuple[str, str, tuple[Any, ...]]]:
-        """Mostly deliver, so that routes form between the disturbances."""
+        """Yield random (node, event, arguments). Most are deliveries, so that routes can form."""
         rng = self.protocol.rng
         old: list[Any] = []
         yield from ((name, "start", ()) for name in graph)
@@ -273,11 +278,14 @@ class Samples:
                 yield from ((u, "opened", (v, None)), (v, "link_up", (u,)))
 
     def roots(self) -> list[Any]:
-        """Return the roles whose node starts like no other, and was never seen with a next hop."""
+        """Return which of `min` and `max` pick a destination's name from a graph.
+
+        A destination starts unlike all other nodes, and was never seen with a next hop.
+        """
         protocol = self.protocol
         routed = {role for view, *_ in self.pairs[False] if view.hops for role in view.roles}
         roles = [role for role in (min, max) if role not in routed]
-        # The first node of a drawn graph has the lowest name, but that of the default may not.
+        # Test the model's graphs too: unlike in random graphs, the first name need not be lowest.
         for graph in (each for each in (protocol.ring, *protocol.maps) if len(each) > 1):
             with suppress(RoamcheckError):  # `collect_starts` judges a graph that cannot be built
                 starts: dict[str, Any] = {
@@ -295,7 +303,8 @@ class Samples:
             columns = [(-1 if k in negative else 1, kind) for k, kind in sorted(self.kinds.items())]
             return [Rank("given by rank=", columns, partial(given_parts, protocol))]
         guesses = self.fitting(tame + self.pairs[True])
-        # If a restart spoils the true rank, a useless one such as `is_root` may still fit.
+        # Also try runs without restarts. A restart may break the true rank, while a useless one
+        # such as `is_root` still fits.
         guesses += self.fitting(tame)[: 1 if guesses else None]
         guesses += (self.fitting(tame[: self.undisturbed]) or self.fitting(tame[:STEPS]))[:1]
         guesser = RankGuesser(self.distinct(self.lessons or tame), self.keys(), self.labels())
@@ -317,7 +326,7 @@ class Samples:
         """Return the features that measure no route, such as a node's name or its next hop."""
         labels = {path for path, kind in self.kinds.items() if issubclass(kind, str)}
         for hop, node, is_strict in self.pairs[False][: self.undisturbed]:
-            if is_strict:  # a name that spreads along a route, as an elected root's, does measure
+            if is_strict:  # a name shared along a route, such as an elected root's, may be a rank
                 labels -= {path for path, _ in {*hop.numbers} & {*node.numbers}}
         return labels | {HAS_HOP}
 
@@ -331,7 +340,7 @@ class Samples:
         keys = self.keys()
         level: list[tuple[Keys, list[Pair]]] = [((), self.distinct(seen))]
         found: list[Keys] = []
-        with_ties: list[tuple[int, Keys]] = []  # the time at which a rank was reached may decide
+        with_ties: list[tuple[int, Keys]] = []  # ranks with ties, which the proof may break by age
         for _ in range(MAX_WIDTH):
             longer = []
             for rank, tied in level[:100]:
@@ -350,10 +359,10 @@ class Samples:
 
 
 class RankGuesser:
-    """Finds the rank that the author meant, although a faulty step contradicts it.
+    """Finds the rank that the protocol's author meant, even if a faulty step contradicts it.
 
-    A rank that fits all runs of faulty code does so by accident, and fails at an innocent step.
-    The intended one fails only at the fault, which is a small share of the steps.
+    A rank that fits all runs of faulty code fits by accident, and its proof would blame a correct
+    step. The intended rank fails only in the few faulty steps.
     """
 
     def __init__(self, pairs: list[Pair], keys: Keys, labels: set[str]) -> None:
@@ -381,7 +390,7 @@ class RankGuesser:
             wrong |= tied & self.rising[key]
             tied &= self.equal[key]
         count = (wrong | tied & self.strict).bit_count()
-        return (count + 1) * 1.25 ** len(rank)  # any further part explains a few by chance
+        return (count + 1) * 1.25 ** len(rank)  # each extra part would fit a few pairs by chance
 
     def likeliest(self) -> list[Keys]:
         """Return the rank with the fewest misses, or none if a node has no features."""
@@ -399,7 +408,7 @@ def mask(bits: Iterable[bool]) -> int:
 
 
 def still_tied(tied: list[Any], key: tuple[int, str], is_first: bool) -> list[Any] | None:
-    """Return the pairs that one more part leaves equal, or None if it reverses one."""
+    """Return the pairs still tied if `key` extends the rank, or None if it misorders a pair."""
     sign, path = key
     absent = inf if is_first else 0
     rest = []

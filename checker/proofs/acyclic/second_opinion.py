@@ -1,8 +1,11 @@
-"""Look for a real loop with a short check and a short hunt, whatever the prover has answered.
+"""Cross-check a proof that routes form no loops, by briefly searching for a real loop.
 
-Each counterexample is replayed, but nothing replays a proof. These searches use none of the
-prover's symbols, so they expose a false proof if its loop is shallow. After a success they are
-bounded by work alone: a busy machine must not pass what an idle one fails.
+Unlike a counterexample, a proof cannot be replayed. So a short exhaustive search (*check*) and some
+random runs (*hunt*) follow, whatever the prover has answered. They use real values instead of the
+prover's symbols, so they expose a false proof if its loop is easy to reach.
+
+After a successful proof they are limited by steps, not seconds. Otherwise a busy machine could pass
+a model that an idle one fails.
 """
 
 from __future__ import annotations
@@ -33,26 +36,26 @@ from roamcheck.nodes.errors import ModelError, UsageError
 from .answers import VIOLATED, Obstacle, Verdict
 from .premises import acyclic_properties
 
-# Together, these cost less than the proof of a small router.
+# The limits of the searches. Together, the searches cost less than a small router's proof.
 CHECKED_STATES = 2_000
-HUNTED_STEPS = 4_000  # no run begins after so many
+HUNTED_STEPS = 4_000  # no new run begins after this total number of steps
 HUNTED_RUNS = 100
-STEPS_PER_NODE = 200  # of one run, so that periodic timers leave steps for others
+STEPS_PER_NODE = 200  # limits one run, so that periodic timers cannot use up all steps
 
-MAP_STEPS = 40_000  # a map is larger, and is the network that matters
+MAP_STEPS = 40_000  # replaces `HUNTED_STEPS` on the user's graph, which is larger and matters most
 CHECKED_NODES = 8  # a larger network is slow to compile, and its first states show little
-SECONDS_AFTER_FAILURE = 5  # nothing passes then, so time may bound the hunt
+SECONDS_AFTER_FAILURE = 5  # after a failed proof, a time limit cannot cause a false pass
 
 
 class TolerantHunt(NetworkHunt):
-    """The model's function may refuse a shape, or give it no such property. Skip those."""
+    """A hunt that replaces a random graph if the model refuses it or lacks the property on it."""
 
     def draw(self, sizes: range, rng: Random) -> Graph:
         graph = super().draw(sizes, rng)
         with suppress(ModelError):
             if acyclic_properties(self.network(graph)).keys() >= {*self.selected}:
                 return graph
-        return super().draw(sizes[:1], Random(0))  # the sample, which was built before
+        return super().draw(sizes[:1], Random(0))  # a graph that the model has accepted before
 
 
 class LoopSearch(GraphSearch):
@@ -71,14 +74,17 @@ class LoopSearch(GraphSearch):
         return any(each.property == self.verdict.name for each in finding.failures)
 
     def count_failures(self, seed: int, run: GraphRun) -> None:
-        """Shrinking is slow, so spend it on one exception at most."""
+        """Count a run's failures if it has a loop or the first exception. Shrinking is slow."""
         needs_exception = self.verdict.exception is None and not self.findings
         if needs_exception or any(each.property == self.verdict.name for each in run.failures):
             super().count_failures(seed, run)
 
 
 class SecondOpinion:
-    """Amends one verdict. `hunt` draws random graphs, and `load` is as `load_network_hunt`."""
+    """Searches for a real loop, and updates one verdict with the outcome.
+
+    `hunt` draws random graphs. `load` is `load_network_hunt`, bound to the model.
+    """
 
     def __init__(
         self, verdict: Verdict, passes: bool, hunt: NetworkHunt, load: Callable[..., GraphSystem]
@@ -112,7 +118,7 @@ class SecondOpinion:
                 return
 
     def own_system(self) -> NetworkSystem | None:
-        """Return what `check` would load, if there is such a network with the property."""
+        """Return the model's default network, or None if there is none with the property."""
         with suppress(ModelError, UsageError):
             system = self.hunt.factory.system(self.hunt.params).assuming(**self.hunt.overrides)
             network = system.network
@@ -153,7 +159,7 @@ class SecondOpinion:
         self.record(result, f"{plural(search.runs, 'run')} on {where}")
 
     def sizes(self) -> range:
-        """Return the sizes of random graphs for which the verdict claims something."""
+        """Return the sizes of random graphs that have the property, within the verdict's bound."""
         hunt = self.hunt
         valid = {size for size in hunt.nodes if self.has_property(hunt.sample(size))}
         if not valid:
@@ -170,7 +176,7 @@ class SecondOpinion:
         return False
 
     def record(self, result: Result, tried: str) -> None:
-        """Only a run that has been replayed counts."""
+        """Update the verdict from a search. Only a failure with a replayed trace counts."""
         verdict = self.verdict
         verdict.tried += (tried,)
         failed = [name for name in result.traces if result[name].failed]

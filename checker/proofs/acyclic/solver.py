@@ -1,4 +1,4 @@
-"""Z3, spoken to in SMT-LIB text, which spares the cost of its Python objects."""
+"""Send queries to the Z3 solver as SMT-LIB text, which is faster than its Python objects."""
 
 from __future__ import annotations
 
@@ -13,7 +13,8 @@ from .symbols import Unfollowed
 VARIABLES = [f"v{k}" for k in range(400)]
 VALUE = re.compile(r"(?:\(- (\d+)\)|(\d+))\)(?:\n \(|\)\n\Z)")  # ends each pair of `get-value`
 LIMIT = "(set-option :reproducible-resource-limit {})"
-BRIEF_CHECK = f"{LIMIT.format(1_000_000)}(check-sat){LIMIT.format(0)}"  # ample for a usual query
+# A `check-sat` with a resource limit that is ample for a usual query.
+BRIEF_CHECK = f"{LIMIT.format(1_000_000)}(check-sat){LIMIT.format(0)}"
 HAS_CTRL_C_OPTION = z3.get_version() >= (4, 15)
 
 
@@ -26,7 +27,7 @@ def any_of(formulas: Iterable[str]) -> str:
 
 
 def lower(left: Sequence[str], right: Sequence[str], is_strict: bool) -> str:
-    """Return the lexicographic order of two equally long lists of terms."""
+    """Return a formula: `left` is lexicographically below `right`, or equal unless `is_strict`."""
     *pairs, (a, b) = zip(left, right, strict=True)
     formula = f"({'<' if is_strict else '<='} {a} {b})"
     for a, b in reversed(pairs):
@@ -41,7 +42,10 @@ class Solver:
         self.say("".join(f"(declare-const {name} Int)" for name in VARIABLES))
 
     def say(self, text: str, may_be_slow: bool = False) -> str:
-        """Z3 loses a Ctrl-C that comes as it finishes, so it gets the signal only for slow work."""
+        """Send SMT-LIB commands to Z3 and return its reply.
+
+        Z3 loses a Ctrl-C that arrives as it finishes, so it handles Ctrl-C only if `may_be_slow`.
+        """
         keeps_signal = HAS_CTRL_C_OPTION and not may_be_slow
         try:
             try:

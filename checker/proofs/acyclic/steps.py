@@ -1,4 +1,8 @@
-"""One step of one node, under the guards. The network appears nowhere."""
+"""Run one handler of one node, without a network, for the proof that routes form no loops.
+
+The handler runs under the *guards*, which refuse clocks, randomness and changes to globals. Its
+values may be *symbols*, which stand for any integer or node name.
+"""
 
 from __future__ import annotations
 
@@ -39,21 +43,22 @@ from .symbols import RUN, ConcolicRun, Spellings, Stop, Unfollowed, refuse
 from .watching import HIDDEN_ORDER, SymbolWatch, inspecting, require_own_error
 
 CHANGES_SHARED = "{} changes a constructor argument that other nodes received too; pass copies"
-# How the guards end a message whose last resort is `harmless`.
+# Matches the advice to use the `harmless` option, at the end of a message of the guards.
 HARMLESS_ADVICE = re.compile(r"(, or |; if )((?!, or )[^;])* (in harmless$|add harmless=.*)")
 
 
 class Local(NamedTuple):
-    """All that decides what a node can do next."""
+    """One node's state: all that decides what the node can do next."""
 
     me: Any
     node: Any
     timers: frozenset[Any]
     has_started: bool
-    is_root: bool  # its rank is below all others
+    is_root: bool  # whether it is a destination, which ranks below all other nodes
     injects: tuple[Any, ...]  # the messages that the environment may give it
     fresh: Any  # `node`, `timers` and `shared` as constructed, if it may crash
-    shared: frozenset[int] = frozenset()  # which mutable parts are arguments of other nodes too
+    # Indices of the node's mutable parts that other nodes' constructors also received.
+    shared: frozenset[int] = frozenset()
 
 
 class Letter(NamedTuple):
@@ -100,7 +105,7 @@ class Recorder(Effects):
 
 
 def while_unchanged(members: Any, order: list[Any]) -> Iterator[Any]:
-    """A loop over a real set notices a change, which one over a list of its members would not."""
+    """Yield `order`, but fail if the set `members` changes meanwhile, as a real loop would."""
     for member in (*order, members):  # the set itself marks the end
         if len(members) != len(order):
             raise RuntimeError("Set changed size during iteration")
@@ -111,7 +116,10 @@ def while_unchanged(members: Any, order: list[Any]) -> Iterator[Any]:
 
 
 def order_of_set(members: Any, frame: FrameType) -> Any:
-    """The checker goes through a set only to send to each member, or to sort it."""
+    """Return an iterator over a set in an order that the prover chooses, if user code iterates.
+
+    Otherwise return None: roamcheck itself iterates only to sort a set, or to send to each member.
+    """
     while frame.f_back and (
         origin_of(frame.f_globals) is Origin.STANDARD or frame.f_code is inspecting.__code__
     ):
@@ -123,7 +131,7 @@ def order_of_set(members: Any, frame: FrameType) -> Any:
 
 
 class Contents:
-    """Tells whether objects have changed. It compares addresses, and so asks no symbol."""
+    """A snapshot that tells whether objects have changed, by `id` and never by `==`."""
 
     def __init__(self, objects: Iterable[Any]) -> None:
         self.objects = [*objects]
@@ -149,7 +157,10 @@ def has_own_text(value: object) -> bool:
 
 
 def drop_record(_: object, record: LogRecord) -> None:
-    """Stands for `Logger.handle`. A real log formats a record any number of times, or never."""
+    """Discard a log record, in place of `Logger.handle`. Refuse if formatting it changes state.
+
+    A real log may format a record any number of times, or never.
+    """
     if RUN.value is None:
         return
     given = record.args or ()
@@ -176,8 +187,8 @@ class Steps:
         self.guards = Guards(code, harmless=())
         self.forms = Forms(spellings, self.guards.shared.scan.visited)
         self.watch = SymbolWatch(self.forms.keeps_address)
-        # The classes of arguments. The guards judge their code only once it runs, since a class of
-        # settings may have a method that loads a file.
+        # The classes of constructor arguments. The guards judge their methods only when called,
+        # since a settings class may have an unused method that loads a file.
         self.classes = Scan(self.guards.shared.is_harmless)
         self.thawed: set[type] = set()  # frozen classes of which a handler has changed an object
 
@@ -202,7 +213,10 @@ class Steps:
                 raise run.stop from None
 
     def guard_class(self, kind: type) -> None:
-        """Keep its attributes constant, and what its methods read: a builder may set either."""
+        """Watch a class's attributes, and the globals that its methods read, for changes.
+
+        The function that builds the network may set either.
+        """
         self.classes.add("", kind)
         for base in (base for base in kind.__mro__ if not is_native(base)):
             for key, value in vars(base).items():
@@ -214,7 +228,7 @@ class Steps:
         refuse(f"the code {reason.partition(' at ')[0]}, and a proof has no time, chance or files")
 
     def verify(self) -> None:
-        """A doubt that would only be a warning in a check prevents a proof."""
+        """Raise an error if the code may be impure, even where a check would only warn."""
         self.guards.verify()
         if names := [kind.__name__ for kind in self.thawed & self.forms.aliased]:
             reason = f"a handler changes a frozen {min(names)}, which may be in two places"
@@ -229,7 +243,10 @@ class Steps:
 
     @contextmanager
     def watching_frozen(self, node: object, arguments: object) -> Iterator[None]:
-        """A form forgets which frozen objects are one, so those must really be constant."""
+        """Add to `thawed` each frozen dataclass of which the block changes an instance.
+
+        The prover copies states without their aliasing, which is sound only for constant objects.
+        """
         received = [*parts_of(arguments)]
         self.forms.aliased.update(map(type, received))
         parts = (*parts_of(node), *received)
@@ -241,7 +258,7 @@ class Steps:
     def take(
         self, local: Local, event: str, arguments: Sequence[Any], is_symbolic: bool = False
     ) -> Step | RaisingStep | None:
-        """Return the outcome of a step, or None if it is disabled. Changes `local`."""
+        """Run one event, changing `local`. Return the outcome, or None if it is disabled."""
         copy = partial(self.forms.copy, is_symbolic=is_symbolic)
         effects = Recorder(local.me, sorted(local.timers, key=sort_key), copy)
         try:
@@ -249,7 +266,7 @@ class Steps:
             step = self.attempt(effects, local, event, arguments)
             if shared.has_changed():
                 refuse(CHANGES_SHARED.format(event))
-            if step and local.shared and event != "restart":  # they may have moved
+            if step and local.shared and event != "restart":  # shared parts may have new indices
                 indices = self.indices_of(step.local.node, shared.objects)
                 step = step._replace(local=step.local._replace(shared=indices))
             return step

@@ -1,7 +1,11 @@
-"""Numbers and names that record all that a handler learns of them.
+"""Symbolic integers and node names, for the proof that routes form no loops.
 
-Neither is a subclass of int or str, since C code would then read its value unseen. `SymbolicInt` of
-`../symbolic.py` will not do for a user's code: it hashes to 0, so `n in {700}` would never branch.
+A handler runs on these *symbols*, `Int` and `Text`, instead of real values. Each has a concrete
+value, and records the comparisons that depend on it. Z3 then finds inputs for the other branches. A
+symbolic name is spelled as a *mark*, a placeholder that no code mentions.
+
+Neither class derives from int or str, since C code could then read the value unrecorded. The
+checker's `SymbolicInt` is unfit for user code: it hashes to 0, so `n in {700}` would never branch.
 """
 
 from __future__ import annotations
@@ -23,16 +27,17 @@ from roamcheck.nodes.support.per_thread import PerThread
 
 from .answers import Obstacle
 
-MAX_CONDITIONS = 500  # of one path; more come only from a loop that counts up to a number
+MAX_CONDITIONS = 500  # branches on one path; more come only from a loop up to a symbolic number
 UNKNOWN = "\x01?\x01"  # stands for the digits of a number within a text
 ORDER = {"lt": "<", "le": "<=", "gt": ">", "ge": ">="}
-# f"t{name}" could equal "tn07", in which nothing shows a name.
+# Matches a name joined to a letter or digit. f"t{name}" could equal "tn07", in which `Spellings`
+# would find no name.
 GLUED = re.compile(r"(?:[^\W_]|\x03)\x02|\x03[^\W_]")
 SPELLING = "the code reads the spelling of a node's name"
 
 
 class Stop(BaseException):
-    """Ends an attempt. A handler may catch anything, so the `ConcolicRun` keeps it too."""
+    """Ends a proof attempt. A handler may catch it, so `ConcolicRun.stop` stores it too."""
 
 
 class Unfollowed(Stop):
@@ -41,11 +46,11 @@ class Unfollowed(Stop):
 
 
 class Spelled(Stop):
-    """The code spells a node's name, as in `sender == "n07"`. The proof starts again with it."""
+    """The code has a literal node name, such as "n07". The proof restarts with it as a constant."""
 
 
 class Spellings:
-    """Finds names in plain text: those that hunts draw, those of the named graphs, and marks."""
+    """Finds node names in text: generated names like "n07", those of given graphs, and marks."""
 
     def __init__(self, literals: Sequence[str], own: Collection[str]) -> None:
         self.literals = sorted(literals)
@@ -55,7 +60,7 @@ class Spellings:
         self.pattern = re.compile(rf"((?:{words})?\x02\d+\x03|(?<![^\W_])(?:{words})(?![^\W_]))")
 
     def pieces(self, text: str) -> list[str]:
-        """Split a text so that the names are at the odd places."""
+        """Split a text into a list that has the node names at its odd indices."""
         return ["", text, ""] if text in self.own else self.pattern.split(text)
 
     def own_within(self, text: str) -> list[str]:
@@ -75,25 +80,25 @@ def mark(index: int) -> str:
 
 
 class ConcolicRun:
-    """One call of the model's code: its path condition, its names' places, and its choices."""
+    """The record of one call of user code: its branch conditions, order of names and choices."""
 
     def __init__(
         self, spellings: Spellings, places: dict[str, Any], choices: Iterator[Any]
     ) -> None:
         self.spellings = spellings
-        self.places = places  # in the order of all names
+        self.places = places  # each node name's position in sorted order
         self.is_symbolic = Int in map(type, places.values())
         self.choices = choices
         self.chosen = 0
         self.condition: dict[str, None] = {}
-        self.pinned: str | None = None  # where a number was first taken at its value
+        self.pinned: str | None = None  # the line at which `pin` first fixed a symbol's value
         self.stop: Stop | None = None
         self.has_sets = False
-        self.is_repetition = False  # of a symbolic run, which it tests: so it has no stand-ins
-        self.needs_operands = True  # or else the watch only keeps the trail
+        self.is_repetition = False  # whether this run repeats a symbolic run on real values
+        self.needs_operands = True  # if False, the tracer only fills `trail`
         self.trail: list[tuple[CodeType, int]] = []  # the instructions of the model that have run
-        # "via b" may spell a name of the default graph, but "a beacon" does not. So such a word
-        # counts only in a call that also compares a text like f"via {sender}".
+        # A word in a text that may be a node's name, as "b" is in "via b" but "a" is not in "a
+        # beacon". It counts as a name only if the call also compares a text like f"via {sender}".
         self.word: str | None = None
         self.compares_phrases = False
         self.mistyped: str | None = None  # where a TypeError arose, which a symbol may have caused
@@ -122,14 +127,17 @@ RUN: Any = PerThread[ConcolicRun]()
 
 def callers() -> Iterator[FrameType]:
     frame: FrameType | None = sys._getframe(1)
-    # Beyond `guarded` is whoever has asked for the proof, which may be the user's test.
+    # Stop at `Steps.guarded`: the code that started the proof may be the user's too.
     while frame is not None and frame.f_code.co_qualname != "Steps.guarded":
         yield frame
         frame = frame.f_back
 
 
 def is_shown() -> bool:
-    """The model may read what `traceback` or a `Formatter` returns, so its own line decides."""
+    """Return whether the text being formatted is only printed, logged or raised.
+
+    Frames of `traceback` or a `Formatter` are skipped, since the model may read their result.
+    """
     return is_only_shown(f for f in callers() if origin_of(f.f_globals) is not Origin.DIAGNOSTIC)
 
 
@@ -173,7 +181,7 @@ def concrete(x: Any) -> Any:
 
 
 def pin(x: Any) -> Any:
-    """Give up on one number. The path then covers only its present value, which is always sound."""
+    """Return a symbol's concrete value, and restrict the path to that value, which is sound."""
     if type(x) is Int:
         RUN.value.pinned = RUN.value.pinned or place()
         note(f"(= {x._symbol} {term(x._concrete)})", True)
@@ -181,7 +189,10 @@ def pin(x: Any) -> Any:
 
 
 class Int(Symbolic):
-    """An integer with its term in SMT-LIB. `getattr(n, "value", n)` must find no attribute."""
+    """A symbolic integer: an SMT-LIB term and a concrete value.
+
+    Its attributes are private, so that `getattr(n, "value", n)` finds none.
+    """
 
     __slots__ = ("_concrete",)
     __class__: Any = int  # for `isinstance` and `match`
@@ -237,7 +248,10 @@ def comparison(function: Callable[..., Any], symbol: str) -> Callable[..., Any]:
 
 
 def calculate(word: str, a: Any, b: Any) -> Any:
-    """Keep what is linear as a term. Z3's `div` and `mod` are Python's for a positive divisor."""
+    """Apply the operator `word`, such as "add". A linear result stays symbolic.
+
+    Z3's `div` and `mod` agree with Python's only for a positive divisor.
+    """
     function: Any = getattr(operator, f"__{word}__", divmod)
     symbol = {"add": "+", "sub": "-", "mul": "*", "floordiv": "div", "mod": "mod"}.get(word)
     if is_integer(a) and is_integer(b):
@@ -259,10 +273,10 @@ def calculate(word: str, a: Any, b: Any) -> Any:
 
 
 class Text:
-    """A node's name, or a text with names in it, such as the timer f"expiry of {sender}".
+    """A symbolic node name, or a text with names in it, such as f"expiry of {sender}".
 
-    Which names are equal is fixed before a call, so only their order is recorded. A method answers
-    only if it would do the same for every spelling.
+    Which names are equal is fixed before a call, so only their order is recorded. A method ends the
+    proof if its result could depend on how a name is spelled.
     """
 
     __slots__ = ("_marked",)
@@ -352,7 +366,7 @@ def is_text(value: object) -> bool:
 
 
 def compared(text: Any) -> str:
-    """Return a spelling that equals another exactly if the real texts are equal."""
+    """Return the string to use for `==` and `hash`. Two are equal exactly if the real texts are."""
     found = spelling(text)
     run = RUN.value
     if found not in run.places:
@@ -391,7 +405,7 @@ def begins(head: str, prefix: Any) -> bool:
 
 
 def position(name: Any) -> Any:
-    """Return a name's place in the order of all names. None is before the empty text."""
+    """Return a name's position among all names in sorted order, or -1 for the empty text."""
     text = spelling(name)
     run = RUN.value
     if text and text not in run.places:

@@ -1,8 +1,11 @@
-"""Watch for what Python does with a symbol without asking it, as `nodes/counters/` does.
+"""Catch operations that bypass the symbolic values in the proof that routes form no loops.
 
-A trace function sees the operands of each instruction that could. It refuses `is`, `id`, `hash` and
-foreign C code. Where the right answer is known, as for `type(n)` or an f-string, it exchanges the
-operand on the stack instead, so that common code keeps its proof.
+The prover runs handlers on *symbols*: stand-ins for integers and node names, which record how they
+are used. But `is`, `type` or C code can inspect a symbol without calling its methods.
+
+So a trace function reads the operands of such instructions. It refuses `is`, `id`, `hash` and
+unknown C code. If the right result is known, as for `type(n)` or an f-string, it replaces the
+operand on the stack, so common code stays provable.
 """
 
 from __future__ import annotations
@@ -58,15 +61,17 @@ from .forms import SETS, Everyone, any_order, in_fixed_order
 from .symbols import RUN, UNKNOWN, Int, Text, as_text, marked, place, refuse
 
 FORMATS = {"FORMAT_VALUE", "FORMAT_SIMPLE", "FORMAT_WITH_SPEC", "CONVERT_VALUE", "BUILD_STRING"}
-# These may hash a spelled name, which then misses a symbol without asking it.
+# These instructions may hash a literal node name. A lookup could then miss a symbol unrecorded.
 KEYED = {"BUILD_SET", "BUILD_MAP", "BUILD_CONST_KEY_MAP", "SET_ADD", "SET_UPDATE", "MAP_ADD"}
 KEYED |= {"DICT_UPDATE", "YIELD_VALUE", "MATCH_KEYS"}
 WANTED = frozenset({*CALLS, *BINARY, *FORMATS, *KEYED, "LIST_EXTEND", "MATCH_SEQUENCE"})
 VIEWS: tuple[type, ...] = (type({}.keys()), type({}.values()), type({}.items()))
-JOINED = (list, tuple, dict, GeneratorType)  # to go through these hides no order of a set
-CURRIED = (itemgetter, methodcaller, partial)  # each holds operands that no instruction shows
-HAS_SPEC = 4  # in the argument of FORMAT_VALUE
-TELLING_SPEC = re.compile(r"(\.\d+s?|c)\Z")  # it would cut UNKNOWN short, or fails for some numbers
+# the iterables that `str.join` may take without any check of set order
+JOINED = (list, tuple, dict, GeneratorType)
+CURRIED = (itemgetter, methodcaller, partial)  # these callables hide operands from the tracer
+HAS_SPEC = 4  # the bit in FORMAT_VALUE's argument that means "has a format spec"
+# Format specs that would truncate the placeholder `UNKNOWN`, or that fail for some numbers.
+TELLING_SPEC = re.compile(r"(\.\d+s?|c)\Z")
 TELLING_PERCENT = re.compile(r"%(\(.*\))?[-+ #.*\d]*c")
 REAL_TYPES: dict[type, type] = {Int: int, Text: str}
 NAMELESS = {Int, Text, Everyone, int, bool, float, bytes, type(None)}
@@ -76,7 +81,7 @@ HIDDEN_ORDER = "the order of a set is used in a way that cannot be followed; sor
 
 
 class Digits:
-    """Takes the place of a symbol that is formatted."""
+    """A stand-in for a symbol that is being formatted. Its text is the placeholder `UNKNOWN`."""
 
     def __format__(self, spec: str = "") -> str:
         return UNKNOWN
@@ -122,10 +127,10 @@ def is_plain_data(value: Any) -> bool:
 
 
 def inspect_data(operands: list[Any]) -> None:
-    """Look for spelled names and unusual sets in what C code is about to get."""
+    """Stop the proof if operands bound for C code hold a new literal name or a subclass of set."""
     queue = [*operands]
     seen = set()
-    for value in queue:  # which grows
+    for value in queue:  # the loop appends to `queue`
         kind = type(value)
         if kind in NAMELESS or id(value) in seen:
             continue
@@ -149,7 +154,7 @@ def inspect_data(operands: list[Any]) -> None:
 
 
 def compared_parts(value: object) -> list[Any]:
-    """Return what an object's `==` or hash may read unwatched, as those of a dataclass do."""
+    """Return the parts that an object's `==` or hash may read untraced, as a dataclass's do."""
     kind: Any = type(value)
     parts = []
     if is_a(kind.__hash__, FunctionType):  # it may be a key
@@ -161,9 +166,10 @@ def compared_parts(value: object) -> list[Any]:
 
 
 def require_own_error(error: BaseException, traceback: TracebackType | None) -> None:
-    """Refuse an exception that a network would not raise, since the prover has caused it.
+    """Stop the proof if the prover, and not the model, has caused a handler's exception.
 
-    A symbol may raise as its value would, as in `n // 0`. The plain run must then do so too.
+    Only runs on real values are tested. A symbol may rightly raise, as in `n // 0`, and the
+    repetition on real values must then raise too.
     """
     if RUN.value.is_symbolic or not isinstance(error, Exception):
         return
@@ -214,7 +220,7 @@ class SymbolWatch:
         sys.settrace(tracer)
         try:
             return function()
-        except KeyboardInterrupt:  # it may have come within the trace function, which is no flaw
+        except KeyboardInterrupt:  # Ctrl-C within the tracer removes it; that is no model's fault
             sys.settrace(tracer)
             raise
         finally:
@@ -242,7 +248,7 @@ class SymbolWatch:
         is_ours = origin_of(frame.f_globals) in (Origin.CHECKER, Origin.DIAGNOSTIC)
         if is_ours or is_generated(frame.f_code) or "_tuple_new" in frame.f_globals:
             return None
-        # `__repr__` must return a real str, so there each symbol asks who gets to read it.
+        # `__repr__` must return a real str, so there the symbols check their own formatting.
         wanted = WANTED - FORMATS if is_for_display(frame.f_code) else WANTED
         return {at: (site, count_of(site)) for at, site in sites_in(frame.f_code, wanted).items()}
 
@@ -285,14 +291,14 @@ class SymbolWatch:
         if name in CALLS:
             is_hashing = operands[0] is hash and frame.f_code.co_name == "__hash__"
             if is_hashing:
-                # A key in a global table may have computed a name, long before it was watched.
+                # A global dict's key may have hashed a literal name before tracing began.
                 if Text in map(type, parts_of(operands)):
                     refuse("a name is hashed in `__hash__`; make the key a frozen dataclass")
             elif not (is_standard and operands[0] is id):
                 self.observe_call(operands, swap, is_spread=name == "CALL_FUNCTION_EX")
         elif name == "IS_OP":
             first, second = (REAL_TYPES.get(type(each), type(each)) for each in operands)
-            # A state is built anew for each call, so its parts have lost their addresses.
+            # States are rebuilt for each call, so `is` may answer differently than in a real run.
             if first is second and not is_standard and not any(map(self.keeps_address, operands)):
                 refuse("values are compared with `is`; use ==")
         elif name in FORMATS:
@@ -336,9 +342,10 @@ class SymbolWatch:
             if real and type(arguments[1]) is str and not hasattr(real(), arguments[1]):
                 swap(arguments[0], real())  # a symbol has more attributes, such as `__slots__`
         if RUN.value.is_symbolic and any(function is lazy for lazy in (map, starmap, accumulate)):
-            # What they compute may go from C code to C code, and be a spelled name.
+            # Inspect each result: it may be a literal node name that only C code would see.
             swap(function, partial(inspecting, function))
-            arguments += filter(probe_name, [*parts_of(arguments)])  # `operator.call` may get one
+            # `operator.call` may get `id` or the like.
+            arguments += filter(probe_name, [*parts_of(arguments)])
         while type(function) is partial:
             arguments = [*function.args, *arguments, *function.keywords.values()]
             function = function.func
@@ -351,7 +358,7 @@ class SymbolWatch:
         if type(function) is FunctionType or function is isinstance or function is issubclass:
             return
         inspect_data([function, *arguments] if type(function) in CURRIED else arguments)
-        if function is dict.get:  # it calls no argument, and `deepcopy` looks up `type` so
+        if function is dict.get:  # safe, since it calls no argument; `deepcopy` passes it `type`
             return
         if name := probe_name(function):
             is_method = is_a(function, type(int.to_bytes))
@@ -374,14 +381,17 @@ class SymbolWatch:
                 self.order_copies(arguments, swap)
 
     def is_foreign(self, function: Any) -> bool:
-        """A cache would keep a symbol for a later call, in which it means something else."""
+        """Return whether symbols must not be passed to `function`: unknown C code, or a cache.
+
+        A cache would keep a symbol for a later call, in which it means something else.
+        """
         if type(function) is partial:
             return bool(probe_name(function.func)) or self.is_foreign(function.func)
         is_cache = type(function) is _lru_cache_wrapper
         return is_cache or native_module(function) not in GENERIC_MODULES
 
     def answer(self, function: Any, argument: Any, swap: Callable[..., None]) -> bool:
-        """Give a call of one argument its true result, if that is known."""
+        """Make a call such as `type(n)` act as on a real value. Return whether that was done."""
         kind = type(argument)
         if function is type and kind is not Everyone:
             swap(function, lambda _: REAL_TYPES.get(kind, kind))
@@ -394,7 +404,8 @@ class SymbolWatch:
         elif is_large_set(argument) and any(function is each for each in (sorted, min, max)):
             if not {*map(type, plain_iterator(argument))} <= {Text, str, Int, int}:
                 return False
-            swap(argument, in_fixed_order(argument))  # their order is total, so none can show
+            # These members are totally ordered, so the set's order cannot affect the result.
+            swap(argument, in_fixed_order(argument))
         else:
             return False
         return True

@@ -1,9 +1,8 @@
-"""Scopes of a user's own protocol: every graph of some size, under few or any number of moves.
+"""Check a user's protocol exhaustively on every graph of a small size, which is a *scope*.
 
-These have no search of their own. `groups.py` unites the networks of those graphs that can share
-their states, and `search.py` gives each such *group* to an ordinary check. `confirmation.py` then
-follows a failure on the plain network of one graph, so that its trace owes nothing to the scope.
-
-`check.py` closes the scopes that a user names, and `rungs.py` picks scopes for a hunt.
-`rounds.py` keeps one endless group from starving the others.
+* `groups.py` forms *groups* of graphs that can share one search.
+* `search.py` runs an ordinary check on each group.
+* `rounds.py` keeps a group with infinitely many states from blocking the others.
+* `confirmation.py` replays a failure on a single graph, so that its trace stands alone.
+* `check.py` serves `check --nodes`, and `rungs.py` picks the scopes for `hunt`.
 """

@@ -1,4 +1,7 @@
-"""`check MODEL --nodes`: close each scope, and give each property one verdict."""
+"""Check a model on every graph of some sizes (`check --nodes`), with one verdict per property.
+
+All graphs of one size are a *scope*. Graphs that share one search are a *group*.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +39,7 @@ from .findings import finding_of
 from .search import UNBOUNDED_TIMERS, GraphScopeResult, GraphScopeSearch
 from .system import GraphScope, GraphScopesSystem
 
-# These say that something never happened, which the search of another graph may refute.
+# Warnings that something never happened, which the search of another graph may refute.
 UNEXERCISED = (Code.UNUSED_MOVE, Code.NEVER_RESTS, Code.VACUOUS, Code.NO_HOP)
 
 
@@ -52,7 +55,7 @@ def check_graph_scopes(
     on_finding: Callable[[GraphFinding], None] = lambda finding: None,
     limit: TimeLimit | None = None,
 ) -> ResultOfGraphScopes:
-    """As `check_scopes`, for a user's model."""
+    """Search all scopes of `system`, and return their combined result."""
     if options.seconds is not None:
         unlimited = replace(options, seconds=None)
         check = partial(check_graph_scopes, system, unlimited, progress, on_finding)
@@ -108,7 +111,7 @@ def check_graph_scopes(
 
 
 def diagnosis_of_largest(results: Sequence[Result]) -> Diagnosis | None:
-    """Diagnose the largest open search. The one that was interrupted may only just have begun."""
+    """Guess why the largest unfinished search does not end. The latest may have barely begun."""
     unfinished = (each for each in results if not each.stats.complete)
     largest = max(unfinished, key=lambda each: each.stats.states, default=None)
     if largest is None:
@@ -121,7 +124,7 @@ def diagnosis_of_largest(results: Sequence[Result]) -> Diagnosis | None:
 
 def with_details(stats: ScopesStats, results: Sequence[Result], total: str) -> ScopesStats:
     parts = [each.stats for each in results]
-    # A search names `concurrent_moves`, a constraint or a capacity, but not its `at_most`.
+    # A search's `bounds` omit the total number of moves, so add `total`.
     bounds = max((each.bounds or "" for each in parts), key=len, default="")
     if bounds and total:
         bounds = f"{total} and {bounds}"
@@ -143,7 +146,11 @@ def with_details(stats: ScopesStats, results: Sequence[Result], total: str) -> S
 
 
 def overall(search: GraphScopeSearch, name: str, stats: ScopesStats) -> PropertyResult:
-    """A trace on one graph decides. Any other claim needs all, and is vacuous only if all are."""
+    """Return a property's verdict over all graphs.
+
+    A trace on one graph decides it. Otherwise it holds only if it holds on all graphs, and is
+    vacuous only if it is vacuous on all.
+    """
     if name in search.traces:
         return search.traces[name].result[name]
     verdicts = search.verdicts.get(name, [])
@@ -158,11 +165,14 @@ def overall(search: GraphScopeSearch, name: str, stats: ScopesStats) -> Property
 
 
 def common_warnings(results: Sequence[Result], is_complete: bool) -> Iterator[CodedWarning]:
-    """No link can go down in a graph without any, so such a warning must apply to all groups."""
+    """Yield the groups' warnings, but an `UNEXERCISED` one only if all groups have it.
+
+    For example, a move that cuts a link is always unused on a graph without links.
+    """
     for result in results:
         for warning in result.warnings:
             others = results
-            if warning.code is Code.NO_HOP:  # a graph without the property refutes nothing
+            if warning.code is Code.NO_HOP:  # ignore the graphs that lack this property
                 others = [each for each in results if warning.subject in each.properties]
             is_common = is_complete and all(warning in each.warnings for each in others)
             if is_common or warning.code not in UNEXERCISED:

@@ -1,7 +1,8 @@
-"""Follow a trace of a scope on the plain network of one graph.
+"""Replay a counterexample from the search of all small graphs (a *scope*) on a single graph.
 
-That network has no budget to renew, so the trace gets shorter, and `replay` needs to know only its
-graph. A scope only leaves out executions, so all other steps are there.
+The stored trace then needs only that graph. It also loses the `RENEW` steps, by which a scope
+refills its budget of concurrent moves. All other steps exist in the ordinary network, since a scope
+only leaves out executions.
 """
 
 from __future__ import annotations
@@ -35,15 +36,15 @@ from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.learned import Learned
 
-MAX_SHRUNK_STEPS = 60  # each attempt replays them all
-TURNS = 3  # of a cycle: one starts a timer, and a later one refreshes it
+MAX_SHRUNK_STEPS = 60  # longer traces are not shrunk, since each attempt replays every step
+TURNS = 3  # repetitions of a cycle: one starts a timer, and a later one refreshes it
 
 
 class GraphTrace(NamedTuple):
     graph: Graph
     result: Result  # of that graph's network, for one property
     optional_moves: int
-    at_most: float  # the model's own
+    at_most: float  # the model's own limit on optional moves
     refreshed: frozenset[str]  # see `refreshed_timers`
 
 
@@ -95,7 +96,7 @@ def path_like(found: Trace, model: Model) -> Counterexample | None:
         for each in found.steps
         if each.action != RENEW
     ]
-    if not indices.keys() >= {*keys}:  # `start` raises on only one of the two
+    if not indices.keys() >= {*keys}:  # `start` raises in only one of the two models
         return None
     steps = tuple(indices[key] for key in keys)
     if (error := found.error) is not None:
@@ -111,7 +112,10 @@ def path_like(found: Trace, model: Model) -> Counterexample | None:
 
 
 def shrunk(builder: ModelBuilder, model: Model, name: str, path: Counterexample) -> Counterexample:
-    """Drop the timeouts before a cycle that only widened a gap, so that normal forms repeated."""
+    """Return `path` without the needless timeouts before its cycle.
+
+    The scope's search may need them to spread counters apart until its normalized states repeat.
+    """
     if (loop := path.loop) is None or path.length > MAX_SHRUNK_STEPS:
         return path
     for k in reversed(range(loop)):
@@ -126,10 +130,11 @@ def shrunk(builder: ModelBuilder, model: Model, name: str, path: Counterexample)
 
 
 def refreshed_timers(trace: Trace) -> frozenset[str]:
-    """Return the timers that fire in the trace's cycle, although its messages would refresh them.
+    """Return the timers that fire in the trace's cycle, although its messages would restart them.
 
-    Without time, a route may expire between any two of its updates, and so never settle. To tell
-    such a timer from a periodic one, the cycle is repeated without its timeouts.
+    In a model without time, a route may expire between any two updates, and so never settle. To
+    tell such a timer from a periodic one, repeat the cycle without firing it, and count its
+    restarts.
     """
     if trace.loop_start is None or model_tick(trace.model) is not None:
         return frozenset()
@@ -144,13 +149,13 @@ def refreshed_timers(trace: Trace) -> frozenset[str]:
             if (taken := repeated(wanted, state)) is not None:
                 state = taken.after
                 resets += (node, "reset_timer", (timer,)) in taken.events
-        if resets > 1:  # the first may only have started it
+        if resets > 1:  # the first reset may only have started the timer
             refreshed.add(timer)
     return frozenset(refreshed)
 
 
 def repeated(wanted: TraceStep, state: State) -> TraceStep | None:
-    """Take such a step in another state, if that is possible."""
+    """Take the action of `wanted` in another state and return that step, or None if impossible."""
     for index, step in enumerate(wanted.model.steps):
         if action_of(step) == action_of(wanted.step):
             taken = execute_step(wanted.presenter, wanted.model, 0, index, state)

@@ -1,4 +1,4 @@
-"""A failure in a scope, as a finding like those of a hunt."""
+"""Report a failure from the check of all small graphs (a *scope*) like one from random runs."""
 
 from __future__ import annotations
 

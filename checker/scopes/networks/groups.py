@@ -1,9 +1,9 @@
-"""List the graphs of a size, and find those that can share one search.
+"""List all graphs of one size, and group those that can share one exhaustive search.
 
-If links come and go, each graph leads to the states of all others, so a search for each would
-repeat the same work. But the model's function may put its graph anywhere: in a move, in the closure
-of a property, or in a global. So graphs share a search only if their networks are seen to differ in
-nothing but nodes and links. To keep two apart is always right, and only costs time.
+If links come and go, each graph leads to the states of all others, so separate searches would
+repeat the same work. But the user's function that builds the network may store its graph anywhere:
+in a move, a closure or a global. So graphs are grouped only if their networks are seen to differ
+only in nodes and links. Keeping graphs apart is always sound, and only costs time.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from roamcheck.nodes.errors import ModelError, RoamcheckError, UsageError
 from roamcheck.nodes.guards.shared_state import SharedState
 from roamcheck.nodes.values.identity import SCALARS
 
-MAX_DEPTH = 10  # of the values that are compared by content; a closure may contain itself
+MAX_DEPTH = 10  # how deep `content` looks into a value; a closure may contain itself
 
 
 def is_connected(graph: Graph) -> bool:
@@ -36,9 +36,9 @@ def is_connected(graph: Graph) -> bool:
 
 
 def every_graph(size: int) -> list[Graph]:
-    """Return them in the order in which a reader would prefer them: connected, with few links.
+    """Return all graphs on `size` nodes: connected ones first, then by number of links.
 
-    Models give roles by name, as in `min(graph)`, so no renaming of a graph is left out.
+    Isomorphic graphs are all kept, since models give roles by name, as in `min(graph)`.
     """
     names = node_names(size)
     pairs = [*combinations(names, 2)]
@@ -60,13 +60,13 @@ class Grouping:
     refusals: list[RoamcheckError] = field(default_factory=list)
 
     def accepted(self, graphs: Iterable[Graph]) -> Iterator[tuple[Graph, Network]]:
-        """Yield those for which the function builds a network. Raises ModelError."""
+        """Yield each graph that the model accepts, with its network. Raises ModelError."""
         for graph in graphs:
             check_interrupt()
             try:
                 network = self.hunt.system(graph).network
             except (ModelError, UsageError) as error:
-                # An error of our own, as for a move that lacks its node, leaves it out too.
+                # roamcheck's own errors, as for a move of a missing node, skip the graph too.
                 is_own = isinstance(error.__cause__ or error, RoamcheckError)
                 if not is_own and not is_refusal(error):
                     advice = "to leave out such a graph, raise ValueError"
@@ -77,7 +77,7 @@ class Grouping:
                 yield graph, network
 
     def groups(self, graphs: Iterable[Graph]) -> list[list[Graph]]:
-        built = []  # all stay alive, since their keys have addresses
+        built = []  # keeps the networks alive, since `group_key` uses `id`
         outside: SharedState | None = None
         changes_globals = False
         for graph, network in self.accepted(graphs):
@@ -86,7 +86,7 @@ class Grouping:
             changes_globals = changes_globals or bool(outside.first_change(outside.scan.watches))
         groups: dict[Hashable, list[Graph]] = {}
         for number, (graph, network) in enumerate(built):
-            # The slots of TCP and of synchronous links depend on the links at the start.
+            # With TCP or synchronous links, the layout of a state depends on the initial links.
             is_alone = changes_globals or network.transport == "tcp" or network.synchronous
             groups.setdefault(number if is_alone else group_key(network), []).append(graph)
         return [*groups.values()]
@@ -97,13 +97,13 @@ def group_key(network: Network) -> Hashable:
     kinds = [[(n, kind_of(node)) for n, node in each.items()] for each in network.initial_nodes()]
     walks = (move for move in network.all_moves() if isinstance(move, Walk))
     opened = [(walk.who, walk.joins) for walk in walks if walk.joins]
-    with suppress(TypeError, ValueError):  # the compiler words what is wrong with the links
+    with suppress(TypeError, ValueError):  # invalid links are reported later, by the compiler
         return content([others, kinds]), both_directions([*network.initial_links(), *opened])
     return id(network)
 
 
 def content(value: Any, depth: int = MAX_DEPTH) -> Hashable:
-    """Return a key that only values with the same behaviour share. A user's `==` may say less."""
+    """Return a key that is equal only for values that behave alike, as a user's `==` may not be."""
     kind = type(value)
     if kind in SCALARS:
         return id(kind), repr(value)

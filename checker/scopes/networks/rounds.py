@@ -1,9 +1,10 @@
-"""Decide which group of graphs to search next, and how far.
+"""Schedule the searches when a model is checked on all graphs of one size (a *scope*).
 
-One graph may have endless states while the next fails in three steps. So each group first gets
-1,000 states, those that are still open get 16,000, and so on. A check cannot pause, so each round
-starts afresh; the steep growth keeps the repeated work small. Limits count states and not seconds,
-so that a result does not depend on the machine.
+Graphs that share a search form a *group*. One group may have infinitely many states while the next
+fails in three steps. So each group first gets 1,000 states, those still *open* (not fully explored)
+get 16,000, and so on. A search cannot pause, so each round starts afresh, but the steep growth
+keeps the repeated work small. Limits count states, not seconds, so results do not depend on the
+machine.
 """
 
 from __future__ import annotations
@@ -17,10 +18,10 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.graphs.adjacency import Graph
 
-FIRST_LIMIT = 1_000  # these take about as long as compiling the model
+FIRST_LIMIT = 1_000  # states, which take about as long as compiling the model
 GROWTH = 16
-# Graphs come in the order of their number of links, so the next is seldom much larger than those
-# that have closed. Allowing it this multiple of them spares most finite models a second round.
+# A group may use this multiple of the states of the largest fully explored group. Graphs are sorted
+# by links, so the next is seldom much larger, and most finite models need only one round.
 HEADROOM = 8
 
 
@@ -29,10 +30,10 @@ class Group:
     """Graphs that share a search, and what its latest attempt has shown."""
 
     graphs: Sequence[Graph]
-    limit: int = 0  # of the round that has left it open
+    limit: int = 0  # the state limit of the last round that did not finish the group
     is_begun: bool = False
     is_closed: bool = False
-    why_open: str | None = None  # once no further round can help
+    why_open: str | None = None  # why it is unfinished, once no further round can help
     result: Result | None = None
     verdicts: dict[str, PropertyResult] = field(default_factory=dict)
 
@@ -45,7 +46,7 @@ class Rounds:
         self.waiting = deque(self.groups)
         self.largest_closed = 0
         self.spent = 0  # states, in all attempts
-        self.wasted = 0  # in those that must be repeated
+        self.wasted = 0  # states, in attempts that must be repeated
 
     @property
     def is_in_first_round(self) -> bool:
@@ -55,7 +56,7 @@ class Rounds:
         return max(FIRST_LIMIT, GROWTH * self.waiting[0].limit, HEADROOM * self.largest_closed)
 
     def limit_below(self, most: int) -> int | None:
-        """Return the limit of the next attempt, or None if that is to be the group's last."""
+        """Return the next group's state limit, or None if it is to get the full limit `most`."""
         # If 1,024 graphs are all endless, another round would only delay saying so.
         is_hopeless = self.wasted > NetworkSystem.default_max_states and not self.is_in_first_round
         limit = self.next_limit()
@@ -76,7 +77,7 @@ class Rounds:
 
 
 def next_turn(scopes: Sequence[Rounds]) -> int:
-    """Return the index of a scope with waiting groups. Each gets twice the states of the next."""
+    """Return the index of the scope to search next. Each gets twice the states of its successor."""
     shares = {
         index: (each.spent + each.next_limit()) * 2**index
         for index, each in enumerate(scopes)

@@ -1,7 +1,8 @@
-"""The ladder of scopes in a hunt of a user's model.
+"""Add exhaustive checks of small graphs to a *hunt*, the random testing of a user's model.
 
-A hunt promises a connected graph, and keeps the model's bounds on moves. So its scopes start
-connected, and a failure that needs more moves than `at_most` is only warned of.
+A *scope* is all graphs of one size, and the *ladder* checks ever larger scopes. A hunt promises
+connected graphs and obeys the model's bounds on moves. So these scopes start connected, and a
+failure that needs more moves than `at_most` is only a warning.
 """
 
 from __future__ import annotations
@@ -31,13 +32,13 @@ from .findings import finding_of
 from .search import GraphScopeSearch
 from .system import GraphScope
 
-# Nodes and concurrent moves, the cheapest first.
+# The scopes to check, as (nodes, concurrent moves), the cheapest first.
 RUNGS = ((2, 1), (3, 1), (2, 2), (3, 2), (4, 1), (3, 3), (4, 2), (5, 1))
-MIN_SECONDS = 2.0  # in less, a scope would do little but compile its model
+MIN_SECONDS = 2.0  # with less time, a scope would do little but compile its model
 
 
 def run_graph_hunt(system: GraphSystem, **options: Any) -> GraphResult:
-    """Hunt, with a ladder if only `seconds` limits it. `options` are those of `GraphSearch`."""
+    """Run a hunt, with a ladder if only `seconds` limits it. `options` go to `GraphSearch`."""
     search = GraphSearch(system, **options)
     scopes = [
         GraphScope(nodes, overlap, starts_connected=True)
@@ -61,7 +62,7 @@ def run_graph_hunt(system: GraphSystem, **options: Any) -> GraphResult:
 
 
 class GraphLadder(Ladder):
-    """An ordinary check cannot pause, so each turn is a whole scope, with a limit of its own."""
+    """A ladder that checks one whole scope per turn, with a time limit, as checks cannot pause."""
 
     def __init__(self, search: GraphSearch, scopes: list[GraphScope]) -> None:
         super().__init__(search)
@@ -75,7 +76,7 @@ class GraphLadder(Ladder):
         self.scope_search.settled.update(search.goals)
 
     def observe(self, scope: GraphScope, progress: Progress) -> None:
-        check_interrupt()  # which the hunt defers
+        check_interrupt()  # the hunt defers Ctrl-C, so poll for it
         self.search.show_progress(f"closing {scope.label()}")
 
     def keep(self, name: str, found: GraphTrace) -> None:
@@ -105,12 +106,12 @@ class GraphLadder(Ladder):
                 continue
             if self.seconds_left <= (MIN_SECONDS if open_sizes else 0):
                 return
-            # A number that nobody has marked keeps a scope open, and the next may have the bug.
+            # Save time for the next scope: an unbounded number can make this one endless.
             limit = TimeLimit(min(self.seconds_left, max(self.seconds_left / 2, MIN_SECONDS)))
             try:
                 with suppress(TimeLimitReached):
                     limit.run(partial(search.close, scope))
-            except (ModelError, UsageError) as error:  # it may be due to the moves beyond `at_most`
+            except (ModelError, UsageError) as error:  # perhaps caused by moves beyond `at_most`
                 self.notes.append(f"the scopes from {scope.label()} on are left out: {error}")
                 return
             if limit.has_stopped:

@@ -1,4 +1,7 @@
-"""`GraphScope`, and the `System` that stands for the scopes of one check of a user's model."""
+"""Load a user's model for `check --nodes`, which searches every graph of the given sizes.
+
+A *scope* (`GraphScope`) is all graphs of one size, with bounds on moves such as link changes.
+"""
 
 from __future__ import annotations
 
@@ -32,20 +35,20 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .groups import Grouping, every_graph
 
-MAX_NODES = 5  # which have 1,024 graphs; six have 32,768
+MAX_NODES = 5  # five nodes have 1,024 graphs; six have 32,768
 
 
 @dataclass(frozen=True, slots=True)
 class GraphScope:
     nodes: int
-    overlap: int | None  # the moves between two moments of rest; None leaves that to the model
+    overlap: int | None  # the most moves between two idle states; None leaves that to the model
     starts_connected: bool = False
-    keeps_bounds: bool = False  # see `paces_itself`
-    moves: int | None = None  # in all; it takes the place of the model's `at_most`
+    keeps_bounds: bool = False  # whether the model counts its own moves; see `paces_itself`
+    moves: int | None = None  # the most moves in total, in place of the model's `at_most`
 
     @property
     def is_plain(self) -> bool:
-        """Whether it has exactly the executions of an ordinary check of each graph."""
+        """Whether the scope has exactly the executions of an ordinary check of each graph."""
         return self.moves is not None and self.overlap is None
 
     def total(self) -> str:
@@ -71,13 +74,14 @@ class GraphScope:
         return f"n{self.nodes}{total}{overlap}{'-limited' if self.keeps_bounds else ''}"
 
     def to_json(self) -> dict[str, Any]:
-        total = {} if self.moves is None else {"moves": self.moves}  # stored digests lack it
+        # Omitted to keep old digests valid.
+        total = {} if self.moves is None else {"moves": self.moves}
         return {"nodes": self.nodes, "concurrent_moves": self.overlap, **total}
 
 
 @record(frozen=True, repr=False, kw_only=True)
 class GraphScopesSystem(GraphSystem):
-    """`network` is that of one of the largest graphs, as a scope searches it."""
+    """A model with the scopes to check. `network` is built on one of the largest graphs."""
 
     scopes: tuple[GraphScope, ...]
     lifted: float  # the model's own `at_most`
@@ -98,7 +102,7 @@ class GraphScopesSystem(GraphSystem):
         return NetworkSystem.settings(self) | {STORED_NAME: bounds}
 
     def racing_settings(self) -> Mapping[str, object]:
-        """Ask a single graph, since their union does not know how it was built."""
+        """Return parameters that let moves overlap. Only a single graph's network knows them."""
         return first_system(self.hunt, self.hunt.nodes[-1]).racing_settings()
 
     def builder(self) -> NoReturn:
@@ -114,7 +118,10 @@ def load_graph_scopes(
     properties: Sequence[str] = (),
     **options: Any,
 ) -> GraphScopesSystem:
-    """`options` are those of `hunt_of`. Raises UsageError and ModelError."""
+    """Load a model with a scope for each size in `nodes`. Raises UsageError and ModelError.
+
+    `options` are passed to `hunt_of`.
+    """
     sizes = as_sizes("--nodes", nodes)
     if not sizes or sizes.step != 1 or sizes[0] < 1 or sizes[-1] > MAX_NODES:
         raise UsageError(f"--nodes: a check takes 1-{MAX_NODES}; `hunt` samples larger graphs")
@@ -126,7 +133,7 @@ def load_graph_scopes(
     sample.refuse_opaque_nodes("check --nodes", "use `hunt`")
     require_properties(sample)
     builder = sample.builder()
-    builder.with_model(lambda _: None)  # which reports what is wrong with the model
+    builder.with_model(lambda _: None)  # compile once, to report errors in the model
     if ignores(hunt, sample, lambda stand_in: stand_in):
         raise UsageError(
             f"{hunt.factory.name} ignores its `{GRAPH}`, so --nodes would have no effect; build the"
@@ -160,7 +167,7 @@ def load_graph_scopes(
 
 
 def total_of(moves: object) -> int | None:
-    """The flag arrives as a range, since hunts and generated scenarios share it."""
+    """Return `--moves` as one number. It may arrive as a range, which other commands accept."""
     if isinstance(moves, range | str):
         counts = as_sizes("--moves", moves) or ()
         if len(counts) != 1:
@@ -171,7 +178,7 @@ def total_of(moves: object) -> int | None:
 
 
 def first_system(hunt: NetworkHunt, size: int) -> NetworkSystem:
-    """Raises the function's own error if it takes no graph of that size."""
+    """Return the system of the first graph of this size that the model accepts, or raise."""
     grouping = Grouping(hunt)
     graphs = every_graph(size)
     for graph, _ in grouping.accepted(graphs):

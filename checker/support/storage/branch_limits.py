@@ -1,7 +1,8 @@
-"""The stored form of `Learned`: a mapping from phrases to numbers.
+"""Convert `Learned` to and from its stored form, a mapping from phrases to numbers.
 
-A checkpoint's manifest has all of it as "branch limits", and a trace's header has the runtime's
-settings as "clocks". Files call each of those a clock, as the first ones were.
+`Learned` is what a search has found out about a model, such as how many outcomes an action can
+have. A checkpoint stores all of it as "branch limits". A trace stores only `runtime_settings`, as
+"clocks", since the first such settings were clocks.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from typing import Any, cast
 
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned, SettingKey
 
-# By field, its key. A field that has its default is left out, and the value of a flag is not used.
+# The stored key of each field. A field at its default is left out, so a flag's value is unneeded.
 KEYS = {
     "distinct_messages": "distinct messages on an unordered channel",
     "parallel_connections": "live connections between two nodes",
@@ -28,7 +29,7 @@ KEYS = {
     "horizon": "ticks that a long timer counts",
     "stays_exact": "durations are not widened",
 }
-# A set has a key for each member. By field, what precedes the member, and its type.
+# A set is stored as one key per member. These are each field's key prefix and member type.
 SETS: dict[str, tuple[str, type]] = {
     "changing_classes": ("changes of class by ", str),
     "gained_handlers": ("changes of class that add ", str),

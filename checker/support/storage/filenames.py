@@ -39,11 +39,12 @@ def _shorten(stem: str) -> str:
 class TraceFiles:
     """How a system's traces are named and written."""
 
-    stem: str | None  # the start of their names; None if traces cannot be saved
+    stem: str | None  # the start of each file's name; None if traces cannot be saved
     database_name: str  # the model's subfolder in a Hypothesis example database
-    required_target: str | None  # what `replay` and `validate` need; None: files are self-contained
+    # The model file that `replay` and `validate` need, or None if traces are self-contained.
+    required_target: str | None
     encode: Callable[[Any], str]  # returns the contents of the file for a `Trace`
-    required_protocol: str | None = None  # the variant's file, which they need too
+    required_protocol: str | None = None  # the file of a protocol variant, if `replay` needs one
 
     def replay_options(self) -> list[str]:
         """Return what `replay` must be given; nothing if the files are self-contained."""

@@ -38,7 +38,7 @@ def read_text(name: str, limit: int = 16 << 20) -> str:
     where = printable(name)
     path = Path(name)
     try:
-        size = path.stat().st_size  # first, since `is_file` hides every error from Python 3.14
+        size = path.stat().st_size  # first: in Python 3.14+, `is_file` hides every error
         if path.is_dir():
             raise FileError(f"{where}: is a folder; expected a file")
         if not path.is_file():
@@ -64,7 +64,7 @@ def require_writable_folder(folder: Path) -> None:
         nearest_existing = next(
             path for path in (folder.absolute(), *folder.absolute().parents) if path.exists()
         )
-        with suppress(AttributeError, OSError):  # Linux can tell without the slow import
+        with suppress(AttributeError, OSError):  # on Linux, avoid the slow import of `tempfile`
             return os.close(os.open(nearest_existing, os.O_TMPFILE | os.O_WRONLY, 0o600))
         from tempfile import TemporaryFile
 

@@ -1,4 +1,8 @@
-"""JSON Lines as traces, logs and grids use it: tolerant of editors, and safe to open in one."""
+"""Read and write JSON Lines files, such as traces and logs, that people may open in an editor.
+
+Reading skips blank lines, a byte-order mark and comments (keys that begin with "x-"). Writing
+escapes control characters.
+"""
 
 from __future__ import annotations
 

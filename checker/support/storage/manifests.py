@@ -1,4 +1,4 @@
-"""Read and write the JSON files that give a folder its format marker."""
+"""Read and write manifests: JSON files that state the format and version of a folder's data."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""The rules of `--resume`, shared by checkpoints, sweeps, grids and evaluations.
+"""Decide whether `--resume` may continue from the results stored in a folder.
 
-Results are reused only by the release that computed them, for the same model and options. Files
-of another release are moved to a subfolder, where they stay readable.
+Results are reused only by the release that computed them, for the same model and options. Files of
+another release are moved to a subfolder, where they stay readable.
 """
 
 from __future__ import annotations

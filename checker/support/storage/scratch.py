@@ -81,7 +81,7 @@ def exclusive(folder: Path) -> Iterator[None]:
 
 
 def lock_patiently(folder: Path) -> int:
-    """As `lock`, but wait a moment: a killed sweep's job shares its lock, and dies just after."""
+    """Lock the folder, retrying briefly: a killed run's child process may still hold the lock."""
     for _ in range(LOCK_RETRIES):
         with suppress(BlockingIOError):
             return lock(folder)

@@ -1,4 +1,8 @@
-"""The digits from which each kind of hunt decodes the plan of a seed's run."""
+"""Turn a seed into the list of random digits that configures one test run.
+
+The list is the run's *plan*. Each digit selects a setting, such as how often links fail. Hypothesis
+draws a few plans for each *round*, which is a block of `ROUND_SEEDS` consecutive seeds.
+"""
 
 from __future__ import annotations
 
@@ -10,17 +14,16 @@ from random import Random
 from roamcheck.checker.explorer.plans import DIGIT_BITS
 from roamcheck.checker.explorer.search import import_hypothesis_guide
 
-ROUND_EXAMPLES = 32  # of one Hypothesis test
-ROUND_SEEDS = 128 * ROUND_EXAMPLES  # an example takes Hypothesis as long as a few runs
+ROUND_EXAMPLES = 32  # the examples that Hypothesis draws for one round
+ROUND_SEEDS = 128 * ROUND_EXAMPLES  # seeds share examples, which cost a few runs each
 
 
 def plan_digits(strategy: str, seed: int, length: int, rng: Random) -> Sequence[int] | None:
     """Return the `length` digits of a seed's plan, or None if the strategy has no plans.
 
-    They depend on no other run, so any process can take any seed. `rng` is the seed's generator.
-
-    The seeds of a round take Hypothesis's plans in turn: first as they are, and then varied. If
-    consecutive seeds shared a plan, one that misses a bug would waste them all.
+    The digits depend on no other run, so any process can take any seed. `rng` is the seed's
+    generator. A round's seeds cycle through its plans, first unchanged and then with random digits
+    mixed in. If consecutive seeds shared a plan, a plan that misses a bug would waste them all.
     """
     if strategy == "random":
         return None
@@ -32,14 +35,14 @@ def plan_digits(strategy: str, seed: int, length: int, rng: Random) -> Sequence[
     turn, index = divmod(position, len(plans))
     if not turn:
         return plans[index]
-    # `rng` is left as `swarm` leaves it, so that the two strategies differ in the plan alone.
+    # Use a second generator, so that "hypothesis" and "swarm" runs differ only in their plans.
     chooser = Random(f"digits of {seed}")
     return [chooser.choice(pair) for pair in zip(plans[index], random_digits, strict=True)]
 
 
 @lru_cache(64)
 def drawn_plans(round_number: int, length: int) -> list[Sequence[int]]:
-    """Return the plans of a round. Examples that only mutate another are left out."""
+    """Return the plans of a round, without any that closely resembles an earlier one."""
     plans: list[Sequence[int]] = []
 
     def keep_if_new(plan: Sequence[int]) -> None:

@@ -1,4 +1,8 @@
-"""The result of a hunt: a verdict for each property, its findings, and the counts of its runs."""
+"""Hold and format the result of a *hunt*, which is a series of random test runs.
+
+The result has a verdict for each property, counts of the runs, and *findings*: failing runs that
+were shrunk to small counterexamples.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,7 @@ from .samples import Sample
 
 @dataclass(frozen=True)
 class HuntStats(Stats):
-    """A hunt stores no states, and its runs have no default limit."""
+    """The counts of a hunt's runs and steps. Unlike an exhaustive search, it stores no states."""
 
     def extent(self) -> str:
         assert self.sampling is not None
@@ -29,23 +33,26 @@ class HuntStats(Stats):
         return f"{runs}, seed {self.sampling.seed}: {steps}"
 
     def summary(self) -> list[str]:
-        """The counts are a detail, since the heading has the bounds of each run."""
+        """Return the summary lines, with the counts of runs and steps marked as a detail.
+
+        The heading already has the bounds of each run.
+        """
         counts, *others = super().summary()
         return [detail("searched", counts), *others]
 
 
 @dataclass(frozen=True, repr=False, kw_only=True)
 class SeedResult(Result, Generic[F]):
-    """What either kind of hunt found. `result[name]` has the best of that property's `findings`.
+    """The result of a hunt. `result[name]` has the verdict of that property's best finding.
 
     Attributes:
         findings: The shrunk failures, the best first. Each has a `seed`, a `cause` and a `trace`,
             and the `scenario` or `graph` that it was shrunk to.
-        failing_runs: How many runs violated each property. A run counts for each that it violates.
+        failing_runs: How many runs violated each property. A run may count for several.
         cut_short_runs: The runs that a failure of any property has ended.
         shrunk_runs: The failing runs that were shrunk.
-        inherited_runs: With `regressions`, the failing runs that the base fails too. `failing_runs`
-            leaves them out.
+        inherited_runs: With `regressions`, the failing runs that the unchanged protocol fails too.
+            `failing_runs` leaves them out.
         judged_runs: For each property, the runs that could have shown it to be false.
     """
 
@@ -54,12 +61,12 @@ class SeedResult(Result, Generic[F]):
     cut_short_runs: int
     shrunk_runs: int
     inherited_runs: int = 0
-    unfinished_runs: int = 0  # their steps ran out
+    unfinished_runs: int = 0  # the runs whose steps ran out
     judged_runs: Mapping[str, int] = field(default_factory=dict)
     samples: Mapping[str, Sample] = field(default_factory=dict)
     notes: tuple[str, ...] = ()  # the last lines of the footer
-    # Only a network has these.
-    restless_runs: int = 0  # `on_rest` could not happen after their last move
+    # Only a hunt of a user's network sets these.
+    restless_runs: int = 0  # runs that waited in vain for `on_rest` after their last move
     reached_goals: tuple[str, ...] = ()
     unreached_goals: tuple[str, ...] = ()
 
@@ -89,7 +96,10 @@ class SeedResult(Result, Generic[F]):
         return verdict, length, details
 
     def sampled_runs(self, name: str) -> str:
-        """Return the runs on which a property's row rests. For a pass, those that judged it."""
+        """Return how many runs back a property's verdict, as a text such as "3 of 12 runs".
+
+        For a pass, only the runs that could have shown a violation count.
+        """
         sample = self.samples[name]
         judged = self.judged_runs.get(name, self.stats.examples)
         if sample.is_of_goal or judged == self.stats.examples:
@@ -97,7 +107,7 @@ class SeedResult(Result, Generic[F]):
         return f"{judged:,} of {sample.runs}"
 
     def culprit(self) -> str | None:
-        """Follow the order of the findings, of which the first is the one to be shown."""
+        """Return the failed property to report, preferring that of the best finding."""
         names = (each.name for each in self.findings if each.name in self.properties)
         failed = (name for name in names if self[name].failed and self[name].required)
         return next(failed, None) or super().culprit()
@@ -107,9 +117,9 @@ class SeedResult(Result, Generic[F]):
         return [*(finding.facts() if finding else ()), *super().failure_facts(name)]
 
     def ending_about(self, name: str | None, word: Word) -> Ending:
-        """Return the ending, with the assumptions of the model on which the trace has run.
+        """Return the report's closing block, with the assumptions under which the trace ran.
 
-        Those in the hunt's heading are the smallest network's, without any burst.
+        The hunt's heading states other assumptions: the smallest network's, with its usual bounds.
         """
         ending = super().ending_about(name, word)
         finding = self.finding(name) if name and self[name].failed else None

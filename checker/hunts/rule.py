@@ -1,4 +1,7 @@
-"""The rule by which a hunt passes, whether `hunt` has just run it or a sweep has stored it."""
+"""Decide whether a hunt (a series of random test runs) passes, given its totals.
+
+The same rule serves a hunt that has just run and one whose results a Spark sweep has stored.
+"""
 
 from __future__ import annotations
 
@@ -16,11 +19,11 @@ class HuntOutcome:
     runs: int
     restless_runs: int
     warnings: Sequence[CodedWarning]
-    # These name properties.
-    failed: Collection[str]  # in some run
+    # The next four fields hold names of properties.
+    failed: Collection[str]  # false in some run
     suspected: Collection[str]
     never_judged: Collection[str]
-    unknown: Collection[str]  # for any other reason, as is a goal that no run has reached
+    unknown: Collection[str]  # undecided for another reason, such as a goal that no run reached
     is_stopped_by_force: bool = False
 
     def objection(self, name: str, shown: str = "") -> str | None:
@@ -32,16 +35,16 @@ class HuntOutcome:
             return "no run has finished"
         if name in self.failed and name not in self.suspected:
             return f"a run has failed, and {shown or name} is undecided"
-        if self.restless_runs:  # what depends on `on_rest` was not judged
+        if self.restless_runs:  # the properties that wait for `on_rest` were not checked
             return "a run never came to rest"
         return None
 
     def strict_objection(self, name: str, gate: Gate, shown: str = "") -> str | None:
-        """Return what else keeps it from passing in strict mode, if anything does."""
+        """Return why the property fails in strict mode only, or None."""
         if name in self.suspected:
             return f"{shown or name} is suspected"
-        # Unless a run has failed, some warning says why a property was never judged. The user may
-        # accept that one.
+        # If no run has failed, an unchecked property has its own warning, which the user may
+        # accept. So that case is left to the warnings below.
         if name in self.unknown or (name in self.never_judged and self.failed):
             return f"{shown or name} is unknown"
         if self.is_stopped_by_force:

@@ -1,4 +1,8 @@
-"""What the runs of a hunt have shown of a property for which there is no finding."""
+"""Word the verdict of a property for which random test runs have found no counterexample.
+
+An example is "not violated in 100 runs". A *goal*, which some run should reach, is "reached" or
+not.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +13,7 @@ from roamcheck.checker.verdicts.verdict import HoldsWithin, Unknown
 
 
 class Seen(StrEnum):
-    """Each value begins the verdict's reason in JSON."""
+    """What the runs have shown of a property. The value begins the verdict's reason in JSON."""
 
     NOT_VIOLATED = "not violated"
     NO_REGRESSION = "no regression"

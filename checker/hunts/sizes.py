@@ -1,11 +1,11 @@
-"""The sizes that a hunt draws, such as 2–32 nodes."""
+"""Validate and format the range of network sizes for random test runs, such as "2–32 nodes"."""
 
 from collections.abc import Sequence
 
 from roamcheck.checker.support.facts import Coverage
 from roamcheck.nodes.errors import UsageError
 
-MAX_SPANS = 5  # more would not fit into a heading
+MAX_SPANS = 5  # the most ranges, such as "5–7", that fit into a heading
 
 
 def require_sizes(name: str, sizes: range, limit: int) -> None:

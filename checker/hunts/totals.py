@@ -1,8 +1,10 @@
-"""Choose the warnings of a hunt from what its runs have shown.
+"""Add up what the random runs of a test (a *hunt*) have shown, and choose its warnings.
 
-Many depend on all runs: one run that judges a property is enough. So each run states its
-`RunFacts`, and `HuntTotals` adds them up, in any order. `hunt` does that as it goes. A sweep stores
-the facts in its rows. They come with their wording, since a report must not load the model.
+Many warnings depend on all runs. For example, a property is "never judged" only if no run could
+have shown it false. So each run reports `RunFacts`, and `HuntTotals` adds them up in any order.
+
+A *sweep*, which runs the seeds on Spark, stores the facts for a later report. The facts include the
+warnings' texts, since that report must not load the model.
 """
 
 from __future__ import annotations
@@ -19,7 +21,8 @@ from roamcheck.model.compiler.durations import format_microseconds
 from roamcheck.nodes.limits.reading import Limit
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
-# So many runs all miss what happens in every third with a chance below 1%.
+# The runs needed to warn that something never happens. If it happens in a third of all runs, this
+# many miss it with a probability below 1%.
 ENOUGH_SUPPORT = 12
 AT_STEP_LIMIT = "reached the limit of --steps without coming to rest"
 NOTICE_KEY = ""  # marks a warning in JSON; no property has this name
@@ -28,16 +31,16 @@ NOTICE_KEY = ""  # marks a warning in JSON; no property has this name
 class Unfinished(NamedTuple):
     """A run that was cut off while some property still needed its end."""
 
-    rank: Sequence[int]  # the lowest serves as the example
+    rank: Sequence[int]  # the run of lowest rank is shown as the example
     size: str
     unchecked: Sequence[str]
-    what_happened: str  # continues "3 runs"
+    what_happened: str  # a phrase that follows a subject such as "3 runs"
 
 
 class Peaks(NamedTuple):
-    """How large the data of a run of brokers has grown, or the most of each in several runs.
+    """The largest sizes that a pub/sub protocol's data has reached, in one run or in several.
 
-    They differ from run to run, so a sweep stores them in columns of these names, not as facts.
+    These differ from run to run, so a sweep stores them in columns of these names, not as facts.
     """
 
     longest_queue: int  # of one broker for one subscriber
@@ -55,10 +58,10 @@ class Peaks(NamedTuple):
 
 
 class RunSize(NamedTuple):
-    """The `Peaks` of a user's network. A sweep stores them as `events` and `moves`."""
+    """The most events and moves in a run of a user's network. Sweeps store `events` and `moves`."""
 
     most_events: int = 0  # publications, or `Inject`s
-    most_moves: int = 0  # with the faults
+    most_moves: int = 0  # including faults
 
     def describe(self) -> str:
         events = f"{plural(self.most_events, 'event')} and " if self.most_events else ""
@@ -74,24 +77,24 @@ class RunFacts:
 
     warnings: Mapping[str, CodedWarning] = field(
         default_factory=dict
-    )  # the first of each key is shown
-    searched: Sequence[CodedWarning] = ()  # from a search of its graph; they may name its nodes
-    observed: Sequence[CodedWarning] = ()  # of violations that may have been missed
-    # The warnings that something never happens. A run can only support one, or refute it.
+    )  # one warning is shown for each key
+    searched: Sequence[CodedWarning] = ()  # warnings from searching the run's graph
+    observed: Sequence[CodedWarning] = ()  # warnings that a violation may have been missed
+    # Warnings that something never happens, which this run supports. Any run can refute them.
     supported: Sequence[CodedWarning] = ()
-    shortfalls: Sequence[CodedWarning] = ()  # for which the support of a single run is enough
+    shortfalls: Sequence[CodedWarning] = ()  # like `supported`, but one run's support suffices
     refuted: Sequence[str] = ()
-    # By each property that it has not judged, the warning in case no run does.
+    # For each property that this run has not judged, the warning to give if no run does.
     unjudged: Mapping[str, CodedWarning] = field(default_factory=dict)
     false_in_cycle: Sequence[str] = ()
     unreached_goals: Sequence[str] = ()
     is_cut_off: bool = False
     unfinished: Unfinished | None = None
-    is_restless: bool = False  # its wait for `on_rest` timed out
-    unfired_timer: int = 0  # the longest for which it has ended too soon, in microseconds
-    held: int = 0  # for how long all properties had held at its end
+    is_restless: bool = False  # whether the run waited in vain for `on_rest`
+    unfired_timer: int = 0  # the longest timer that the run did not outlast, in microseconds
+    held: int = 0  # how long all properties had held when the run ended
     outlasts_timers: bool = False
-    # Of the user's code. These count only as far as every run states them.
+    # Parts of the user's code that the run missed. Only what all runs miss is reported.
     missed_lines: Sequence[MissedRange] = ()
     unused: Sequence[CodedWarning] = ()
     far_limits: Sequence[Limit] = ()
@@ -101,7 +104,7 @@ class RunFacts:
 
     @classmethod
     def from_text(cls, text: str) -> RunFacts:
-        """Raises ValueError or TypeError if this release cannot have written the text."""
+        """Parse the output of `to_text`. Raises ValueError or TypeError for any other text."""
         values = dict(json.loads(text, object_hook=decoded))
         if "unfinished" in values:
             values["unfinished"] = Unfinished(*values["unfinished"])
@@ -125,7 +128,7 @@ def decoded(value: dict[str, Any]) -> object:
 
 
 def identity(warning: CodedWarning) -> str:
-    """Return what all examples of a warning share. Without a subject, that is only its text."""
+    """Return the key by which repeats of a warning are merged: its label, or else its text."""
     return warning.label if warning.subject else str(warning)
 
 
@@ -139,13 +142,14 @@ def distinct(warnings: Iterable[CodedWarning]) -> list[CodedWarning]:
 
 @dataclass
 class Examples:
-    """For each key, the warnings of the lowest seed that has any."""
+    """Example warnings from many runs. For each key, only the lowest seed's are kept."""
 
     lowest: dict[tuple[str, str], tuple[int, list[CodedWarning]]] = field(default_factory=dict)
 
     def add(self, seed: int, warnings: Iterable[tuple[str, CodedWarning]]) -> None:
         own = Examples()
-        for key, each in warnings:  # with the label, so that to accept one cannot hide another
+        # Key by label too, so that accepting one warning cannot hide another.
+        for key, each in warnings:
             own.lowest.setdefault((each.label, key), (seed, []))[1].append(each)
         self.merge(own)
 
@@ -190,7 +194,7 @@ class HuntTotals:
         self.cut_off_runs += runs * facts.is_cut_off
         self.restless_runs += runs * facts.is_restless
         self.given.add(seed, facts.warnings.items())
-        # Other graphs would repeat these, with other names.
+        # Keep one example per label: other graphs repeat these warnings with other node names.
         self.searched.add(seed, ((each.label, each) for each in facts.searched))
         self.observed.add(seed, ((identity(each), each) for each in facts.observed))
         self.support.update(dict.fromkeys(facts.supported, runs))
@@ -226,7 +230,7 @@ class HuntTotals:
         self.add_times(other)
 
     def add_unreached_code(self, other: RunFacts | HuntTotals) -> None:
-        """Keep what the other runs have missed too. Call it before counting them."""
+        """Keep only the missed code that `other` has missed too. Call before updating `runs`."""
         if not self.runs:
             self.missed_lines = other.missed_lines
             self.unused = other.unused
@@ -235,7 +239,7 @@ class HuntTotals:
             self.missed_lines = missed_by_both(self.missed_lines, other.missed_lines)
         self.unused = [each for each in self.unused if each in other.unused]
         still_far = {limit.place: limit for limit in other.far_limits}
-        # Of two records of one limit, the greater has attributes, if any run has measured those.
+        # `max` prefers the record that names the attributes which the limit bounds, if either does.
         self.far_limits = [
             max(limit, still_far[limit.place])
             for limit in self.far_limits
@@ -251,13 +255,14 @@ class HuntTotals:
             self.size = RunSize(*map(max, size, self.size or size))
 
     def unreached_lines(self, *, has_failed: bool, inherited: int) -> tuple[Unreached, ...]:
-        """Return the limits and lines that no run has reached, unless a failure may be why.
+        """Return the code limits and lines that no run has reached, or nothing if a run failed.
 
-        The runs with an `inherited` failure count only as far as they were judged.
+        `inherited` counts the runs that the unchanged protocol fails too. They count only as far as
+        they were judged.
         """
         doubt = ", or went unjudged" if inherited else ""
         lines = (each.entry(doubt) for each in self.missed_lines)
-        # If it is unknown what a constant bounds, a run with more moves or events has passed it.
+        # A limit with no known attribute counts as reached if a run had as many moves or events.
         peaks = () if self.peaks is None else (self.peaks.events, self.peaks.moves)
         longest = max((*(self.size or RunSize()), *peaks))
         limits = (each for each in self.far_limits if each.attributes or each.value > longest)
@@ -291,7 +296,8 @@ class HuntTotals:
     ) -> list[CodedWarning]:
         """Return the warnings of the hunt.
 
-        `excuses_unjudged` says that a failure has left other properties and code no chance.
+        Set `excuses_unjudged` if a failure stopped the hunt before it could reach all properties
+        and code.
         """
         warnings = [*self.ending_warnings()]
         if not excuses_unjudged:
@@ -299,13 +305,16 @@ class HuntTotals:
             warnings += (self.if_never_judged[n] for n in self.never_judged() if n not in named)
             warnings += self.unused
         warnings += [*self.given, *of_guards, *([*self.searched] or of_finding)]
-        if not have_all_failed:  # or else a missed violation is moot
+        if not have_all_failed:  # if all properties have failed, none was missed
             supported = (each for each, runs in self.support.items() if runs >= ENOUGH_SUPPORT)
             warnings += [*self.observed, *sorted(n for n in supported if n not in self.refuted)]
         return distinct(warnings)
 
     def ending_warnings(self) -> Iterator[CodedWarning]:
-        """Warn of runs that ended too soon. One may be endless if no property needs an end."""
+        """Yield warnings about runs that ended too soon.
+
+        An endless run needs no warning if no property depends on its end.
+        """
         if self.held < self.unfired_timer and not self.outlasts_timers:
             yield CodedWarning(
                 Code.DISTANT_TIMER,

@@ -1,20 +1,20 @@
-"""Let other processes run and shrink seeds, so that no result depends on how many there are.
+"""Run the random tests of a hunt in worker processes, with the same result as in one process.
 
-Workers only run *ahead*. The hunt still counts one seed after another, decides what to shrink, and
-confirms it. What it never asks for is dropped, such as a refusal beyond the failure of `--first`.
+A *hunt* makes one run per seed, and shrinks some failing runs. Workers only compute *ahead*. The
+main process still takes the seeds in order, decides what to shrink, and confirms it. Replies that
+it never asks for are dropped, such as those after the failure that ends `--first`.
 
-In a faulty protocol, shrinking takes most of the time. If it began only when the hunt asked for it,
-one run would be shrunk at a time. So the workers predict which runs are due. A wrong prediction
-costs only time.
+In a faulty protocol, shrinking takes most of the time. To shrink several runs at once, this module
+predicts which runs the hunt will want shrunk. A wrong prediction costs only time.
 
-After a slow seed, thousands of runs are waiting. So what the main process does for each seed must
-walk neither them nor the workers.
+After a slow seed, thousands of runs are waiting. So the main process must not loop over those runs,
+or over the workers, for each seed.
 
-Warnings and errors are not merged. If a task raises, or makes the guards warn of something new, the
-main process repeats it. So they come in the order, and with the tracebacks, of a single process.
+If a task raises, or the *guards* against impure code give a new warning, the main process repeats
+the task. So errors and warnings have the order and tracebacks of a single process.
 
-Only the main process heeds signals and the time limit. It then tells the workers to end their
-shrinking, and takes the best run that they have.
+Only the main process handles signals and the time limit. It then tells the workers to stop
+shrinking, and takes their best run so far.
 
 Workers that the user has not asked for are *optional*, and must never fail a hunt. If one cannot
 start, dies or raises, all are closed, and the main process goes on alone.
@@ -46,19 +46,19 @@ from roamcheck.nodes.errors import ModelError, UsageError
 
 from .interface import R, SeedHunter
 
-MAX_WORKERS = 256  # each is a process and an open file
+MAX_WORKERS = 256  # each worker needs a process and an open file
 BATCH_SECONDS = 0.2  # the guards are verified after each batch, which may cost more than a run
-SEEDS_AHEAD = 256  # for each worker: enough to keep it busy while another shrinks
-BYTES_AHEAD = 1 << 26  # of all waiting runs; one that fails on a large map has megabytes
+SEEDS_AHEAD = 256  # per worker; enough to keep one busy while another shrinks
+BYTES_AHEAD = 1 << 26  # the limit for all waiting runs; a failing run can take megabytes
 
 
 class SeedTask(NamedTuple):
     seed: int
-    shrink_for: str | None = None  # a property; None is to run the seed
+    shrink_for: str | None = None  # the property to shrink for; None means to run the seed
 
 
 class MeasuredRun(NamedTuple, Generic[R]):
-    run: R  # as `SeedHunter.abridged` leaves it
+    run: R  # shortened by `SeedHunter.abridged`
     is_cut_short: bool
     length: int  # of the whole run
 
@@ -69,7 +69,7 @@ def measured_run(hunter: SeedHunter[R, Any], seed: int) -> MeasuredRun[R]:
 
 
 class TaskReply(NamedTuple):
-    # Pickled, since hundreds of runs may be waiting. None: the main process must do the task.
+    # The result, pickled since hundreds may be waiting. None: the main process must do the task.
     value: bytes | None = None
     leading: tuple[str, str] | None = None  # the `Failure.kind` of a run that has failed
     news: frozenset[str] = frozenset()  # the warnings that its batch has added
@@ -79,15 +79,18 @@ class TaskReply(NamedTuple):
 
 
 def run_bytes(task: SeedTask, reply: TaskReply) -> int:
-    """Return what the reply counts towards BYTES_AHEAD. A shrunk run may never be asked for."""
+    """Return the bytes that a reply counts towards BYTES_AHEAD.
+
+    A shrunk run counts as 0, since the hunt may never fetch it.
+    """
     return len(reply.value or b"") if task.shrink_for is None else 0
 
 
-TaskBatch = dict[SeedTask, bytes | None]  # with the pickled run that is to be shrunk
+TaskBatch = dict[SeedTask, bytes | None]  # the value is the pickled run to shrink, if any
 
 
 class HuntProcess(Generic[R]):
-    """A copy of the main process, as that was when this got its first batch."""
+    """One worker. It is forked from the main process when it gets its first batch."""
 
     def __init__(self, hunter: SeedHunter[R, Any], relay: StopRelay) -> None:
         self.hunter = hunter
@@ -111,7 +114,8 @@ class HuntProcess(Generic[R]):
         except MemoryError:
             raise
         except Exception as error:
-            # Any task may be to blame, so only a hunt that gets to the last is surely refused.
+            # Any task may have caused the error. So attach it to the last task: a hunt that gets
+            # that far has run the guilty one.
             refusal = str(error) if isinstance(error, ModelError) else None
             replies = [*[TaskReply()] * (len(batch) - 1), TaskReply(refusal=refusal)]
         else:
@@ -129,9 +133,9 @@ class HuntProcess(Generic[R]):
 
 
 class HuntWorkers(Generic[R]):
-    """Up to `count` processes, for a hunt that will ask for `seeds` in this order.
+    """A pool of up to `count` workers, for a hunt that will ask for `seeds` in this order.
 
-    Call no method within `hunter.guarded()`: the guards would take a wait for a handler that hangs.
+    Call no method within `hunter.guarded()`: the guards would mistake waiting for a hung handler.
     """
 
     def __init__(
@@ -158,21 +162,21 @@ class HuntWorkers(Generic[R]):
         self.busy = PendingCalls[HuntProcess[R]]()
         self.batch_size = 1
         self.room = SEEDS_AHEAD * count  # how many more seeds may be handed out
-        self.replies: dict[SeedTask, TaskReply] = {}  # that the hunt has yet to ask for
-        self.waiting_bytes = 0  # of the runs among them
+        self.replies: dict[SeedTask, TaskReply] = {}  # not yet fetched by the hunt
+        self.waiting_bytes = 0  # the size of the runs in `replies`
         self.unpredicted = deque[int]()  # seeds that are handed out, but not counted in `leading`
-        self.leading = leading.copy()  # as the hunt will have it
+        self.leading = leading.copy()  # predicts the hunt's count of failures by kind
         self.to_shrink = deque[TaskBatch]()
         self.predicted: set[SeedTask] = set()
 
     def run(self, seed: int) -> MeasuredRun[R]:
-        """As `measured_run`. Also raises WorkerDied."""
+        """Return the seed's `measured_run`, from a worker if possible. May raise WorkerDied."""
         run: MeasuredRun[R] = self.value_of(SeedTask(seed), lambda: measured_run(self.hunter, seed))
         self.room += 1
         return run
 
     def shrink(self, seed: int, run: R) -> R:
-        """As the hunter's. Also raises WorkerDied."""
+        """Return `hunter.shrink(run)`, from a worker if possible. May raise WorkerDied."""
         task = SeedTask(seed, run.failures[0].property)
         if task in self.predicted:
             self.predicted.remove(task)
@@ -198,7 +202,10 @@ class HuntWorkers(Generic[R]):
         return value
 
     def wait_or_give_up(self, task: SeedTask) -> TaskReply:
-        """After any trouble, return a reply that leaves the task to the main process."""
+        """Wait for the task's reply. On any trouble, close all workers.
+
+        An empty reply is then returned, which leaves the task to the main process.
+        """
         with suppress(WorkerDied, OSError):
             if not self.are_closed and (reply := self.wait_for(task)).value is not None:
                 return reply
@@ -208,7 +215,7 @@ class HuntWorkers(Generic[R]):
     def wait_for(self, task: SeedTask) -> TaskReply:
         timeout = 0.0
         while True:
-            with defer_interrupts():  # whose end raises a pending Ctrl-C
+            with defer_interrupts():  # a pending Ctrl-C is raised on leaving this block
                 self.collect(timeout)
             self.predict()
             self.hand_out()
@@ -216,7 +223,8 @@ class HuntWorkers(Generic[R]):
                 self.waiting_bytes -= run_bytes(task, self.replies[task])
                 return self.replies.pop(task)
             if task.shrink_for is not None:
-                check_time_limit()  # `--seconds` then waits for its best run, unlike for a stall
+                # Past `--seconds`, this tells the worker to stop shrinking and send its best run.
+                check_time_limit()
             timeout = POLL_SECONDS
 
     def collect(self, timeout: float) -> None:
@@ -231,18 +239,18 @@ class HuntWorkers(Generic[R]):
         try:
             replies, seconds = process.fork.receive()
         except ProcessDiedError as error:
-            if self.are_optional:  # at once: memory may be short, so no other must take its place
+            if self.are_optional:  # give up now: memory may be short, so fork no replacement
                 raise WorkerDied(str(error)) from None
             return [TaskReply(death=str(error))] * len(process.batch)
         if replies[-1].value is None or replies[-1].news:
-            process.fork.close()  # its guards would say the same of every later batch
+            process.fork.close()  # its guards would repeat the complaint for every later batch
         elif not any(process.batch.values()):
             size = len(replies) * BATCH_SECONDS / max(seconds, BATCH_SECONDS / 2)  # at most double
             self.batch_size = max(1, min(round(size), SEEDS_AHEAD // 2))
         return replies
 
     def predict(self) -> None:
-        """Queue the first failures of each kind, as far as all earlier seeds have been run."""
+        """Queue the first failing runs of each kind for shrinking, in the order of their seeds."""
         while self.unpredicted and SeedTask(self.unpredicted[0]) in self.replies:
             seed = self.unpredicted.popleft()
             reply = self.replies[SeedTask(seed)]
@@ -266,10 +274,10 @@ class HuntWorkers(Generic[R]):
                 raise WorkerDied(f"a worker process {why}; try fewer --workers") from None
 
     def next_batch(self) -> TaskBatch:
-        """Shrinking goes first, since the hunt will wait for it before it needs further seeds."""
+        """Return the next batch, or {}. Shrinking goes first, since the hunt will need it first."""
         if self.to_shrink:
             return self.to_shrink.popleft()
-        # Wait for room for a whole batch, or each seed that leaves the backlog would start one.
+        # Wait for room for a whole batch, or else each fetched reply would start a tiny batch.
         if self.room < self.batch_size or self.waiting_bytes > BYTES_AHEAD:
             return {}
         seeds = [*islice(self.seeds, self.batch_size)]

@@ -1,7 +1,7 @@
-"""Trace validation: decide whether the logs of running nodes are an execution of the model.
+"""Decide whether the logs of real nodes could have come from the model (trace validation).
 
 Each log orders only its own node's events. `best_first` looks for an interleaving that the model
-allows, and places the steps that no log records. `selection` picks the steps to try, and `matching`
-compares one step with log lines. `validation` checks the properties, and `violations` decides if
-a violation depends on where the unlogged faults are placed.
+allows, and inserts the steps that no log records, such as message losses. `selection` picks the
+steps to try, and `matching` compares one step with log lines. `validation` checks the properties.
+`violations` decides whether a violation depends on where the unlogged faults were inserted.
 """

@@ -1,11 +1,13 @@
-"""Best-first search for an execution of the model that produces the logs.
+"""Search for an execution of the model that would have produced the logs of real nodes.
 
-A state of the search is a position in each log together with a state of the model. Losses, faults
-and ticks leave no log line, so they may belong anywhere. The search continues from the state that
-has matched the most lines with the fewest faults; on valid logs it therefore rarely backtracks.
+A state of the search is a position in each log together with a state of the model. Message losses,
+faults and clock ticks leave no log line, so they may have happened anywhere. The search is
+best-first: it continues from the state that has matched the most lines with the fewest faults. On
+valid logs it therefore rarely backtracks.
 
-A greedy pass comes first. It assumes that local steps of different nodes commute, which budgets,
-timers and faults can make false. If it fails, an exact pass drops that assumption.
+There are up to two passes. The *greedy* pass assumes that the order of different nodes' local steps
+does not matter. Timers, faults and limits on their number can make that false. So if the greedy
+pass fails, an *exact* pass drops the assumption.
 """
 
 from __future__ import annotations
@@ -31,14 +33,17 @@ from .selection import Stage, StepSelector
 
 # Limits on the states visited since a further line last matched.
 MAX_STALLED_STATES = 100_000
-MAX_GREEDY_STATES = 2_000  # of the greedy pass with a fault model, where the exact pass decides
-MAX_EXACT_STATES = 3_000  # of the exact pass without one, where the greedy pass decides
+MAX_GREEDY_STATES = 2_000  # for the greedy pass, if the network has faults or time
+MAX_EXACT_STATES = 3_000  # for the exact pass, if the network has no faults or time
 
-GRACE_SECONDS = 2  # to match one more line
+GRACE_SECONDS = 2  # each newly matched line leaves the search at least this much time
 MAX_FINISHING_STATES = 3_000  # once all lines match but steps are still pending
-MAX_AWAITED_TICKS = 200  # only to name what is pending; an hour may take millions
-ASSUMED_STEPS_PER_LINE = 4  # this many cost as much as a line gains, since they may never end
-LONG_LOG_LINES = 1_000  # from here on, a run of forced steps is stored as one visit
+# Ticks are simulated this far to name the pending steps. An hour may take millions.
+MAX_AWAITED_TICKS = 200
+# In the search order, this many unlogged handler calls cancel one matched line. Otherwise the
+# search could follow such calls forever.
+ASSUMED_STEPS_PER_LINE = 4
+LONG_LOG_LINES = 1_000  # beyond this line, steps without alternatives share one `Visit`
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +62,7 @@ class LogMatch:
 
     @property
     def rank(self) -> tuple[bool, int, bool]:
-        """Greater for a better match."""
+        """The key for comparing matches; a better match has a greater rank."""
         return self.is_complete, self.lines, not self.pending
 
 
@@ -109,13 +114,13 @@ class Frontier:
         self.search = search
         self.is_greedy = is_greedy
         self.limit = min(limit, search.max_stalled_states)
-        self.most_lines = 0  # that any visit has matched
+        self.most_lines = 0  # the most lines that any visit has matched
         self.queue: list[tuple[int, int, int, Stage, Visit]] = []  # a heap; see `push`
         self.seen: set[Hashable] = set()  # the `key` of each visit so far
         self.order = count(0, -1)  # among equals, the newest first
         self.gave_up = False  # whether `limit` or the deadline ended the search
         self.may_speculate = True  # whether to try faults and unrecorded handler calls
-        self.latest: Visit | None = None  # its last step is the culprit if a monitor raises
+        self.latest: Visit | None = None  # the newest visit, which is blamed if a monitor raises
 
     def key(self, visit: Visit) -> Hashable | None:
         """Return what identifies the visit, or None to prune it."""
@@ -164,9 +169,9 @@ class Frontier:
     def expand(self, visit: Visit, stage: Stage, faults: int) -> None:
         """Queue the successors of one stage, and the visit itself for the next stage.
 
-        `faults` counts the faults on the path to those successors. If a persistent set is known,
-        only its steps need trying, and the later stages are skipped: that is a set of steps with
-        one of which some matching execution begins, if any exists.
+        `faults` counts the faults on the path to those successors. If a *persistent set* is known,
+        only its steps are tried, and the later stages are skipped. That set has this guarantee: if
+        any execution matches, then some matching execution begins with a step of the set.
         """
         search = self.search
         matches = self.persistent_set(visit.cursor) if stage is Stage.LOGGED else None
@@ -199,8 +204,9 @@ class Frontier:
     def take_forced_steps(self, visit: Visit) -> None:
         """Extend the visit, in place, while the next logged step has no alternative.
 
-        A stored state costs about a kilobyte, and the search never returns to these. Some are
-        still stored, so that another path that joins this one is soon recognized.
+        This saves about a kilobyte per state, and the search never backtracks to these states. One
+        state in `max_stride` is still stored, so that a path that joins this one is soon
+        recognized.
         """
         while len(visit.steps) < self.max_stride:
             matches = self.persistent_set(visit.cursor)
@@ -229,7 +235,7 @@ class LogSearch(StepSelector):
 
     max_stalled_states = MAX_STALLED_STATES
     deadline = inf  # a monotonic() time
-    most_lines = 0  # that any path has matched
+    most_lines = 0  # the most lines that any path has matched
 
     def advance(self, cursor: Cursor, match: Match) -> None:
         """Take a step. The search does not time out while it keeps matching further lines."""
@@ -271,7 +277,7 @@ class LogSearch(StepSelector):
         exact = self.explore(Frontier(self, limit=MAX_EXACT_STATES))
         if exact.is_complete and exact.rank > greedy.rank:
             return exact
-        self.divergence = divergence  # the one that the greedy match reports
+        self.divergence = divergence  # restore the greedy pass's divergence
         return greedy
 
     def explore(self, frontier: Frontier) -> LogMatch:
@@ -310,11 +316,11 @@ class LogSearch(StepSelector):
         return replace(best.to_match(is_complete=False), gave_up=gave_up, mismatches=mismatches)
 
     def completion(self, first: Visit, frontier: Frontier, visits: Iterator[Visit]) -> LogMatch:
-        """Given a visit that matches all lines, look for one in which the execution may also end.
+        """Return a match of all lines after which the execution may end, if one can be found.
 
-        `first` is that visit. `visits` is the running iterator of `frontier`, and supplies further
-        candidates. If each of the next MAX_FINISHING_STATES leaves a step pending or a line
-        unmatched, return the match of `first` with its pending steps listed.
+        `first` is a visit that matches all lines. `visits`, the running iterator of `frontier`,
+        supplies up to MAX_FINISHING_STATES more candidates. If none may end, return the match of
+        `first`, with its pending steps listed.
         """
         # Take the enabled steps that no log could record, such as those of nodes without a log.
         first = self.settle(first, frontier)
@@ -344,7 +350,7 @@ class LogSearch(StepSelector):
             return visit
         cursor = copy_cursor(visit.cursor)
         frontier.latest = settled = Visit(cursor, parent=visit, initial=visit.initial)
-        for _ in self.model.steps:  # a bound, since an overlay may never settle
+        for _ in self.model.steps:  # bounded, since heartbeats may never stop
             taken = len(settled.steps)
             for match in self.matching(cursor, self.unlogged_node_steps):
                 if self.changes_state(cursor, match):
@@ -356,9 +362,10 @@ class LogSearch(StepSelector):
 
     @cached_property
     def unlogged_node_steps(self) -> list[int]:
-        """The steps of an overlay, of nodes without a log, and of nodes that may have crashed.
+        """The steps that no log may show: of heartbeats, unlogged nodes and nodes that can crash.
 
-        With a fault model their order matters, so they are left to the search.
+        The list is empty if the network has faults or time. The order of these steps then matters,
+        so the search must place them.
         """
         if self.has_fault_model:
             return []
@@ -414,7 +421,7 @@ class LogSearch(StepSelector):
             # A message that stays on its channel after delivery need not arrive again.
             if number == self.tick or not step.needs_effect
         ]
-        # Of a budget of moves, only the listed ones must happen.
+        # If the model allows optional moves, only the explicitly listed moves must happen.
         required_moves = [
             number
             for number, step in enumerate(self.model.steps)
@@ -441,8 +448,9 @@ class LogSearch(StepSelector):
     def may_finish(self, state: State) -> bool:
         """Return whether faults could explain why the pending steps are in no log.
 
-        With a fault model that search is costly, so two cases are ruled out: a log without `end`
-        needs no explanation, and only a permanent crash stops a timer.
+        Searching for such faults is costly, so two cases return False at once. A log without `end`
+        needs no explanation. A running timer cannot be explained, unless its node can crash for
+        good.
         """
         if self.exception is not None or not self.has_fault_model:
             return True
@@ -464,7 +472,7 @@ class LogSearch(StepSelector):
         return self.have_logs_ended and not has_running_timer
 
     def next_events(self, state: State) -> tuple[str, ...]:
-        """Name the pending steps; if only time can pass, name those that it enables."""
+        """Return the names of the pending steps. If only time can pass, name the steps due next."""
         steps = self.model.steps
         pending = [*self.pending_steps(state)]
         for _ in range(MAX_AWAITED_TICKS):

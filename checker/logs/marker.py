@@ -1,7 +1,8 @@
-"""The format marker of a log: `x-format` in its first line.
+"""Write and check the format version of a node's JSON log file.
 
-Keys that begin with `x-` are comments, so every reader of the format accepts the marker. A log
-gets the lowest version that has all its events and keys, so earlier releases read what they can.
+The version is the value of the key `x-format` (the *marker*) in the first line. Every reader
+ignores unknown keys that begin with `x-`. A log gets the lowest version that has all its events and
+keys, so that earlier releases can read as many logs as possible.
 """
 
 from __future__ import annotations
@@ -64,7 +65,7 @@ def append_log(path: Path, lines: bytes) -> None:
                 old = f"{marker_text(version)}}}".encode()
                 if first.endswith(old):
                     log.seek(len(first) - len(old))
-                    log.write(marker_text(needed).encode())  # of the same length
+                    log.write(marker_text(needed).encode())  # all markers have the same length
 
 
 def reject_newer_log(path: Path) -> None:

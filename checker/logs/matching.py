@@ -1,8 +1,11 @@
-"""Compare one step of the model with the next lines of the logs.
+"""Compare one step of the model with the logs of real nodes, to validate those logs.
 
-A step is executed on the slots that it reads, which gives the line that each participant would log.
-It matches if each of those is the participant's next line. A log without `end` may have been cut
-off, so beyond its last line the node may take part in other nodes' steps.
+Executing the step gives the line that each participating node would log. The step matches if each
+such line is the next one in that node's log. A log without an `end` event may have been cut off. So
+beyond its last line, the node may still take part in other nodes' steps.
+
+A *slot* is one part of the model's state, such as a node or a channel. A *move* is a step of the
+environment, such as a link going down.
 """
 
 from __future__ import annotations
@@ -134,7 +137,7 @@ class Matcher:
         self.cache: dict[Any, Any] = {}  # results of `execute`, by step and the values it reads
         # The traceback with which a log ends, if a handler raised.
         self.exception = next(filter(None, map(logged_exception, logs.values())), None)
-        self.divergence: Divergence | None = None  # the one after the most matched lines
+        self.divergence: Divergence | None = None  # the divergence furthest into the logs
         self.steps_by_key: dict[tuple[str, ...], list[int]] = {}  # indices, by `key`
         for number, step in enumerate(model.steps):
             self.steps_by_key.setdefault(self.key(step), []).append(number)
@@ -222,7 +225,7 @@ class Matcher:
             return "the step requires a quiescent network"
         if step.constraints and (pruned := failed_constraint(step, state)):
             return f"the step is disabled unless {pruned.guard}"
-        # Becomes the budget's slot and what remains of it after the step.
+        # If the step has a cost, this becomes (the budget's slot, what remains after the step).
         budget = None
         if step.cost is not None:
             # The step spends from a limited budget of moves or faults; `claim` deducts its share.
@@ -252,7 +255,8 @@ class Matcher:
             node = expected.node
             line = self.next_line(cursor, node)
             if line is None and not self.logs[node].ended:
-                # In timed mode the node must go on, or its deadlines would stop time for all.
+                # A node takes no step of its own past its log's end, except in timed mode. There
+                # its deadlines would otherwise stop time for all nodes.
                 if is_single_node_step(step) and self.key(step)[1] == node and not self.is_timed:
                     return f"the log of {node} stops before this step"
                 continue  # a truncated log allows any continuation
@@ -360,7 +364,7 @@ class Matcher:
         return sends
 
     def has_sends(self, logged: Mapping[str, Any], model: ExpectedLine) -> bool:
-        """Return whether the logged sends are the model's, whose discarded ones are optional."""
+        """Return whether the logged sends equal the model's. Discarded sends may be left out."""
         return all(
             self.is_interleaving(
                 logged.get(to) or [], model.sends.get(to, []), model.discarded.get(to, [])
@@ -445,7 +449,10 @@ class Matcher:
 
 
 def logged_actor(step: Step) -> str:
-    """A log does not name the arguments of a function move."""
+    """Return the name by which a log identifies who makes this move, or "" if there is none.
+
+    `former_key` is used if it is set, since a log does not name the arguments of a function move.
+    """
     return actor_of(*(step.former_key or (step.action, step.arguments)))
 
 

@@ -1,8 +1,10 @@
-"""A model whose handlers read what the real nodes have read from their clocks.
+"""Replay the clock readings in real nodes' logs to the model, so that the logs can be validated.
 
-A node that stores `time.monotonic()` logs 8123.40172, which no clock of the model would show. So
-here a node's third reading returns the third one in its log. The number of readings so far is part
-of the node's state, which keeps a step a function of the state: the search may memoize and go back.
+A node that stores `time.monotonic()` may log 8123.40172, which no simulated clock would show. So
+here a node's third call of a clock returns the third reading in its log.
+
+The number of readings so far is part of the node's state. A step thus stays a function of the
+state, and the search may memoize and backtrack.
 """
 
 from __future__ import annotations
@@ -31,19 +33,19 @@ from roamcheck.nodes.support.records import record
 
 from .reader import NodeLog
 
-MADE_UP = -1  # in place of a number of readings, once the node has taken one that its log lacks
-# In microseconds. A duration that is no multiple of this may be `deadline - now`, and a tick that
-# divides it would take a million steps for each second.
+MADE_UP = -1  # A node's count of readings becomes this once it takes a reading that its log lacks.
+# The clock's tick is fitted only to timer durations that are multiples of this many microseconds.
+# Another duration may be `deadline - now`, and could need a million ticks per second.
 ROUND_DURATION = 10_000
 
 
 class LoggedReadings:
-    """The readings in one node's log. Raises FileError."""
+    """The clock readings in one node's log. The constructor raises FileError."""
 
     def __init__(self, log: NodeLog | None) -> None:
         self.values: list[Reading] = []
-        # By an event's line number, the least and the most readings that the node has taken after
-        # it. The two differ if `read` follows, as after the restart of a served node.
+        # For each event's line number, the fewest and most readings that the node may have taken by
+        # then. The two differ if a `read` line follows the event, as after a restart.
         self.counts: dict[int, tuple[int, int]] = {}
         self.is_missed = False  # whether the model has asked for a reading, and the log has none
         number = least = 0
@@ -56,7 +58,7 @@ class LoggedReadings:
             self.counts[number] = least, len(self.values)
 
     def fit(self, number: int, state: Any) -> bool:
-        """Return whether a node in this state has taken just the readings up to that line."""
+        """Return whether `state` has taken as many readings as the log has by line `number`."""
         least, most = self.counts[number]
         return least <= readings_taken(state) <= most
 
@@ -70,7 +72,7 @@ def readings_taken(state: Any) -> int:
 
 
 class Playback(ClockSource):
-    """A context that serves the readings that follow a node's state, or the first ones."""
+    """A context manager in which clock calls return a node's next logged readings."""
 
     def __init__(self, logged: LoggedReadings, definition: NodeDefinition, state: Any) -> None:
         self.logged = logged
@@ -138,7 +140,10 @@ class PlaybackNodes(ClassNodes):
 
 
 class LateTimers(Time):
-    """Time in which a timer may be a tick late, as those of a node that reads a clock drift."""
+    """Simulated time in which a timer may fire one tick late.
+
+    This allows for drift in the timers of a node that reads a clock.
+    """
 
     def start_timer(
         self, node: str, name: str, duration: object, fired: Collection[str]
@@ -178,7 +183,7 @@ class PlaybackBuilder(NetworkBuilder):
 
 @record(frozen=True, repr=False)
 class PlaybackSystem(NetworkSystem):
-    """A network, with the readings of one real run by node."""
+    """A user's network, together with each node's clock readings from one real run."""
 
     readings: Mapping[str, LoggedReadings] = field(default_factory=dict)
 
@@ -187,7 +192,7 @@ class PlaybackSystem(NetworkSystem):
         parts = {part.name: getattr(system, part.name) for part in fields(system)}
         names = system.network.initial_nodes()[0]
         readings = {name: LoggedReadings(logs.get(name)) for name in names}
-        return cls(**parts, readings=readings).assuming()  # which forgets the model's own clocks
+        return cls(**parts, readings=readings).assuming()  # `assuming` resets the simulated clocks
 
     def builder(self) -> NetworkBuilder:
         return PlaybackBuilder(self)

@@ -1,6 +1,7 @@
-"""Read node logs: one JSON line per event, in the node's own order.
+"""Read the logs that real nodes have written, so that they can be compared with the model.
 
-Files are memory-mapped and parsed on demand, so a log may be larger than memory.
+A log has one JSON line per event, in the node's own order. Files are memory-mapped and parsed on
+demand, so a log may be larger than memory.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ from roamcheck.nodes.support.quoting import show
 from .marker import reject_newer_log
 
 MAX_TOTAL_BYTES = 4 << 30
-MAX_CONVERTED_BYTES = 256 << 20  # of a log that has to be converted in memory
+MAX_CONVERTED_BYTES = 256 << 20  # the limit for a log that must be re-encoded in memory
 MAX_CACHED_LINES = 10_000
 CR_LINE_ENDING = re.compile(rb"[^\r\n]*\r+[^\r\n]")  # the first line ends in CR without LF
 COMMON_KEYS = {"do", "sends", "state", "changes"}
@@ -190,7 +191,7 @@ def is_blank(line: bytes) -> bool:
 
 
 def is_cut_off(line: bytes) -> bool:
-    """Return whether invalid JSON may be the start of one event, and does not hide whole ones."""
+    """Return whether a line of invalid JSON may be a half-written event, and so can be skipped."""
     text = line.decode("utf-8-sig", errors="replace").strip().rstrip("\0")
     try:
         # This succeeds if the line begins with a whole JSON value, which skipping would lose.

@@ -1,8 +1,11 @@
-"""Select the steps to try at a position in the logs.
+"""Choose which steps of the model to try next, when matching the model against real nodes' logs.
 
-Trying every step everywhere would enumerate all interleavings. So steps are tried in stages, the
-likeliest first, and a persistent set replaces all stages where one is known: a step that is local
-to a node and matches its next line usually gains nothing by waiting for other nodes.
+Trying every step everywhere would enumerate all interleavings. So steps are tried in stages: first
+those that the next log lines name, then other steps that must happen, and then faults.
+
+Often the stages can be skipped. A step that involves one node and matches its next line usually
+gains nothing by waiting for other nodes. Such steps form a *persistent set*, and only they are
+tried. A *greedy* search assumes this of nearly all local steps, and so may miss an execution.
 """
 
 from __future__ import annotations
@@ -62,7 +65,7 @@ class StepSelector(Matcher):
             )
             for node in nodes
         )
-        # The step indices of the two later stages. Those of the first depend on the log lines.
+        # The step indices of FAIR and FAULT. The steps of LOGGED depend on the next log lines.
         self.stages: dict[Stage, list[int]] = {Stage.FAIR: [], Stage.FAULT: []}
         for number, step in enumerate(model.steps):
             if not self.is_redundant_loss(step):
@@ -94,8 +97,8 @@ class StepSelector(Matcher):
             return is_single_node_step(step) or is_tcp_event
         channel = tuple(value for _, value in step.arguments[:2])
         if step.action == "deliver" and channel in self.loss_steps:
-            # The head may have been lost, and the line may stand for an equal, later message. The
-            # two differ if the loss is what makes the sender retransmit.
+            # The line may stand for a later, equal message, with the channel's first message lost.
+            # That matters if the loss is what makes the sender retransmit.
             return False
         if is_single_node_step(step):
             return True
@@ -104,10 +107,10 @@ class StepSelector(Matcher):
         return step.action == "notice" or links.isdisjoint(step.footprint.reads)
 
     def is_redundant_loss(self, step: Step) -> bool:
-        """Return whether the step loses a message that could as well be lost at the head.
+        """Return whether the step loses a queued message that could be lost later, at the head.
 
-        The argument `way` numbers a step's further outcomes, here the losses of later messages.
-        Their timing matters only if a node has a `returned` handler.
+        A "lose" step with the argument `way` drops a message behind the head of its channel. The
+        moment of a loss matters only if a node has a `returned` handler.
         """
         return step.action == "lose" and "way" in dict(step.arguments) and not self.sees_losses
 
@@ -140,9 +143,9 @@ class StepSelector(Matcher):
         return [match for entry in lines for match in self.logged_matches(cursor, *entry)]
 
     def persistent_sets(self, cursor: Cursor, is_greedy: bool) -> Iterator[list[Match]]:
-        """Yield sets of steps such that, if any execution matches, one begins with a member.
+        """Yield persistent sets: if any execution matches, one begins with a step of the set.
 
-        `is_greedy` assumes that of every local step, and so may miss an execution.
+        With `is_greedy`, that is assumed of all `commuting_steps`, so an execution may be missed.
         """
         if self.is_timed:
             return  # no step commutes with a tick
@@ -166,9 +169,10 @@ class StepSelector(Matcher):
                     yield [*self.logged_matches(cursor, node, line), *losses]
 
     def in_dialling_order(self, matches: list[Match]) -> list[Match]:
-        """Keep, of the TCP connections that a node could learn of next, only the oldest.
+        """Filter `matches` so that a node accepts each peer's oldest pending TCP connection first.
 
-        Logs do not say which two ends belong together, and a listening socket keeps their order.
+        Logs do not say which two ends belong together, but a listening socket accepts them in
+        order.
         """
         first: dict[object, Match] = {}
         for index, match in enumerate(matches):
@@ -221,7 +225,7 @@ class StepSelector(Matcher):
     def explain_mismatch(self, cursor: Cursor, node: str, line: LogLine) -> tuple[str, bool]:
         """Return why the line matches no step, and whether the line itself is wrong.
 
-        If it is not, the node may only be waiting for another whose log is wrong.
+        A line that is not wrong may only be waiting for another node, whose log is wrong.
         """
         # "act" is an action that the node performs by itself, so no peer is to blame.
         if line.do == "act":

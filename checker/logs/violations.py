@@ -1,7 +1,8 @@
-"""Decide whether logs show a violation: every execution that matches them must have it.
+"""Decide whether the logs of real nodes prove that a property was violated.
 
-Logs record neither faults nor time, so the first matching execution may violate a property that
-the real one did not.
+Logs record neither faults nor time, so several executions of the model may match them. The first
+match may violate a property although the real run did not. So a violation counts only if every
+matching execution has it.
 """
 
 from __future__ import annotations
@@ -51,7 +52,7 @@ def is_recorded(search: LogSearch, match: LogMatch, prop: Property) -> bool:
     """
     slot = search.layout.slot
     known = known_initial_slots(search)  # the slots whose values the logs determine so far
-    if not search.layout.channels:  # a property that reads `net` would pass for one of nodes
+    if not search.layout.channels:  # a property of `net` would seem to read only nodes
         return False
     cursor = search.initial_cursor(match.initial)
     is_invariant = prop.kind is PropertyKind.EVERY_STATE
@@ -107,10 +108,10 @@ class SatisfyingFrontier(Frontier):
         self.visible_slots = {slot for predicate in prop.predicates for slot in predicate.reads}
 
     def key(self, visit: Visit) -> Hashable | None:
-        """Return what identifies a search node, or None to prune it if it violates the property.
+        """Return what identifies the visit, or None to prune it if it violates the property.
 
-        `waiting` holds the `leads_to` premises whose goal is still due on this path. It is
-        inherited from the parent, and is part of the key.
+        The key includes `waiting`: the `leads_to` conditions that have occurred on this path and
+        still await their goal. A visit inherits these from its parent.
         """
         monitor = self.monitor
         # One monitor serves all paths, so reset it to this path's history.

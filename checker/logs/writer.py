@@ -1,4 +1,7 @@
-"""Write a served node's log one step at a time, so that it survives the process."""
+"""Write the event log of a node that runs as a real server, for later comparison with the model.
+
+Each line is written at once, without buffering, so that it survives if the process is killed.
+"""
 
 from __future__ import annotations
 
@@ -13,14 +16,14 @@ END = b'{"do":"end"}\n'
 
 
 class LogWriter:
-    """Appends to a log, or to that of the current driven run. Its methods raise OSError."""
+    """Appends to a node's log, or to a new log after each `begin_run`. Methods raise OSError."""
 
     def __init__(self, path: Path, restart_line: bytes) -> None:
         """Open the log. If an earlier process wrote it, continue it with `restart_line`."""
         self.main_path = path  # the log that `close` ends, even after `begin_run`
         self.run_numbers = count()  # names the subfolders of `begin_run`
         if path.is_file():
-            if path.stat().st_size:  # else that process was killed before its first step
+            if path.stat().st_size:  # an empty log has no ending to remove
                 remove_ending(path)
             append_log(path, restart_line)
         self.open(path)

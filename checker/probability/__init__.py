@@ -1,5 +1,6 @@
-"""The probability that a property is violated, if each message is lost with a given probability.
+"""Compute the probability that a property is violated, if messages are lost at random.
 
-The state graph becomes a Markov decision process (`mdp.py`), in which the scheduler chooses a step
-and a coin decides whether its message is lost. `reachability.py` bounds the optimal probabilities.
+The model's state graph becomes a Markov decision process (`mdp.py`). In each state a scheduler
+chooses a step, and chance decides whether that step's message is lost. `reachability.py` bounds the
+probability under the best and the worst scheduler.
 """

@@ -1,4 +1,9 @@
-"""Compute the probabilities of a system's properties: search, solve, and audit."""
+"""Compute how likely each property is to be violated under random message loss.
+
+This module runs the three phases. It explores the model's states, solves for the probabilities, and
+*audits* the search by running some steps again on ordinary objects. The search may stop early, once
+further states cannot change the printed digits.
+"""
 
 from __future__ import annotations
 
@@ -41,14 +46,16 @@ from .search import LossSearch
 if TYPE_CHECKING:
     from .estimates import Estimates
 
-OPTIONS = ("max_states", "max_depth", "max_memory", "reduce", "audit")  # nothing is ever reduced
+OPTIONS = ("max_states", "max_depth", "max_memory", "reduce", "audit")  # `reduce` has no effect
 DEFAULT_MAX_STATES = 5_000_000
-GRAPH_BYTES = 800  # of a state's edges, and of the solver's arrays
-# Whether the digits are settled is first tested after this much `work`, or this many layers.
+GRAPH_BYTES = 800  # the memory per state for its edges and the solver's arrays
+# The first test of whether the search can stop comes after this much `LossSearch.work`, or after
+# this many layers. A layer holds the states that need the same number of losses.
 FIRST_TEST_WORK = 150_000
 FIRST_TEST_LAYERS = 32
-# A probability of 0 never gets a significant digit. So from each number of states on, the search
-# also ends if the unexplored part is less likely than this. The solver's own floor is 1e-280.
+# Maps a number of states to a probability. Beyond that many states, the search also ends if the
+# unexplored part is less likely than that. Otherwise a result of 0, which has no significant digit,
+# would never be final. The solver's own floor is 1e-280.
 NEGLIGIBLE = {0: 1e-250, 50_000: 1e-30, 500_000: 1e-12}
 SETTLED = "further losses are too unlikely to matter"
 NO_GOALS = "a goal is about some execution, not about each one"
@@ -65,7 +72,7 @@ def probability_of(
     validate(losses, options)
     keys = keys_of(losses)
     is_keyed = all(isinstance(loss, Mapping) for loss in losses)
-    if keys and not is_keyed:  # only to have wrong keys refused
+    if keys and not is_keyed:  # build this model only to reject unknown keys
         system.with_random_losses(keys).with_model(lambda _: None)
     builder = system.with_random_losses(keys if is_keyed else None).builder()
     obstacle = "it would merge executions that differ in fairness"
@@ -74,7 +81,7 @@ def probability_of(
     results = []
     try:
         # Bounds are sound only once the model is built and its deferred checks have passed. So
-        # Ctrl-C waits for the search, the solver or the audit to ask for it.
+        # Ctrl-C takes effect only where the search, the solver or the audit polls for it.
         with defer_interrupts():
             results = builder.with_layout(analysis.attempt)
     except KeyboardInterrupt:
@@ -99,14 +106,14 @@ def validate(losses: Sequence[Loss], options: EngineOptions) -> None:
 
 @dataclass
 class Analysis:
-    """The builder calls `attempt` again after each restart of the search."""
+    """One computation of probabilities. `builder` calls `attempt` for each build of the model."""
 
     builder: ModelBuilder
     losses: Sequence[Loss]
     options: EngineOptions
     progress: Observer | None
     began: float
-    interrupted: bool = False  # it outlasts a restart that a deferred guard asks for
+    interrupted: bool = False  # kept here so that it survives a restart of the search
 
     def attempt(self, model: Model, layout: NodeLayout) -> list[ProbabilityResult]:
         if self.builder.system.learned.clock_readers:
@@ -115,7 +122,7 @@ class Analysis:
                 " estimate the probability with `simulate --loss`"
             )
         skipped = self.skipped(model)
-        # A search goes on where it was if the model has only gained steps.
+        # Resume the previous search if the rebuilt model has only gained steps.
         context = self.builder.context
         search = context.cache.get(LossSearch)
         if search is None or not adopt(search, model, context):
@@ -144,7 +151,10 @@ class Analysis:
         ]
 
     def skipped(self, model: Model) -> dict[str, str]:
-        """Return why properties have no probability. Raises UsageError if one was selected."""
+        """Return, by name, why a property gets no probability.
+
+        Raises UsageError if the user has selected such a property.
+        """
         verdicts = self.builder.review().all_verdicts(
             {prop.name: Holds() for prop in model.properties}
         )
@@ -184,11 +194,12 @@ class AnalysisRun:
         self.properties.setdefault(
             NO_EXCEPTION, Property(NO_EXCEPTION, PropertyKind.EVERY_STATE, ())
         )
-        # For each loss, by property. Every entry is sound at all times, for a second Ctrl-C.
+        # For each loss rate, the bounds by property. They are always sound, since a second Ctrl-C
+        # may return them at any time.
         self.table = [dict.fromkeys(self.properties, NOTHING_KNOWN) for _ in analysis.losses]
         self.needed_losses: list[dict[str, int]] = [{} for _ in analysis.losses]  # by property
         self.estimates: Estimates | None = None
-        self.deferrals: list[tuple[Channel, list[int]]] = []  # of the latest `estimates`
+        self.deferrals: list[tuple[Channel, list[int]]] = []  # where messages wait, by channel
         self.task = ""  # what the solver is working on
         self.stopped: str | None = None
         self.audit: Audit | None = None
@@ -229,7 +240,8 @@ class AnalysisRun:
             search.explore_layer(overdue, limit, self.analysis.progress)
             work = search.work
             widest = max(widest, len(search.next_layer))
-            # A model whose layers shrink is probably about to end, and then its zeros are exact.
+            # Test later if the layers shrink. The search will probably finish, and then a
+            # probability of 0 is exact.
             is_growing = not search.queue and len(search.next_layer) == widest
             is_due = work >= (due_work if is_growing else overdue) or search.layer >= due_layer
             if is_due and not search.is_complete:
@@ -239,7 +251,7 @@ class AnalysisRun:
                 due_work = max(due_work, 3 * work)
                 due_layer = max(due_layer, 2 * search.layer)
             elif search.layer == 0 and not search.is_complete:
-                # What a property reads may restart the search, which costs least at this point.
+                # Evaluate the properties early. That may restart the search, which is cheapest now.
                 for prop in self.properties.values():
                     self.current_estimates().objective(prop, search.coins.rates[0])
         if search.is_complete and search.is_too_deep:
@@ -247,7 +259,7 @@ class AnalysisRun:
 
     def current_estimates(self) -> Estimates:
         """Return the solver of the states that have been expanded so far."""
-        from .estimates import Estimates  # it needs the extension
+        from .estimates import Estimates  # needs the native extension
         from .graph import LossGraph
 
         if self.estimates is None or self.estimates.graph.count < len(self.search.expanded):
@@ -272,20 +284,20 @@ class AnalysisRun:
             seconds=monotonic() - self.analysis.began,
             task=task,
         )
-        # A callback that has ended the search would raise again.
+        # If the progress callback has interrupted the search, it would raise again.
         with suppress(KeyboardInterrupt) if self.analysis.interrupted else nullcontext():
             self.analysis.progress(snapshot)
 
     def poll(self) -> None:
         """Report that the solver is working. Raises KeyboardInterrupt."""
-        if not self.analysis.interrupted:  # a Ctrl-C that ends the search spares the solver
+        if not self.analysis.interrupted:  # the solver still runs after the first Ctrl-C
             check_interrupt()
         if monotonic() >= self.search.next_report:
             self.search.next_report = monotonic() + PROGRESS_INTERVAL
             self.report(self.task)
 
     def enter(self, index: int, prop: Property) -> PropertyProbability:
-        """Solve a property at one of the losses, and enter the result in the table."""
+        """Solve a property for the loss rate at `index`, and store and return the result."""
         estimates = self.current_estimates()
         label = self.builder.system.label(prop.name)
         self.report(f"solving {label} at loss {format_loss(self.analysis.losses[index])}")
@@ -301,15 +313,15 @@ class AnalysisRun:
                     self.count_losses(index, prop)
 
     def count_losses(self, index: int, prop: Property) -> None:
-        """Record the budget of losses with which `check` finds a violation, if one suffices."""
-        # At a rate of 1, the process would not tell a loss from a delivery.
+        """Record the fewest lost messages that allow a violation, if any number does."""
+        # Cap the rates: at a rate of 1, a loss would be counted as a delivery.
         rates = [min(rate, 0.5) for rate in self.search.coins.rates[index]]
         needed = self.current_estimates().objective(prop, rates).needed_losses
         if needed is not None:
             self.needed_losses[index][prop.name] = needed
 
     def is_settled(self) -> bool:
-        """Solve what has been explored, as long as its results look final."""
+        """Return whether the search can stop, because more states would not change the results."""
         estimates = self.current_estimates()
         states = len(self.search.expanded)
         negligible = max(value for least, value in NEGLIGIBLE.items() if states >= least)
@@ -318,7 +330,8 @@ class AnalysisRun:
                 found = self.enter(index, prop)
                 for lower, upper in (found.min_bounds, found.max_bounds):
                     harmless = max(negligible, PRECISION / 10 * (lower or upper))
-                    # The gap that a constraint leaves is not closed by searching on.
+                    # Bounds may be wide because of a state constraint. Searching on helps only if
+                    # the unexplored part is likely enough.
                     if upper - lower > harmless and estimates.unexplored(rates) > harmless:
                         return False
         return True
@@ -333,12 +346,12 @@ class AnalysisRun:
         return [prop for name, prop in self.properties.items() if is_shown or name != NO_EXCEPTION]
 
     def run_audit(self) -> None:
-        """Compare the search's tables with live objects. If they differ, nothing is known."""
+        """Check the memoized steps against ordinary objects. Discard all results if they differ."""
         budget = self.analysis.options.audit
         if budget == 0:
             return
         self.builder.verify()  # a search that has to be repeated needs no audit
-        # The audit may take losses that cannot happen, so it compares steps and claims nothing.
+        # The audit may lose messages that cannot be lost. So it checks only steps, not verdicts.
         claims = Claims(
             (), found_exception=True, skipped_orders=self.builder.review().has_skipped_orders
         )
@@ -368,7 +381,7 @@ class AnalysisRun:
         )
 
     def warnings(self) -> Iterator[CodedWarning]:
-        """Yield what `check` would warn of if the properties held, and what only matters here."""
+        """Yield the warnings that `check` would give for a pass, then those about probabilities."""
         search = self.search
         model = search.model
         exploration = search.result(self.is_complete, self.analysis.interrupted)
@@ -377,7 +390,7 @@ class AnalysisRun:
             exploration,
             counts=replace(exploration.counts, waiting_cycles=int(is_waiting)),
             verdicts={prop.name: Holds() for prop in model.properties},
-            bounded=False,  # the bounds cover the executions that leave a constraint
+            bounded=False,  # the intervals already allow for what a constraint cuts off
         )
         yield from self.builder.review().warnings(model, exploration)
         yield from unjudged_deadline_warnings(self.properties.values(), "`probability`")

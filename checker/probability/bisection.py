@@ -1,13 +1,15 @@
-"""Narrow the intervals of a rarely left SCC by guessing values near their middle.
+"""Tighten the bounds on the probabilities in a part of the state graph that is rarely left.
 
-Values that a sweep lowers nowhere are lower bounds, since further sweeps would raise them to the
-solution; likewise for upper bounds. If the states mix quickly, a guess soon moves the same way in
-all of them, however rarely the SCC is left.
+In such a strongly connected component (SCC), iterating the Bellman equations converges too slowly.
+So we guess values near the middle of the bounds, and test them by *sweeps*, which update each state
+once. If a sweep lowers no value, the guess is a lower bound, since more sweeps would raise it to
+the solution. Upper bounds are tested likewise. If the states mix quickly, all values soon move in
+the same direction, however rarely the SCC is left.
 
-It may move by only 1e-18, which would be lost in a float near 0.5. But the states of such an SCC
-have nearly the same value, and the equations still hold if one number is subtracted from all
-values. So a guess is stored as its difference from that of an often visited state. The median
-would not do: most states need several losses, and differ by far more than the guess moves.
+A value may move by only 1e-18, which a float near 0.5 would lose. But the SCC's states have nearly
+equal values, and the equations still hold if one number is subtracted from all values. So each
+guess is stored relative to the guess for an often visited state. The median would not do: most
+states need several losses, and differ by far more than a value moves.
 """
 
 from __future__ import annotations
@@ -36,7 +38,7 @@ def bisect_scc(bounds: Bounds, scc: int, patience: int) -> None:
     for _ in range(MOST_GUESSES):
         if bounds.is_precise(scc, bounds.tolerance * len(states)):
             return
-        # The guesses differ, because one that equals the solution is never confirmed.
+        # Make two different guesses, since a guess that equals the solution is never confirmed.
         low[:] = 0.55 * lower + 0.45 * upper
         high[:] = 0.45 * lower + 0.55 * upper
         low_shift = low[home]
@@ -58,8 +60,9 @@ def bisect_scc(bounds: Bounds, scc: int, patience: int) -> None:
                 np.minimum(upper, np.nextafter(high + high_shift, np.inf), out=upper)
             if has_risen or has_fallen:
                 break
-            # While a guess drifts, rounding keeps moving a few states the other way. So in the end
-            # only those may move, which soon stops if the drift is stronger.
+            # While a guess drifts one way, rounding keeps moving a few states the other way. So
+            # late sweeps allow only that other direction. If the drift is stronger, those states
+            # soon stop moving, which confirms the guess.
             if 2 * sweep >= patience:
                 np.minimum(low, old_low, out=low)
                 np.maximum(high, old_high, out=high)
@@ -68,9 +71,12 @@ def bisect_scc(bounds: Bounds, scc: int, patience: int) -> None:
 
 
 def often_visited(bounds: Bounds, states: range) -> int:
-    """Return a state on the cycle that an SCC is likely to follow, or else where it is left."""
+    """Return an often visited state of an SCC, by following the likelier outcomes.
+
+    The walk ends on a cycle, or at the state where it would leave the SCC.
+    """
     mdp = bounds.mdp
-    # The widest interval is that of a state from which the exits are far.
+    # Start at the state with the widest interval, which is far from the exits.
     state = states.start + int(np.argmax(bounds.upper[states] - bounds.lower[states]))
     visited = set()
     while state not in visited:

@@ -1,4 +1,8 @@
-"""Loss rates by channel, and which steps are the two sides of one coin."""
+"""Assign a loss rate to each channel, and pair each delivery of a message with its loss.
+
+The model has one step that delivers a message, and another that loses it. To compute probabilities,
+the two are treated as the outcomes of one toss of a biased coin.
+"""
 
 from __future__ import annotations
 
@@ -36,17 +40,17 @@ def keys_of(losses: Sequence[Loss]) -> list[Key]:
 
 
 def rate_on(channel: Channel, loss: Loss) -> float:
-    """Return a channel's rate: that of its own key, or else the greater one of its two nodes."""
+    """Return the loss rate given for a channel, or else the higher rate of its two nodes."""
     if not isinstance(loss, Mapping):
         return float(loss)
     return float(loss.get(channel, max(loss.get(node, 0) for node in channel)))
 
 
 class Coins:
-    """Pairs the steps that deliver a message with those that lose that very message.
+    """Pairs the steps that deliver a message with the steps that lose the same message.
 
-    Such steps share a *toss*, which stands for a channel and a position in it. Channels that have
-    the same rate in every one of `losses` share a *coin*.
+    Paired steps share a *toss*: a number for a channel and a position in it. Channels share a
+    *coin* if their rates are equal under each of the settings in `losses`.
     """
 
     def __init__(self, model: Model, losses: Sequence[Loss]) -> None:
@@ -61,7 +65,7 @@ class Coins:
         for index, step in enumerate(model.steps):
             arguments = dict(step.arguments)
             action = LOSING.get(step.action, step.action)
-            # A user's move can have any name, but it has no such arguments.
+            # A user's move may also be named "lose", but has no "from" and "to" arguments.
             if action not in losing or not {"from", "to"} <= arguments.keys():
                 self.is_loss[index] = False
                 continue
@@ -76,11 +80,12 @@ class Coins:
         for index, toss in enumerate(self.toss):
             if toss != NO_TOSS and not self.is_loss[index]:
                 delivering[toss].add(index)
-        self.deliveries = [delivering[toss] for toss in self.toss]  # those with the step's toss
+        # By step, the delivering steps that share its toss.
+        self.deliveries = [delivering[toss] for toss in self.toss]
         self.rates = [*zip(*coins, strict=True)]  # for each of `losses`, the rate of each coin
 
     def idle_rates(self, tossed: Iterable[int]) -> Iterator[CodedWarning]:
-        """Yield a warning for rates that have no effect if only these steps toss a coin."""
+        """Yield a warning for each loss rate that affects none of the steps in `tossed`."""
         channels = {self.channels[self.toss[step]] for step in tossed}
         if not channels:
             if any(any(rates_by_label(loss).values()) for loss in self.losses):

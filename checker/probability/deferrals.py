@@ -1,7 +1,9 @@
-"""Refuse a model in which it matters that a deferred message can be lost while it waits.
+"""Reject models whose probabilities would be wrong because a receiver defers a message.
 
-A message is tossed when its receiver would accept it. For one that has arrived and waits, that is
-late, but makes no difference as long as nothing can tell whether it is still there.
+A handler *defers* a message by returning LATER, which leaves the message in its channel. The
+analysis decides whether a message is lost only when its receiver would accept it, which is late for
+a deferred message. That is harmless unless something can tell whether the message is still waiting,
+such as a message queued behind it.
 """
 
 from __future__ import annotations
@@ -22,7 +24,10 @@ def refuse_observable_deferrals(
     layout: NodeLayout,
     deferred: Iterable[tuple[Channel, list[int]]],
 ) -> None:
-    """Raise UsageError if a loss could matter in one of the states that `deferred` lists."""
+    """Raise UsageError if losing a waiting message could have a visible effect.
+
+    `deferred` lists channels, each with the states in which one of its messages waits.
+    """
     for channel, states in deferred:
         for effect in effects_of_loss(search, layout, channel, states):
             sender, receiver = channel
@@ -43,12 +48,12 @@ def effects_of_loss(
     slot = layout.slot[channel]
     if layout.policy.is_fifo and any(len(queue) > 1 for queue in values(search, slot, states)):
         yield "unblock the next message"
-    # Also without `return_lost`, a disconnect returns it only if it has not been lost.
+    # Even without `return_lost`, a disconnect returns a waiting message, but not a lost one.
     if layout.has_handler(sender, "returned"):
         yield f"change what {sender}.returned gets"
     if layout.has_shown_in_flight:
         yield "change net.in_flight"
-    if model_tick(search.model) is None:  # otherwise no timer waits for a message
+    if model_tick(search.model) is None:  # only untimed timers can wait for a message
         patient = state_runtime(search.model.initial_states[0]).patient_timers
         for node in layout.nodes:
             timers = timers_of(search, layout, node)
@@ -64,10 +69,13 @@ def values(search: LossSearch, slot: int, states: Iterable[int]) -> list[Any]:
 
 
 def timers_of(search: LossSearch, layout: NodeLayout, node: str) -> set[str]:
-    """Return all timers that a node ever has, since a message also waits on a link that failed."""
+    """Return the names of a node's timers in all explored states.
+
+    The states with a deferral would not suffice, since a message can also wait on a failed link.
+    """
     names: set[str] = set()
     if layout.has_handler(node, "timers"):
         for state in values(search, layout.slot[node], search.expanded):
-            with suppress(HandlerError):  # the search has recorded it
+            with suppress(HandlerError):  # the search has already recorded this error
                 names.update(layout.timers(state))
     return names

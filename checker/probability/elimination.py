@@ -1,10 +1,11 @@
-"""Solve a Markov chain by eliminating its states, without ever subtracting.
+"""Solve a Markov chain accurately, even if it leaves some cycle only very rarely.
 
-This is Gaussian elimination in the manner of Grassmann, Taksar and Heyman: the chance to leave a
-state is the sum of its other transitions, not 1 minus its self-loop. By the matrix-tree theorem,
-each unknown is a ratio of sums of products with at most one factor from each row. So a relative
-error e in one row changes any unknown by about 2e at most, however rarely a cycle is left. The
-relative error of a solution is thus below 10 roundings for each unit of work.
+This is Gaussian elimination in the manner of Grassmann, Taksar and Heyman, which never subtracts.
+The probability of leaving a state is the sum of its other transitions, not 1 minus its self-loop.
+
+That bounds the error. By the matrix-tree theorem, each unknown is a ratio of sums of products with
+at most one factor from each row. So a relative error e in one row changes any unknown by about 2e
+at most. The relative error of a solution is thus below 10 roundings per unit of work in `Budget`.
 """
 
 from __future__ import annotations
@@ -13,8 +14,7 @@ from decimal import Decimal
 
 from .iteration import Poll
 
-# The transitions that an elimination may add, at about 250 bytes each: a fixed number, and a number
-# for each state.
+# An elimination may add FILL transitions, plus FILL_PER_STATE per state, of about 250 bytes each.
 FILL = 1_000_000
 FILL_PER_STATE = 10
 
@@ -24,12 +24,12 @@ class OutOfWork(Exception):
 
 
 class Budget:
-    """How many more transitions may be computed. Counting, unlike timing, is repeatable."""
+    """A limit on the transitions left to compute. Unlike a time limit, it is repeatable."""
 
     def __init__(self, work: int, poll: Poll) -> None:
         self.work = work
         self.poll = poll
-        self.price = 1  # of one transition
+        self.price = 1  # the work charged for one transition
 
     def spend(self, transitions: int) -> None:
         self.poll()
@@ -39,10 +39,11 @@ class Budget:
 
 
 class EliminatedChain:
-    """A Markov chain that is certain to be left, ready to be solved for any rewards.
+    """A Markov chain with its states eliminated, ready to be solved for any rewards.
 
-    By state, `rows` has the probability of each other successor in the chain, and `leaving` that of
-    leaving the chain. Both are overwritten. The arithmetic is that of the current decimal context.
+    Every path must leave the chain with probability 1. `rows[s]` maps each other state to the
+    probability of going there from s, and `leaving[s]` is the probability of leaving the chain.
+    Both arguments are overwritten. The arithmetic uses the current decimal context.
     """
 
     def __init__(
@@ -50,7 +51,8 @@ class EliminatedChain:
     ) -> None:
         self._rows = rows
         self._pivots: list[tuple[int, Decimal]] = []  # a state, and the chance that it is left
-        self._shares: list[tuple[int, int, Decimal]] = []  # who takes how much of whose reward
+        # Each entry is (source, state, the fraction of that state's reward which the source gets).
+        self._shares: list[tuple[int, int, Decimal]] = []
         self._room = FILL + FILL_PER_STATE * len(rows)
         sources: list[set[int]] = [set() for _ in rows]
         for state, row in enumerate(rows):

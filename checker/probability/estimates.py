@@ -1,4 +1,9 @@
-"""Bound the probabilities of a graph's properties, counting what is unexplored as 0 and as 1."""
+"""Compute bounds on the probability that a property is violated, from a partly explored graph.
+
+The lower bound assumes that no unexplored state leads to a violation, and the upper bound that all
+do. A *process* is the graph as a Markov decision process. An *objective* expresses a property as
+sets of states to reach or to avoid.
+"""
 
 from __future__ import annotations
 
@@ -22,15 +27,15 @@ ZERO = Interval(0.0, 0.0)
 
 
 class Estimates:
-    """Solves the objectives of one graph. Properties and rates share all work that they can."""
+    """Computes probabilities on one graph, and caches the work that properties and rates share."""
 
     def __init__(self, graph: LossGraph, observe: Poll) -> None:
         self.graph = graph
         self.observe = observe
-        # These two are by the coins that are certain, which decide the shape of the process.
+        # These two are keyed by which rates are exactly 0 or 1, since those rates remove edges.
         self.shapes: dict[Hashable, Objectives] = {}
         self.objectives: dict[tuple[Hashable, str], Objective] = {}
-        # By the process and the sets of states. Many properties differ only in name.
+        # Keyed by the process and the sets of states, since many properties differ only in name.
         self.problems: dict[Hashable, Reachability] = {}
         self.solved: dict[tuple[Solve, Sequence[float]], Interval] = {}
         self.interrupted = False
@@ -59,7 +64,7 @@ class Estimates:
         return self.problems[key]
 
     def bound(self, solve: Solve, rates: Sequence[float]) -> Interval:
-        """Call the solver. After Ctrl-C, keep what it knew, and do only what is quick."""
+        """Return `solve(rates)`, cached. After Ctrl-C, return wider bounds that come quickly."""
         if (solve, rates) not in self.solved:
             try:
                 self.solved[solve, rates] = solve(rates, self.poll)
@@ -103,6 +108,7 @@ class Estimates:
         if is_bounded and lower:
             problem = self.reach(process, objective.good | unknown, objective.broken)
             lower = self.bound(problem.least_miss, rates).lower
-        # An execution that can only go on by stopping time is neither good nor a violation.
+        # An execution in which time must stop is neither good nor a violation. So cap the least
+        # probability at the greatest.
         least = Interval(min(lower, greatest.lower), min(least.upper, greatest.upper))
         return PropertyProbability(least, greatest)

@@ -1,7 +1,11 @@
-"""The explored states as a Markov decision process, and its fair end components.
+"""Turn the explored states of a model with message loss into a Markov decision process (MDP).
 
-A choice is a step. For a delivery on a lossy channel it is a pair: one outcome of the delivery, and
-one of the loss. To pick both before the coin is tossed is the same as to pick one afterwards.
+In each state, a scheduler picks a *choice*, which is usually one step of the model. On a lossy
+channel, a choice pairs one outcome of a delivery with one outcome of the loss, and a coin decides
+between them. Picking both before the toss is equivalent to picking one after it.
+
+The module also finds the fair *end components*: sets of states in which a fair scheduler can stay
+forever.
 """
 
 from __future__ import annotations
@@ -36,12 +40,12 @@ from .coins import NO_TOSS
 from .mdp import Mdp, end_components
 from .search import HELD, RAISED, LossSearch
 
-# The states that follow the model's own. Only the last has choices: one for each initial state.
+# Artificial states, numbered after the model's. Only ROOT has choices: one per initial state.
 EXTRA_STATES = UNEXPLORED, OUT_OF_BOUNDS, EXCEPTION, NEVER, ROOT = range(5)
 
 
 class TolerantFairness(Fairness):
-    """Gives a step whose handler raises, and so names no fairness class, a class of its own."""
+    """A `Fairness` in which a step that raises an exception gets a fairness class of its own."""
 
     def dynamic_class(self, index: int, context: StepContext) -> int:
         try:
@@ -53,9 +57,10 @@ class TolerantFairness(Fairness):
 
 
 class LossGraph:
-    """What a `LossSearch` has expanded so far. States are numbered in that order.
+    """The states and edges that a `LossSearch` has expanded so far, as arrays.
 
-    Masks have an entry for each of these `count` states, and then for the EXTRA_STATES.
+    States are numbered in the order of expansion. A mask has an entry for each of these `count`
+    states, and then for the EXTRA_STATES.
     """
 
     def __init__(self, search: LossSearch) -> None:
@@ -64,11 +69,11 @@ class LossGraph:
         expanded = np.array(search.expanded, np.int64)
         self.count = count = len(expanded)
         self.size = count + len(EXTRA_STATES)
-        # From the search's ids to ours. Its negative targets index the end.
+        # Maps the search's state ids to ours. Negative ids, such as RAISED, index the array's end.
         number = np.full(len(search.states) + len(EXTRA_STATES), count + UNEXPLORED, np.int32)
         number[expanded] = np.arange(count)
         number[[PRUNED, RAISED, HELD]] = count + np.array([OUT_OF_BOUNDS, EXCEPTION, NEVER])
-        # An interrupt may have left a part of one more state's edges.
+        # Drop the edges of a state whose expansion was interrupted.
         out = np.array(search.graph.out[: count + 1], np.int64)
         self.step = np.array(search.graph.steps[: out[-1]], np.int32)
         self.target = number[np.array(search.graph.targets[: out[-1]], np.int64)]
@@ -90,7 +95,7 @@ class LossGraph:
         return np.append(states, np.zeros(len(EXTRA_STATES), bool))
 
     def only(self, *extra_states: int) -> Mask:
-        """Return the mask of those of these EXTRA_STATES that some choice leads to."""
+        """Return a mask of the given EXTRA_STATES, without any that no choice leads to."""
         mask = np.zeros(self.size, bool)
         mask[[self.count + state for state in extra_states if state in self.entered]] = True
         return mask
@@ -109,7 +114,7 @@ class LossGraph:
         return self.padded(failing)
 
     def deferrals(self) -> Iterator[tuple[Channel, list[int]]]:
-        """Yield lossy channels, with the search's states in which one of their messages waits."""
+        """Yield each lossy channel with the ids of the states in which its message is deferred."""
         steps = self.step[self.deferred]
         for index in distinct(steps):
             step = self.model.steps[index]
@@ -133,7 +138,7 @@ class LossGraph:
                 yield vacuity_warning(prop.name, str(prop.vacuity_note))
 
     def decision_process(self, initial: Integers) -> Process:
-        """Pair each delivery with the losses of the same message in the same state."""
+        """Build the MDP, by pairing each delivery with the losses of that message in that state."""
         coins = self.search.coins
         is_loss = np.array(coins.is_loss, bool)[self.step]
         toss = np.array(coins.toss, np.int64)[self.step]
@@ -144,7 +149,8 @@ class LossGraph:
         first = np.searchsorted(key[losses], key[edges])
         number = np.searchsorted(key[losses], key[edges], "right") - first
         self.deferred = losses[~is_member(key[losses], np.sort(key[edges]))]
-        # A scenario may spare kinds of message. In a network, a loss can only have been deferred.
+        # A delivery may lack a matching loss in a TOML scenario, which can exempt kinds of message.
+        # In a user's network, it means that the loss was deferred, which is not supported.
         if self.model.semantics.runs_handlers and np.any((number == 0) & (toss[edges] != NO_TOSS)):
             raise UsageError(
                 "probability cannot take a `returned` whose message a synchronous receiver defers"
@@ -171,7 +177,7 @@ class LossGraph:
 
 @dataclass(frozen=True)
 class Process:
-    """An MDP over the states of `graph`, or over copies of them that remember something."""
+    """An MDP over the states of `graph`, or over copies of them with extra bits of history."""
 
     graph: LossGraph
     mdp: Mdp
@@ -180,7 +186,7 @@ class Process:
     edge: Integers  # by choice: the edge of `graph` that it takes if nothing is lost
 
     def with_certain_coins(self, rates: Sequence[float]) -> Self:
-        """Return the process in which the coins with a rate of 0 or 1 have one side."""
+        """Return the process without the outcomes that a rate of 0 or 1 makes impossible."""
         mdp = self.mdp
         rate = np.array(rates)[mdp.coin]
         delivered = np.where(rate == 1, mdp.lost, mdp.delivered)
@@ -198,8 +204,9 @@ class Process:
     def fair_components(self, allowed: Mask, forces_moves: bool = False) -> Components:
         """Return the maximal end components of the `allowed` choices that are weakly fair.
 
-        One that starves a fairness class has no fair part either, so nothing needs refining. With
-        `forces_moves`, it may not starve a scenario's moves either.
+        A component is unfair if a class of steps is enabled in all its states, but never taken. No
+        part of it is fair then, so it is dropped whole. With `forces_moves`, a scenario's moves
+        count as such classes too.
         """
         graph = self.graph
         allowed = allowed & self.choices_in(graph.padded(graph.states.cyclic)[self.state])
@@ -222,7 +229,7 @@ class Process:
         choices, classes = choices[is_fair], classes[is_fair]
         source = self.mdp.source[choices]
         taken = distinct(pairs(number[source], classes)[is_inner[choices]])
-        # A class is always enabled in a component if as many states enable it as that has.
+        # A class is always enabled in a component if the count of enabling states is its size.
         by_state = distinct(pairs(source, classes))
         enabled = np.sort(pairs(number[by_state >> CLASS_BITS], by_state & (1 << CLASS_BITS) - 1))
         bounds = run_bounds(enabled)
@@ -232,9 +239,10 @@ class Process:
         return Components(self, np.where(is_unfair, -1, number), is_inner)
 
     def remembering(self, sets: Sequence[int], clears: Sequence[int]) -> tuple[Self, list[int]]:
-        """Return the reachable product with a set of bits, and that set in each of its states.
+        """Return a process whose states also carry a set of bits, and the bits of each state.
 
-        To enter state s sets the bits `sets[s]`, and then clears those of `clears[s]`.
+        Entering state s sets the bits `sets[s]`, and then clears the bits `clears[s]`. Only
+        reachable combinations are built.
         """
         first_choice = self.mdp.first_choice.tolist()
         # Each choice has two entries.
@@ -267,7 +275,7 @@ class Process:
 
 @dataclass(frozen=True)
 class Components:
-    """Some end components of a process."""
+    """A set of disjoint end components of a process."""
 
     process: Process
     number: Integers  # by state; -1 if it is in none

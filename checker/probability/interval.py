@@ -1,4 +1,4 @@
-"""Bounds on a probability, and their text with six significant digits."""
+"""Hold a lower and an upper bound on a probability, and format them to six significant digits."""
 
 from decimal import ROUND_CEILING, ROUND_FLOOR, Context, Decimal
 from typing import NamedTuple

@@ -1,6 +1,11 @@
-"""Interval iteration: apply the Bellman equations to a lower and an upper bound until they meet.
+"""Bound the probability of reaching a goal in a Markov decision process (MDP), by iteration.
 
-Every result is rounded outwards, so the bounds are sound at any moment.
+Each state has a lower and an upper bound. A *sweep* applies the Bellman equations to both, and
+sweeps repeat until the bounds meet (interval iteration). Every result is rounded outwards, so the
+bounds are sound at any moment.
+
+Strongly connected components (SCCs) are solved one at a time. An SCC's *exits* are the outside
+states that it leads to.
 """
 
 from __future__ import annotations
@@ -19,17 +24,19 @@ from .mdp import Mdp
 Poll: TypeAlias = Callable[[], None]  # called often in slow work; it may raise KeyboardInterrupt
 
 # native/kernels/probability.pxi has the same constants.
-ROUNDING = 2.0**-50  # exceeds the relative error of (1 - p) * a + p * b, and of applying this
-UNDERFLOW = 1e-300  # exceeds its absolute error where floats lose precision
-NEGLIGIBLE = 1e-280  # a width that counts as none; far enough above UNDERFLOW to be reached
-WIDEST = 1e-7  # the greatest relative width that an SCC takes over from its exits without trying
+ROUNDING = 2.0**-50  # exceeds the relative error of (1 - p) * a + p * b, with outward rounding
+UNDERFLOW = 1e-300  # a bound on the absolute error where floats underflow
+NEGLIGIBLE = 1e-280  # a width that counts as 0; far enough above UNDERFLOW to be reached
+# An SCC may be as imprecise as its exits only up to this relative width. Beyond it, sweeps go on.
+WIDEST = 1e-7
 
 
 class Bounds:
-    """Bounds on the optimal value of each state, in an MDP without end components.
+    """A lower and an upper bound on the optimal probability of each state of an MDP.
 
-    SCC i has the states from `first_state[i]` up to `first_state[i + 1]`, and leads only to lower
-    ones. Only the states with `is_entry` are read from outside their SCC, and must become precise.
+    The MDP must have no end components, in which a scheduler could stay forever. SCC i has the
+    states from `first_state[i]` up to `first_state[i + 1]`, and leads only to lower SCCs. Only the
+    states with `is_entry` are read from outside their SCC, and must become precise.
     """
 
     def __init__(
@@ -63,9 +70,9 @@ class Bounds:
     def iterate(self, first_scc: int, end_scc: int, patience: int) -> int:
         """Solve a range of SCCs. Return the first that converges too slowly, or else `end_scc`.
 
-        Each value is an average of those of the SCC's exits. So it starts within their range, and
-        need not become more precise than they are. Too slowly means that `patience` sweeps do not
-        halve the widest interval. With a patience of 0, each SCC gets one sweep.
+        An SCC is too slow if `patience` sweeps do not halve its widest interval. With a patience of
+        0, each SCC gets one sweep. A state's value is a weighted average of the exits' values. So
+        it starts within their range, and need not become more precise than they are.
         """
         return iterate_intervals(
             self.mdp.first_choice,

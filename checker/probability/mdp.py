@@ -1,4 +1,9 @@
-"""A Markov decision process (MDP) in arrays, and the analyses that ignore its probabilities."""
+"""Store a Markov decision process (MDP) in arrays, and run graph algorithms on it.
+
+In each state, a scheduler picks a *choice*, whose successor depends on whether a message is lost.
+The algorithms here need only the edges, not their probabilities. They find, for example, the *end
+components*: sets of states in which a scheduler can stay forever.
+"""
 
 from __future__ import annotations
 
@@ -10,15 +15,15 @@ import numpy as np
 from roamcheck.checker.engines.compiled.storage.arrays import I64, Integers, Mask
 from roamcheck.native.extension import attract, find_components
 
-# A search for a closed set gives up after so many states, and is retried with the next limit.
+# `_cut_off_closed_sets` abandons a search after this many states, and retries with the next limit.
 SEARCH_LIMITS = (1, 8, 64, 512, 4096)
 
 
 @dataclass(frozen=True)
 class Mdp:
-    """In each state the scheduler picks a choice. One biased coin then picks the successor."""
+    """An MDP in which each choice has two successors, and a biased coin picks between them."""
 
-    first_choice: Integers  # by state, and one more: offsets into the arrays below
+    first_choice: Integers  # each state's offset into the arrays below, and then their length
     delivered: Integers  # by choice: the successor with probability 1 - rate
     lost: Integers  # by choice: the successor with probability rate; `delivered` if none is lost
     coin: Integers  # by choice: an index into the rates
@@ -91,7 +96,10 @@ def fewest_losses(mdp: Mdp, initial: int, goal: Mask) -> int | None:
 
 
 def attractor(mdp: Mdp, goal: Mask, *, by_every_choice: bool) -> Mask:
-    """Return the states from which some scheduler, or every one, has a chance to reach `goal`."""
+    """Return the states from which some scheduler may reach `goal`.
+
+    With `by_every_choice`, every scheduler must have a positive probability of reaching it.
+    """
     # By state: how many more of its choices must be seen to lead into the attractor.
     needed = mdp.degree.clip(1) if by_every_choice else np.ones(mdp.states, np.int64)
     needed[goal] = 0
@@ -106,8 +114,8 @@ def attractor(mdp: Mdp, goal: Mask, *, by_every_choice: bool) -> Mask:
 def end_components(mdp: Mdp, allowed: Mask) -> tuple[I64, Mask]:
     """Find the maximal sets of states that a scheduler can tour forever with `allowed` choices.
 
-    Return each state's component (0, 1, …, or -1 if it is in none), and by choice whether it is
-    allowed and certainly stays in its component.
+    Return two arrays. The first has each state's component (0, 1, …, or -1 for none). The second
+    says for each choice whether it is allowed and certainly stays in its component.
     """
     label = np.full(mdp.states, -1, np.int64)
     stays = np.zeros(len(mdp.source), bool)
@@ -129,7 +137,7 @@ def end_components(mdp: Mdp, allowed: Mask) -> tuple[I64, Mask]:
         label[states[part.source[is_final]]] = label.max() + 1 + own[is_final]
         kept &= ~is_final
         rounds += 1
-        if rounds > 3 and kept.any():  # most models are done before
+        if rounds > 3 and kept.any():  # most models need at most three rounds
             _cut_off_closed_sets(part, kept, np.unique(part.source[is_cut]).tolist())
         remains = is_undecided[scc]
         states = states[remains]
@@ -142,11 +150,12 @@ def end_components(mdp: Mdp, allowed: Mask) -> tuple[I64, Mask]:
 
 
 def _cut_off_closed_sets(mdp: Mdp, kept: Mask, changed: list[int]) -> None:
-    """Remove from `kept` choices that enter a small set of states which no kept choice leaves.
+    """Remove from `kept` the choices that enter a small *closed* set, which no kept choice leaves.
 
-    Such a choice is in no end component. Without this, a random walk would need one search for SCCs
-    per position. A new closed set contains a state that has lost a choice, so the searches start
-    from those. They stop when their failures have cost about as much as a search for SCCs.
+    Such a choice is in no end component. Without this shortcut, a chain like a random walk would
+    need one search for SCCs per state. A new closed set must contain a state that has lost a
+    choice, so the searches start from these `changed` states. They stop once the failed searches
+    have cost about as much as one search for SCCs.
     """
     first_entering, entering = (array.data for array in _entering(mdp))
     first, source, is_kept = mdp.first_choice.data, mdp.source.data, kept.data
@@ -171,7 +180,7 @@ def _cut_off_closed_sets(mdp: Mdp, kept: Mask, changed: list[int]) -> None:
     is_closed = bytearray(mdp.states)
     allowance = mdp.states
     level = 0
-    too_large: set[int] = set()  # met by a search that failed at this level; others would fail too
+    too_large: set[int] = set()  # states seen by a failed search at this level; skip them
     while level < len(SEARCH_LIMITS) and allowance > 0:
         if not waiting[level]:
             level += 1
@@ -206,5 +215,5 @@ def _entering(mdp: Mdp) -> tuple[I64, I64]:
 
 
 def _offsets(states: Integers, count: int) -> I64:
-    """Return where each of `count` states would start in the sorted `states`, and their end."""
+    """Return the offset of each state number in `sorted(states)`, and then the total length."""
     return np.concatenate([[0], np.cumsum(np.bincount(states, minlength=count))])

@@ -1,9 +1,12 @@
-"""Reduce the probability that a property is violated to that of reaching a set of states.
+"""Express the probability that a property is violated as that of reaching a set of states.
 
-With probability 1, a fair execution either stops in a terminal state, or stays in a fair end
-component and takes all of its choices forever. So the worst scheduler steers towards the violations
-among those, and the best one towards the others. Both can be fair on the way, since they need only
-finitely many steps. The cases are those of `liveness/properties.py`, with end components for SCCs.
+An *end component* is a set of states in which a scheduler can stay forever. With probability 1, a
+fair execution either stops in a terminal state, or stays in a fair end component and takes all of
+its choices forever. So the worst scheduler steers towards the terminal states and components that
+violate the property, and the best scheduler towards those that do not. Both can be fair on the way,
+since they need only finitely many steps.
+
+The cases follow `liveness/properties.py`, with end components in place of strongly connected ones.
 """
 
 from __future__ import annotations
@@ -25,13 +28,13 @@ from .mdp import fewest_losses
 
 @dataclass(frozen=True)
 class Objective:
-    """A property as sets of the states of a process."""
+    """A property, expressed as sets of states of a Markov decision process."""
 
     process: Process
-    bad: Mask  # the property is violated, or a fair scheduler can see to that
-    unknown: Mask  # what follows was not explored
+    bad: Mask  # states with a violation, or from which a fair scheduler can force one
+    unknown: Mask  # states whose successors were not explored
     find_good: Callable[[], Mask]
-    broken: Mask | None = None  # to have been there is a violation, whatever follows
+    broken: Mask | None = None  # states whose visit is a violation, whatever follows
 
     @cached_property
     def good(self) -> Mask:
@@ -45,7 +48,7 @@ class Objective:
 
 
 class Objectives:
-    """Makes the objectives of one process, which share its end components."""
+    """Builds the `Objective` of each property, and caches the process's end components."""
 
     def __init__(self, process: Process) -> None:
         self.process = process
@@ -76,7 +79,7 @@ class Objectives:
         return self.process.fair_components(self.all_choices)
 
     def components_avoiding(self, states: Mask) -> Components:
-        """Return the end components outside `states`, in which even the best scheduler may stay."""
+        """Return the fair end components that avoid `states`, and starve no move of a scenario."""
         has_move_budget = self.graph.model.semantics.has_move_budget
         if not has_move_budget and not np.any(states & self.components.states):
             return self.components
@@ -91,7 +94,7 @@ class Objectives:
 
     @cached_property
     def spent(self) -> Mask:
-        """The states in which a scenario's environment has no move left; all of a network's."""
+        """The states in which a scenario has no move left. For a user's network, all states."""
         model = self.graph.model
         has_moves = Violation("a move is left")
         is_spent = Predicate(model.budget, lambda left: None if model.spent(left) else has_moves)
@@ -105,7 +108,7 @@ class Objectives:
         return internal.visiting(~self.graph.terminal)
 
     def terminates(self, prop: Property) -> Objective:
-        """Return the objective of ending once the moves are over, in a state without violation."""
+        """Return the objective for termination: once the moves are over, stop in a valid state."""
         graph = self.graph
         is_over = self.spent if graph.model.semantics.has_move_budget else graph.terminal
         broken = graph.failing(prop.predicates, graph.quiescent & is_over)
@@ -124,10 +127,14 @@ class Objectives:
         return Objective(self.process, bad, self.unknown, lambda: self.ends_avoiding(failing))
 
     def leads_to(self, prop: Property) -> Objective:
-        """Return an objective on the product with the pairs whose goal is still awaited."""
+        """Return the objective for `leads_to`, whose predicates are pairs of premise and goal.
+
+        Each state is extended with one bit per pair, which is set while the goal is awaited.
+        """
         graph = self.graph
         recurrent = graph.terminal | self.components.states
-        # By state, with a bit for each pair: its premise holds, and its goal holds.
+        # Bit masks by state, with one bit per pair. `raised`: the premise holds, but the goal does
+        # not. `met`: the goal holds.
         raised = np.zeros(graph.size, object)
         met = np.zeros(graph.size, object)
         pairs = 0

@@ -1,16 +1,19 @@
-"""Solve an SCC that is left too rarely for interval iteration, by policy iteration.
+"""Bound the probabilities in a rarely left part of a Markov decision process, by policy iteration.
 
-A policy fixes one choice in each state. Its value, from `elimination.py`, bounds the optimum from
-one side. The other side needs a proof that no policy is better, and it is not enough that no choice
-looks better: a gain below the rounding error may be collected 1e18 times before the SCC is left.
+In such a strongly connected component (SCC), ordinary iteration is too slow. A *policy* fixes one
+choice in each state. Its value, from `elimination.py`, bounds the optimum from one side.
 
-So each state with several choices pays a tiny bonus, and the policy is improved until every other
-choice is worse than its value with bonuses, by more than the error of that value. No Bellman step
-then improves on this value, so it bounds the optimum. The bonus must be well above the rounding
-error, yet add up to less than the tolerance. The numbers are decimals with as many digits as that
-takes; they also do not underflow.
+The other side needs a proof that no policy is better. It is not enough that no choice looks better:
+a gain below the rounding error may be collected 1e18 times before the SCC is left.
 
-A least probability is found as the greatest of its negation.
+So each state with several choices pays a tiny *bonus* per visit. The policy is improved until every
+other choice is worse than the policy's value with bonuses, by more than the rounding error. No
+Bellman step can then improve on that value, so it bounds the optimum.
+
+The bonuses must be well above the rounding error, yet add up to less than the tolerance. So the
+numbers are decimals with as many digits as that takes, which also avoids underflow.
+
+To minimize a probability, we maximize its negation.
 """
 
 from __future__ import annotations
@@ -26,16 +29,17 @@ from roamcheck.checker.support.collector import gc_disabled
 from .elimination import Budget, EliminatedChain, OutOfWork
 from .iteration import ROUNDING, UNDERFLOW, Bounds
 
-FIRST_DIGITS = 57  # three machine words
+FIRST_DIGITS = 57  # the initial precision; these digits fill three machine words
 MOST_DIGITS = 4000
-LOST_DIGITS = 15  # to rounding in an elimination; enough for 1e12 units of work
-# The budget of an SCC: a fixed part, and a part for each choice.
+LOST_DIGITS = 15  # digits that an elimination may lose to rounding; enough for 1e12 units of work
+# The work allowed for one SCC: a fixed part, and a part for each choice.
 WORK = 20_000_000
 WORK_PER_CHOICE = 100
 
 ZERO = Decimal(0)
 
-Choice = tuple[int, int, float]  # the successor on delivery, that on loss, and the rate of loss
+# The successor if delivered, the successor if lost, and the loss rate.
+Choice = tuple[int, int, float]
 
 
 def solve_scc(bounds: Bounds, scc: int) -> bool:
@@ -49,7 +53,10 @@ def solve_scc(bounds: Bounds, scc: int) -> bool:
 
 
 class _PolicyIteration:
-    """The SCC's states are numbered from 0, followed by its exits: the states it leads to."""
+    """Policy iteration on one SCC.
+
+    Its states are numbered from 0, followed by its *exits*: the outside states that it leads to.
+    """
 
     def __init__(self, bounds: Bounds, scc: int, context: Context) -> None:
         self.bounds = bounds
@@ -89,15 +96,15 @@ class _PolicyIteration:
 
     def set_digits(self, digits: int) -> None:
         self.context.prec = digits
-        self.error = Decimal(10) ** (LOST_DIGITS - digits)  # relative, of any value
+        self.error = Decimal(10) ** (LOST_DIGITS - digits)  # the relative error of any value
         self.weights = {rate: (1 - Decimal(rate), +Decimal(rate)) for rate in self.rates}
         self.budget.price = 1 + (digits // 200) ** 2
 
     def run(self) -> bool:
         has_choice = [len(choices) > 1 for choices in self.choices]
         tolerance = Decimal(self.bounds.tolerance * len(self.states))
-        # A state's bonus is `fraction` of its best value so far. Both change in one direction only,
-        # or the policies could go round in a circle.
+        # A state's bonus is `fraction` of its best value so far, from `records`. `fraction` only
+        # falls and `records` only rise, or else the policies could cycle.
         fraction = tolerance
         records: list[Decimal] = []
         has_paid = False
@@ -115,11 +122,11 @@ class _PolicyIteration:
             records = list(map(max, records or values, values))
             sizes = [abs(r) if pays else ZERO for r, pays in zip(records, has_choice, strict=True)]
             totals = chain.solve(sizes)
-            scales = map(abs, records if self.bounds.maximize else values)  # the larger ones
+            scales = map(abs, records if self.bounds.maximize else values)  # the greater magnitudes
             visits = max((t / s for t, s in zip(totals, scales, strict=True) if s), default=ZERO)
             needed = tolerance / visits / 100 if fraction * visits > tolerance else fraction
             if needed < 100 * self.error:
-                # A poor first policy may linger far longer than a good one.
+                # Improve before adding digits: a poor policy may stay in the SCC far longer.
                 if not has_paid and self.improve(values, [ZERO] * len(values), doubt=-1):
                     continue
                 digits = max(2 * self.context.prec, 2 * LOST_DIGITS - needed.adjusted())
@@ -162,9 +169,10 @@ class _PolicyIteration:
         return rewards
 
     def improve(self, values: list[Decimal], bonuses: list[Decimal], doubt: int) -> bool:
-        """Switch to better choices, and return whether there was one.
+        """Switch to better choices, and return whether there were any.
 
-        A choice within the rounding error counts as better if `doubt` is 1, and not if it is -1.
+        A choice that ties within the rounding error counts as better if `doubt` is 1, not if it is
+        -1.
         """
         values = values + self.best_exits
         margin = 1 - doubt * self.sign * 10 * self.error
@@ -177,7 +185,10 @@ class _PolicyIteration:
     def switch(
         self, states: Iterable[int], values: list[Decimal], bonuses: list[Decimal], margin: Decimal
     ) -> bool:
-        """Make one pass. After its first switch it raises `values`, to improve a whole path."""
+        """Switch each of `states` to its best choice, and return whether any has switched.
+
+        Each switch raises `values` in place, so that one pass can improve a whole path.
+        """
         self.budget.spend(self.choice_count)
         weights = self.weights
         # Nothing beats the best exit. States that reach it are left alone, or the policy would
@@ -205,7 +216,10 @@ class _PolicyIteration:
         return has_switched
 
     def store(self, values: list[Decimal], *, is_attained: bool) -> None:
-        """Store values that a policy attains, or else that none exceeds."""
+        """Tighten `bounds` with `values`.
+
+        If `is_attained`, some policy achieves these values. Otherwise no policy beats them.
+        """
         states = self.entries + self.states.start
         found = np.abs([float(values[entry]) for entry in self.entries.tolist()])
         lower, upper = self.bounds.lower, self.bounds.upper

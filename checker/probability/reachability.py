@@ -1,13 +1,15 @@
-"""Sound bounds on the greatest probability of reaching a goal, and the least of missing it.
+"""Bound the greatest probability of reaching a goal in a Markov decision process (MDP).
 
-Graph analysis finds the states whose probability is exactly 0 or 1, and merges each maximal end
-component into one state. No scheduler can then stay among the other states forever, so the Bellman
-equations have one solution, which can be approached from both sides.
+First, graph analysis finds the states whose probability is exactly 0 or 1. It also merges each
+maximal *end component*, in which a scheduler can stay forever, into one state. The Bellman
+equations then have one solution, which can be approached from above and below.
 
-The SCCs are solved successors first, by interval iteration (`iteration.py`). That takes about 1/p
-sweeps if a cycle is left with probability p, so a slow SCC goes on to `bisection.py` and
-`policy_iteration.py`. If these give up too, the interval stays wider. A small probability is never
-computed as 1 minus a large one: missing the goal is solved as a problem of its own.
+Next, the strongly connected components (SCCs) are solved by `iteration.py`, successors first. That
+takes about 1/p passes (*sweeps*) if a cycle is left with probability p. So a slow SCC goes on to
+`bisection.py` and `policy_iteration.py`. If these give up too, the bounds stay wide.
+
+The least probability of missing the goal is solved separately, since computing it as 1 minus a
+large probability would lose its digits.
 """
 
 from __future__ import annotations
@@ -24,7 +26,7 @@ from .iteration import WIDEST, Bounds, Poll
 from .mdp import Mdp, attractor, end_components, sccs
 from .policy_iteration import solve_scc
 
-# The first states of a reduced MDP. The first two have no choices.
+# The first three states of the simplified MDP. MISS and HIT have no choices.
 MISS, HIT, START = range(3)
 
 # How many sweeps may pass without halving an SCC's intervals. Policy iteration costs thousands.
@@ -32,11 +34,11 @@ PATIENCE = 24
 GUESS_PATIENCE = 512
 LAST_PATIENCE = 4096  # when policy iteration has given up
 
-SMALL_SCC = 500  # states; up to here, elimination is cheap whatever the SCC's shape
+SMALL_SCC = 500  # up to this many states, elimination is cheap for any shape of SCC
 
 
 class SolveInterrupted(KeyboardInterrupt):
-    """Ctrl-C during a solve. `interval` is sound, but may be wide."""
+    """Raised on Ctrl-C while solving. `interval` holds sound bounds, which may be wide."""
 
     def __init__(self, interval: Interval) -> None:
         super().__init__()
@@ -44,9 +46,10 @@ class SolveInterrupted(KeyboardInterrupt):
 
 
 class Reachability:
-    """The chance to reach `goal` from `initial`, for schedulers that make only `allowed` choices.
+    """The problem of reaching `goal` from `initial` with only the `allowed` choices.
 
-    A state without such a choice misses the goal. The graph is analysed once, for all rates.
+    A state without an allowed choice misses the goal. The graph is analysed once, for all loss
+    rates.
     """
 
     def __init__(self, mdp: Mdp, initial: int, goal: Mask, allowed: Mask) -> None:
@@ -94,7 +97,7 @@ class Reachability:
         return self._solve(rates, poll, maximize=True)
 
     def least_miss(self, rates: Sequence[float], poll: Poll) -> Interval:
-        """Bound 1 minus `greatest_hit`, with a relative precision of its own."""
+        """Bound the least probability of missing the goal, accurately even if it is tiny."""
         return self._solve(rates, poll, maximize=False)
 
     def _solve(self, rates: Sequence[float], poll: Poll, *, maximize: bool) -> Interval:
@@ -118,7 +121,10 @@ class Reachability:
 
 
 def _solve_slow_scc(bounds: Bounds, scc: int) -> None:
-    """Bisection suits an SCC whose states mix quickly, and elimination a narrow or small one."""
+    """Tighten the bounds of an SCC on which ordinary iteration is too slow.
+
+    Bisection suits an SCC whose states mix quickly. Policy iteration suits a small or narrow one.
+    """
     if len(bounds.states(scc)) > SMALL_SCC:
         bisect_scc(bounds, scc, GUESS_PATIENCE)
         bounds.iterate(scc, scc + 1, PATIENCE)
@@ -130,7 +136,10 @@ def _solve_slow_scc(bounds: Bounds, scc: int) -> None:
 
 
 def _without_self_loops(mdp: Mdp) -> Mdp:
-    """Repeat each choice until it leaves its state, which makes its other outcome certain."""
+    """Return the MDP with each self-loop replaced by its choice's other outcome.
+
+    A scheduler could repeat the choice until that outcome occurs.
+    """
     delivered = np.where(mdp.delivered == mdp.source, mdp.lost, mdp.delivered)
     lost = np.where(mdp.lost == mdp.source, mdp.delivered, mdp.lost)
     return Mdp(mdp.first_choice, delivered, lost, mdp.coin)

@@ -1,4 +1,8 @@
-"""`ProbabilityResult`: how likely each property is to be violated, and the table of that."""
+"""Hold how likely each property is to be violated under random message loss, and print a table.
+
+The probability depends on the order of steps, which a *scheduler* chooses. So each property has a
+minimum and a maximum over all fair schedulers, and each of these is known within bounds.
+"""
 
 from __future__ import annotations
 
@@ -38,22 +42,22 @@ from .rates import Loss, format_rate, format_rates, rates_by_label
 
 JSON_FORMAT = "roamcheck-probability/1"
 VERDICTS = {ExitCode.HOLDS: "within", ExitCode.VIOLATED: "above", ExitCode.UNDECIDED: "undecided"}
-EXIT_REASONS = {  # of a run without a limit
+EXIT_REASONS = {  # the reason for the exit code, if `--at-most` is not given
     ExitCode.VIOLATED: "any chance of a violation counts without --at-most",
     ExitCode.UNDECIDED: "the bounds leave open whether a violation is possible",
 }
-ASSUMES = "assumes: "  # begins that line of a system's heading
+ASSUMES = "assumes: "  # the prefix of the heading's line that lists the assumptions
 
 
 @dataclass(frozen=True, slots=True, repr=False)
 class PropertyProbability:
     """The least and the greatest probability of a violation, over fair schedulers.
 
-    `min` and `max` err outwards.
+    `min` is never too high, and `max` is never too low.
 
     Attributes:
         min_bounds: The `lower` and `upper` bound that enclose the least probability.
-        max_bounds: Those that enclose the greatest.
+        max_bounds: The bounds that enclose the greatest probability.
     """
 
     min_bounds: Interval
@@ -99,7 +103,7 @@ NOTHING_KNOWN = PropertyProbability(Interval(0.0, 1.0), Interval(0.0, 1.0))
 
 @dataclass(frozen=True, kw_only=True, repr=False)
 class ProbabilityResult:
-    """What `probability` computed for one `loss`. `result[name]` has one property's odds.
+    """What `probability` computed for one `loss`. `result[name]` has a property's probabilities.
 
     Attributes:
         loss: The rate, or the dict of rates.
@@ -111,7 +115,7 @@ class ProbabilityResult:
         warnings: Doubts about the probabilities.
     """
 
-    system: System  # with random losses in place of its budget
+    system: System  # the model, with random losses in place of a fixed number
     loss: Loss
     properties: Mapping[str, PropertyProbability]
     no_exception: PropertyProbability
@@ -119,7 +123,8 @@ class ProbabilityResult:
     skipped: Mapping[str, str] = field(default_factory=dict)
     warnings: tuple[CodedWarning, ...] = ()
     audit: Audit | None = None
-    needed_losses: Mapping[str, int] = field(default_factory=dict)  # the fewest for a violation
+    # By property, the fewest lost messages that allow a violation.
+    needed_losses: Mapping[str, int] = field(default_factory=dict)
 
     def __getitem__(self, key: PropertyName) -> PropertyProbability:
         """Return a property's probabilities, given its name or function. Raises UsageError."""
@@ -200,7 +205,7 @@ class ProbabilityResult:
 
 
 class ProbabilityTable:
-    """The results of one search, compared with the threshold `at_most` if there is one."""
+    """Formats the results for several loss rates, and compares them with any limit `at_most`."""
 
     def __init__(self, results: Sequence[ProbabilityResult], at_most: float | None = None) -> None:
         self.results = results
@@ -225,7 +230,7 @@ class ProbabilityTable:
         return worst([result.exit_code(self.at_most or 0) for result in self.results])
 
     def likeliest(self) -> tuple[ProbabilityResult, str]:
-        """Return the rate's result and the required property that decide the exit code."""
+        """Return the result and the required property with the worst chance of a violation."""
 
         def badness(pair: tuple[ProbabilityResult, str]) -> tuple[bool, float]:
             result, name = pair
@@ -265,7 +270,7 @@ class ProbabilityTable:
         return ["property", *(key or "loss" for key in self.varying), "min", "max", *verdict]
 
     def groups(self, is_verbose: bool) -> list[list[str]]:
-        """Return the properties of each row. By default, those with the same figures share one."""
+        """Group the properties that have equal figures. With `is_verbose`, each stands alone."""
         groups: dict[object, list[str]] = {}
         for name in self.first.properties:
             figures = tuple(cell for each in self.results for cell in self.figures(each, name))
@@ -279,7 +284,7 @@ class ProbabilityTable:
                 yield f"the same as {name}: {', '.join(map(self.first.system.label, others))}"
 
     def rows(self, is_verbose: bool = False) -> list[list[str]]:
-        """Return a row for each group and loss. One stands for all losses if they are equal."""
+        """Return a row per group of properties and loss rate, or one row if all rates agree."""
         rows = []
         for name, *others in self.groups(is_verbose):
             label = self.first.system.label(name)

@@ -1,8 +1,10 @@
-"""Explore the states of a lossy model in the order of the losses that it takes to reach them.
+"""Explore the states of a model with random message loss, those that need fewer losses first.
 
-Without a budget of losses, many models are infinite: think of a retry counter. In this order the
-unexplored part soon becomes too unlikely to matter. The search is the memoized one, with its tables
-and its native loop. Only the queue differs, and that it goes on after a handler has raised.
+Without a limit on losses, many models are infinite: think of a retry counter. In this order, the
+unexplored part soon becomes too unlikely to matter.
+
+The search reuses the tables and the native loop of `MemoizedSearch`. It differs in the order of its
+queue, and in continuing after a handler has raised.
 """
 
 from __future__ import annotations
@@ -23,27 +25,28 @@ from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 from .coins import Coins
 from .rates import Loss
 
-# Targets of edges that are no states. PRUNED is left for those outside the state constraint.
+# Special targets of edges. A third, PRUNED, stands for a state that violates the state constraint.
 RAISED = -2  # the step's handler raises
-HELD = -3  # a constraint holds the step back, as an overdue event does the tick
-STATES_PER_EVALUATION = 20  # to run a handler costs about as much as to expand so many
-BATCH_STATES = 64  # expanded between two looks at the clock
+HELD = -3  # the step is held back, as a clock tick is while an event is overdue
+STATES_PER_EVALUATION = 20  # running a handler costs about as much as expanding this many states
+BATCH_STATES = 64  # the states expanded between two checks of the time
 
 
 class LossSearch(MemoizedSearch):
-    """A search whose k-th row of `graph` has the edges of the state `expanded[k]`.
+    """A search that expands states layer by layer, and records all edges.
 
-    A *layer* is the states that need the same number of losses.
+    A *layer* holds the states that need the same number of losses. Row k of `graph` has the edges
+    of the state `expanded[k]`.
     """
 
     def __init__(self, model: Model, depth_limit: int | None, context: SearchContext) -> None:
         super().__init__(model, max_states=None, max_depth=None, first=False, context=context)
-        self.depth_limit = depth_limit  # on the path by which a state was first reached
-        self.is_too_deep = False  # whether that left a state unexpanded
+        self.depth_limit = depth_limit  # limits the path by which a state was first reached
+        self.is_too_deep = False  # whether `depth_limit` has left a state unexpanded
         self.expanded = array("i")
         self.layer = 0
         self.queue: deque[int] = deque()  # the rest of this layer
-        self.next_layer: dict[int, None] = {}  # it may list states that this layer reaches later
+        self.next_layer: dict[int, None] = {}  # may include states that this layer reaches later
         self.queued: set[int] = set()  # the states that have ever been in `queue`
         self.exception: BaseException | None = None  # the first that a handler has raised
         rows = map(self.encode, model.initial_states)
@@ -62,7 +65,7 @@ class LossSearch(MemoizedSearch):
         return len(self.path(i)[1]) if 0 <= i < len(self.states) else 0
 
     def prepare(self, losses: Sequence[Loss]) -> None:
-        """Set up the tables by step. It must be called again when the model has gained steps."""
+        """Build the tables that are indexed by step. Call it again if the model gains steps."""
         self.coins = Coins(self.model, losses)
         self.constraints = {
             index: precondition
@@ -73,7 +76,7 @@ class LossSearch(MemoizedSearch):
 
     @property
     def work(self) -> int:
-        """The cost of the search so far, in states. It depends on counts alone."""
+        """The cost of the search so far, in states. It ignores time, and so is repeatable."""
         return len(self.expanded) + STATES_PER_EVALUATION * sum(self.evaluated)
 
     @property
@@ -81,7 +84,7 @@ class LossSearch(MemoizedSearch):
         return not self.queue and self.queued.issuperset(self.next_layer)
 
     def explore_layer(self, max_work: int, max_states: int, observe: Observer | None) -> None:
-        """Expand states to the end of a layer, or until one of the two totals is exceeded."""
+        """Expand states until the layer ends, or `max_work` or `max_states` is exceeded."""
         queue = self.queue
         if not queue:
             self.layer += 1
@@ -99,10 +102,10 @@ class LossSearch(MemoizedSearch):
                     self.expand(queue[0])
                 else:
                     self.is_too_deep = True
-                queue.popleft()  # only now, so that a search that was stopped still has it queued
+                queue.popleft()  # pop last, so that an interrupted state stays queued
 
     def expand(self, i: int) -> None:
-        self.current_step = -1  # the loop sets it if the exception is a step's
+        self.current_step = -1  # `inner_loop` sets this if a step raises
         try:
             steps, targets, is_active = self.inner_loop(i)
         except Exception as error:
@@ -123,7 +126,7 @@ class LossSearch(MemoizedSearch):
             elif not is_loss[step]:
                 queued.add(target)
                 self.queue.append(target)
-            elif not deliveries[step].isdisjoint(steps):  # else the coin is not tossed here
+            elif not deliveries[step].isdisjoint(steps):  # a loss needs an enabled delivery
                 self.next_layer[target] = None
         self.graph.steps.extend(steps)
         self.graph.targets.extend(targets)
@@ -149,7 +152,10 @@ class LossSearch(MemoizedSearch):
         return steps, targets, any(self.is_node_step[step] and to != i for step, to in edges)
 
     def outcomes(self, i: int, case: Case) -> Iterator[tuple[int, Row | int | None]]:
-        """Yield one action's enabled steps in state i, each with its successor, None or RAISED."""
+        """Yield one action's enabled steps in state i, each with its successor.
+
+        The successor is None if a constraint prunes the step, and RAISED if a handler raises.
+        """
         row = self.states[i]
         group = case[0].group
         try:
@@ -159,7 +165,7 @@ class LossSearch(MemoizedSearch):
             self.record_exception(error)
         failed = self.current_step
         yield failed, RAISED
-        # The tables stop at the first outcome that raises, so the others run on the whole state.
+        # The memoized tables stop at the first outcome that raises. Run the later ones with `fire`.
         for index in range(failed + 1, group.first + group.size):
             try:
                 after = fire(self.model, self.model.steps[index], self.state(row))

@@ -1,4 +1,8 @@
-"""`NetworkHunt`: a model's function with its settings, and the sizes of its graphs."""
+"""Hold the settings of a hunt (a series of random test runs), and build a network for each run.
+
+The user's model is a function from a graph to a `Network`. It may *refuse* a random graph by
+raising ValueError or AssertionError. Another graph is then drawn.
+"""
 
 from __future__ import annotations
 
@@ -23,26 +27,26 @@ from roamcheck.nodes.analysis.origins import Origin, location, origin_of, top_le
 from roamcheck.nodes.errors import ModelError, RoamcheckError
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
-GRAPH = "graph"  # the parameter
-# A least size up to this is what the protocol needs, as for a quorum, and shrinking keeps it.
-# A greater one only asks for large runs.
+GRAPH = "graph"  # the name of the function's parameter that takes the graph
+# If the hunt's smallest size is at most this, the protocol is taken to need it, as for a quorum.
+# Failures are then not shrunk below that size. A larger minimum only asks for large runs.
 MAX_REQUIRED_NODES = 5
-# If the function refuses graphs. About one in twenty is a plain ring, and as few are a plain line.
-DRAWS_OF_SIZE = 60  # after so many, it is probably the size that it refuses
-DRAWS = 500  # of any size
+# How often to draw again after a refusal. Only about one graph in twenty is a ring, or a line.
+DRAWS_OF_SIZE = 60  # after this many, the size itself is probably refused
+DRAWS = 500  # further draws, of any size
 
 
 class Refusal(NamedTuple):
     """Why the function has built no network for a graph."""
 
     reason: str
-    warning: CodedWarning | None  # unless that was deliberate
+    warning: CodedWarning | None  # None if the refusal was deliberate
 
 
 class DrawnNetwork(NamedTuple):
     graph: Graph
     network: Network
-    refusals: tuple[Refusal, ...]  # for each graph that was drawn before
+    refusals: tuple[Refusal, ...]  # one for each graph that was refused first
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -51,26 +55,27 @@ class NetworkHunt:
 
     factory: NetworkFactory
     nodes: range
-    topology: Topology | None = None  # if so, `nodes` is its size
+    topology: Topology | None = None  # a given graph; `nodes` is then its size
     takes_graph: bool = True  # if not, `topology` only describes the model's own network
     params: Mapping[str, object] = field(default_factory=dict)  # without the graph
     overrides: Mapping[str, Any] = field(default_factory=dict)  # keywords of the `Network`
     selected: tuple[str, ...] = ()  # the properties that were requested by name
     strategy: str = "hypothesis"
     max_steps: int | None = None
-    import_context: Project | None = None  # as in `NetworkSystem`
+    import_context: Project | None = None  # for importing the user's modules
 
     def widened(self, bounds: Mapping[str, int] | None) -> NetworkHunt:
-        """Return the hunt with the `burst_bounds` of a run."""
+        """Return the hunt with the model's parameters raised to `bounds`, for one run."""
         return replace(self, params={**self.params, **bounds}) if bounds else self
 
     def draw(self, sizes: range, rng: Random) -> Graph:
         return draw_graph(sizes, rng) if self.topology is None else self.topology.draw(sizes, rng)
 
     def sample(self, size: int) -> Graph:
-        """Return a graph that the function accepts, of this size or else a near one.
+        """Return a graph that the function accepts, of this size or else a similar size.
 
-        If there is none, or the size is not the hunt's, return one that it may refuse.
+        The graph may be a refused one if no other is found, or if `size` is outside the hunt's
+        range.
         """
         rng = Random(0)
         exact = range(size, size + 1)
@@ -92,7 +97,7 @@ class NetworkHunt:
         return False
 
     def draw_network(self, sizes: range, rng: Random) -> DrawnNetwork:
-        """Draw until the function accepts a graph. As `network`, but an error names the size."""
+        """Draw graphs until the function accepts one, and return that graph with its network."""
         refusals: list[Refusal] = []
         for choice in chain(repeat(sizes, DRAWS_OF_SIZE), repeat(self.nodes, DRAWS)):
             graph = self.draw(choice, rng)
@@ -103,14 +108,15 @@ class NetworkHunt:
                     raise with_size(error, graph) from error
                 reason = str(error.__cause__) or type(error.__cause__).__name__
                 refusals.append(Refusal(reason, self.skip_warning(error)))
-        graph = self.sample(self.nodes[0])  # the hunt was loaded with it
+        graph = self.sample(self.nodes[0])  # accepted when the hunt was loaded
         return DrawnNetwork(graph, self.network(graph), tuple(refusals))
 
     def skip_warning(self, error: RoamcheckError) -> CodedWarning | None:
-        """Return the warning for a graph that `error` leaves out, or None if that is deliberate.
+        """Return a warning that `error` made the hunt skip a graph, or None if that was deliberate.
 
-        Only the user's own `raise` or `assert` is. Python raises ValueError too, as for
-        `(parent,) = peers`, and so do libraries: often on just the graphs that would show a bug.
+        Only the user's own `raise` or `assert` counts as deliberate. Python raises ValueError too,
+        as for `(parent,) = peers`, and so do libraries: often on just the graphs that would show a
+        bug.
         """
         cause = error.__cause__ or error
         # The model itself may be an installed package.
@@ -142,7 +148,7 @@ class NetworkHunt:
         return self.nodes if self.nodes[0] <= MAX_REQUIRED_NODES else range(2, self.nodes.stop)
 
     def arguments(self, graph: Graph) -> dict[str, object]:
-        """The function gets a copy, since it may change or keep its argument."""
+        """Return the function's arguments, with a copy of the graph that it may change."""
         if not self.takes_graph:
             return {**self.params}
         return {GRAPH: {name: [*near] for name, near in graph.items()}, **self.params}
@@ -163,7 +169,7 @@ class NetworkHunt:
 
 
 def is_refusal(error: RoamcheckError) -> bool:
-    """Return whether the error only leaves a graph out. A KeyError is more likely a bug."""
+    """Return whether the error means to refuse a graph. A KeyError, say, is more likely a bug."""
     return isinstance(error.__cause__, ValueError | AssertionError)
 
 

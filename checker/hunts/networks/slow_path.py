@@ -1,10 +1,13 @@
-"""The runs for which a seed's graph is compiled.
+"""Test one random graph of a hunt (a series of random runs) by compiling it to a full model.
 
-Programs cannot take the fast path, so their runtime makes *forward runs* of them. Plain nodes get a
-short `search` on some of the smallest graphs: a run of the fast path ends in rounds that fire every
-timer, and so misses a cycle that is fair although it starves one.
+This is slower than the usual `FastRun`, and has two uses:
 
-Neither has steps that carry over to another graph. So a failure is shrunk by looking for it anew.
+* Nodes that are asyncio programs have no `FastRun`. Their runtime makes *forward runs* instead.
+* Other nodes also get a short random search on some small graphs. A `FastRun` ends by firing every
+  timer, so it misses a fair cycle in which some timer never fires.
+
+The steps found here do not carry over to another graph. So a failure is shrunk by searching smaller
+graphs from scratch.
 """
 
 from __future__ import annotations
@@ -40,13 +43,13 @@ from .runs import Exercise, FastRun
 from .settings import NetworkHunt, Refusal
 from .system import system_for
 
-NODES_PER_SEARCH = 24  # a search has as many runs as make up this, so all sizes take alike
-SEARCHED_MOVES = 10  # with more, runs share hardly any memoized step, so a search makes fewer
-STEPS_PER_NODE = 40  # of a searched run: enough for a few rounds of timers
+NODES_PER_SEARCH = 24  # divided by the graph's size, this gives the runs of one search
+SEARCHED_MOVES = 10  # with more moves, few steps are memoized, so a search makes fewer runs
+STEPS_PER_NODE = 40  # a run's steps per node: enough for a few rounds of timers
 SHRINKING_TRIES = 32  # forward runs on each smaller graph
-SEARCH_BUDGET = 25_000  # steps, for shrinking
-COMPILE_COST = 8  # likewise, for each pair of nodes
-GRAPHS_PER_SIZE = 4  # that are drawn for `search`
+SEARCH_BUDGET = 25_000  # the steps that shrinking may spend
+COMPILE_COST = 8  # the steps charged for compiling a graph, per pair of nodes
+GRAPHS_PER_SIZE = 4  # the new graphs that shrinking draws of each small size
 T = TypeVar("T")
 
 
@@ -54,17 +57,17 @@ class SearchOrigin(NamedTuple):
     """What it takes to repeat the search of a graph."""
 
     seed: int
-    tries: int  # the forward runs with deviations
+    tries: int  # how many forward runs deviate from the default schedule
     selected: tuple[str, ...]
 
 
 @dataclass(frozen=True, kw_only=True)
 class SearchedRun(HuntRun):
-    """The runs on one compiled graph, which count as one of the hunt."""
+    """The outcome of all runs on one compiled graph. The hunt counts them as a single run."""
 
     graph: Graph
     origin: SearchOrigin
-    # Returns the verdicts, given the leading property. None once the run has been pickled.
+    # Takes the first failed property's name, and returns the verdicts. None after pickling.
     confirm: Callable[[str], Result] | None
     warnings: tuple[CodedWarning, ...]
     transitions: int
@@ -87,7 +90,7 @@ class SearchedRun(HuntRun):
     hops: Mapping[CodedWarning, bool] = field(default_factory=dict)
 
     def __getstate__(self) -> dict[str, object]:
-        return vars(self) | {"confirm": None}  # which holds the user's code
+        return vars(self) | {"confirm": None}  # `confirm` holds the user's code
 
     @property
     def length(self) -> int:
@@ -123,7 +126,10 @@ def search_graph(hunt: NetworkHunt, graph: Graph, seed: int, tries: int = 1) -> 
 def sampled_run(
     hunt: NetworkHunt, system: NetworkSystem, graph: Graph, origin: SearchOrigin
 ) -> SearchedRun:
-    """Its runs are short, and may starve a link. So they judge no property that needs an end."""
+    """Make a few short random runs on a compiled graph, and return their outcome.
+
+    The runs may starve a link, so only invariants count as checked.
+    """
     examples = NODES_PER_SEARCH // len(graph)
     if SEARCHED_MOVES < system.network.at_most < ALL:
         examples = int(examples * SEARCHED_MOVES / system.network.at_most)
@@ -138,7 +144,7 @@ def sampled_run(
         deviates=False,
     )
     builder = system.builder()
-    # The hunt must learn of a failure at once, and needs short steps only on the final graph.
+    # Do not shrink yet: the hunt must report a failure at once, and only the final trace is shown.
     result = search_system(system, replace(options, shrinks=False), builder=builder)
     has_failed = any(result[name].failed for name in result)
     if result.stats.interrupted and not has_failed:  # a partial answer would depend on timing
@@ -163,7 +169,7 @@ def sampled_run(
 
 
 def with_search(hunt: NetworkHunt, run: FastRun, seed: int) -> SearchedRun:
-    """Search the graph of a run that has passed. That run still says what has been judged."""
+    """Search the graph of a passed `run`, and return both outcomes combined."""
     searched = search_graph(hunt, run.graph, seed)
     return replace(
         searched,
@@ -202,7 +208,7 @@ def failure_of(name: str, found: PropertyResult) -> Failure | None:
 
 
 def shrink_by_searches(hunt: NetworkHunt, run: SearchedRun) -> SearchedRun:
-    """Search smaller graphs for the leading failure."""
+    """Return the smallest graph's run that still shows the first failure of `run`."""
     wanted = run.failures[0]
     hunt = replace(hunt, selected=(wanted.property,))
     seeds = count(1)
@@ -225,9 +231,9 @@ def shrink_by_searches(hunt: NetworkHunt, run: SearchedRun) -> SearchedRun:
 def shrink_searched(
     search: Callable[[Graph], tuple[T | None, int]], graph: Graph, found: T, hunt: NetworkHunt
 ) -> tuple[Graph, T]:
-    """Shrink a graph on which `search` has `found` a failure, and return the last such pair.
+    """Return the smallest graph on which `search` finds the failure again, with that failure.
 
-    `search` returns an alike failure or None, and the number of steps that it has taken.
+    `found` is the failure on `graph`. `search` returns a similar failure or None, and its steps.
     """
     sizes = hunt.shrunk_sizes()
     best = graph

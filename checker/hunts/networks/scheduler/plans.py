@@ -1,7 +1,8 @@
-"""The plan of a run, which makes some kinds of move rare and exaggerates the rest.
+"""Choose the *plan* of one random test run: how often it makes each kind of move or fault.
 
-Runs that are all drawn alike rarely reach an extreme, so this is swarm testing. Each digit of
-`hunts/plans.py` picks one of eight values. Hypothesis prefers low digits, so mild ones come first.
+Runs that all use the same probabilities rarely reach an extreme. So each plan makes some moves rare
+and others frequent (swarm testing). `hunts/plans.py` draws a digit from 0 to 7 for each setting,
+which indexes a table here. Hypothesis prefers low digits, so mild values come first.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ WEIGHED_AS = {
     CRASH_IN_HANDLER: "fail",
 }
 ACTIONS = sorted(MOVES - {"recover", "mend", ON_REST, *WEIGHED_AS})  # those three are not drawn
-WEIGHTS = (1, 1, 1, 1, 0.1, 0.1, 4, 4)  # of an action; none is 0, which would exclude it
+WEIGHTS = (1, 1, 1, 1, 0.1, 0.1, 4, 4)  # an action's possible weights; 0 would exclude it
 TABLES = {
     "pace": (0.1, 0.3, 1, 3, 0, 0.03, 0.3, 1),
     "slow": (0, 0, 0.1, 0.2, 0.4, 0, 0.2, 0.4),
@@ -36,16 +37,16 @@ TABLES = {
 
 @dataclass(frozen=True, slots=True)
 class GraphPlan:
-    """How one run is drawn. `slow`, `aim`, `timers` and `eagerness` are probabilities."""
+    """The settings of one random run. `slow`, `aim`, `timers` and `eagerness` are probabilities."""
 
     weights: Mapping[str, float]  # of each of ACTIONS
-    pace: float = 0.3  # the weight of making a move, against 1 for each pending slot
-    slow: float = 0  # that a slot, such as one channel, is held back throughout
-    aim: float = 0  # that a move goes where work is pending or a move has been
-    timers: float = 0.3  # that a timer fires although one slot is pending
-    eagerness: float = 0.33  # that the run spends all its budgets
-    exchange: int = 0  # the steps of a long exchange, if the network is known to have one
-    waits_in_full: bool = False  # see `long_runs.py`
+    pace: float = 0.3  # a move's weight, where each pending channel or task weighs 1
+    slow: float = 0  # chance that a given channel or task is slow for the whole run
+    aim: float = 0  # chance that a move targets a busy or recently moved node
+    timers: float = 0.3  # chance that a timer overtakes the only pending work
+    eagerness: float = 0.33  # chance that the run makes all allowed moves and faults
+    exchange: int = 0  # steps in a long message exchange that an earlier run saw, or 0
+    waits_in_full: bool = False  # whether to wait for floods to end and for `time_limit`
 
 
 UNIFORM = GraphPlan(dict.fromkeys(ACTIONS, 1))

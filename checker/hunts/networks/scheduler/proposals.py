@@ -1,7 +1,8 @@
-"""Draw the place of a move or a fault: its nodes, its channel, or a side of its partition.
+"""Choose at random which nodes or channel a move or fault of a test run affects.
 
-A large network has too many moves to list, so they are proposed, and the execution says whether one
-is enabled. Every enabled move must have a chance here; see `driver.py`.
+A large network has too many moves to list. So this module proposes one, and the caller tries
+whether it is enabled. Every enabled move must have a chance of being proposed. Random places seldom
+interact, so many moves are *aimed* at busy or recently moved nodes.
 """
 
 from __future__ import annotations
@@ -18,12 +19,12 @@ from roamcheck.model.support.text import stable_str
 
 from .calls import FunctionMoves
 
-MAX_BLOCKED_PAIRS = 1_000  # each is a slot, which every step copies
-ROLE_SHARE = 0.25  # of the runs, whose first aimed move goes to the node with the lowest name
+MAX_BLOCKED_PAIRS = 1_000  # node pairs in a partition; every step copies an entry for each
+ROLE_SHARE = 0.25  # the fraction of runs whose first aimed move targets the lowest-named node
 
 
 class Proposer:
-    """`aim` is as in `GraphPlan`."""
+    """Proposes the moves of one run. `aim` is the probability that a move is aimed."""
 
     def __init__(self, running: RunningNetwork, aim: float, rng: Random) -> None:
         self.running = running
@@ -33,7 +34,7 @@ class Proposer:
         self.acting = running.layout.nodes_with("act")
         # Models mostly give a role, such as the root's, to the lowest name.
         first = min(self.names) if rng.random() < ROLE_SHARE else rng.choice(self.names)
-        self.recent = [first]  # and then the nodes of the moves so far
+        self.recent = [first]  # `note` appends the nodes of each move
         self.latest: Key = ("", (), "")
 
     @cached_property
@@ -42,7 +43,7 @@ class Proposer:
 
     @cached_property
     def listed(self) -> dict[str, dict[tuple[str, ...], list[Key]]]:
-        """The moves that `may` writes out, by action and by their first node."""
+        """The moves that the network's `may` option lists, by action and first node."""
         listed: dict[str, dict[tuple[str, ...], list[Key]]] = {}
         for key in self.running.actions.optional:
             listed.setdefault(key[0], {}).setdefault(key[1][:1], []).append(key)
@@ -72,7 +73,7 @@ class Proposer:
         return (action, (name,), stable_str(self.rng.choice(options))) if options else None
 
     def node(self) -> str:
-        """Moves at random places seldom meet, so most are aimed."""
+        """Draw a node for a move. With probability `aim`, it is busy or recently moved."""
         rng = self.rng
         if rng.random() >= self.aim:
             return rng.choice(self.names)
@@ -116,7 +117,7 @@ class Proposer:
         for _ in range(rng.randrange(max(1, most))):
             near = {v for u in side for v in self.running.state[u].links}.difference(side)
             side.append(rng.choice(sorted(near) if near and rng.random() < 0.8 else everyone))
-        is_inside = rng.random() < 0.5  # one way, it matters which side is silent
+        is_inside = rng.random() < 0.5  # in a one-way partition, the order of the sides matters
         return tuple(name for name in everyone if (name in side) == is_inside)
 
     def nodes_for(self, action: str, who: str) -> tuple[str, ...]:

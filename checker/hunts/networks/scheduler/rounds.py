@@ -1,4 +1,7 @@
-"""Serve the pending work of a run without a clock, each slot in its turn."""
+"""Deliver pending messages and do other pending work in round-robin order, in an untimed run.
+
+A *slot* holds such work, as a channel does. The network *rests* when no slot can be served.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ class Rounds:
         return not running.pending() or (running.steps[-1:] == [REST] and not running.is_cut_off)
 
     def rest(self) -> None:
-        """Note that no pending slot can be served."""
+        """Record that no slot can be served, and check the properties that apply then."""
         running = self.running
         running.catch_up()
         if running.has_ended or running.steps[-1:] == [REST]:
@@ -34,8 +37,8 @@ class Rounds:
     def drain(self, max_steps: float = float("inf")) -> bool:
         """Serve the pending slots in turn, and return whether the network has come to rest.
 
-        A message crosses any network in as many turns as it has nodes. After several times that,
-        the timers and moves must not wait any longer. Even two nodes get 20 turns, for a handshake.
+        A message crosses a network in at most one turn per node. Give up after several times that
+        many turns, so that timers and moves get to run. The 20 extra turns allow for a handshake.
         """
         running = self.running
         for _ in range(20 + 4 * len(running.layout.nodes)):

@@ -1,4 +1,8 @@
-"""Pick the moment of each event, always within the range that the model declares for it."""
+"""Decide when each message arrives and each timer fires, in a test run with simulated time.
+
+Each time lies within the range that the model declares. An event is *punctual* if it takes the
+longest allowed time. A *notice* is the event in which a node learns that a link has failed.
+"""
 
 from __future__ import annotations
 
@@ -17,15 +21,17 @@ from roamcheck.model.compiler.faults.common_clock import MARGIN
 
 # A time, the rank among the events of that time, and the choices of the step.
 Moment = tuple[int, float, tuple[int, ...]]
-Range = tuple[int, int]  # the least and the greatest duration of a timer
-UNAWARE_PERIODS = 5, 64  # a protocol usually gives up on its peer after 3 to 50 ticks
-VARYING_SHARE = 0.25  # of the runs, whose delays vary to the end
+Range = tuple[int, int]  # a timer's shortest and longest duration
+# Bounds on how many periods of the peer's timer a notice is put off. A protocol usually gives up on
+# its peer after 3 to 50 ticks.
+UNAWARE_PERIODS = 5, 64
+VARYING_SHARE = 0.25  # the fraction of runs whose delays stay random to the end
 
 
 class Punctual:
-    """Everything takes its longest time, in the order of its start. So a state can repeat.
+    """A schedule without randomness, so that a state can repeat: every event is punctual.
 
-    Work for which the model sets no time has the tag 0, and is done at once.
+    Ties go to the event that started first. Work without a time limit (tag 0) is done at once.
     """
 
     regular_from: float = 0  # from this time on, every event is punctual
@@ -34,7 +40,7 @@ class Punctual:
         return max(earliest, window.latest), inf, ()
 
     def later_notice(self, window: TimeWindow, periods: Sequence[int]) -> int | None:
-        """Return until when a notice that is due is put off, given the other end's timers."""
+        """Return a later time for a due notice, or None. `periods` are the peer's timers."""
         return None
 
     def note_end_of_faults(self) -> None:
@@ -45,21 +51,21 @@ class Punctual:
 
 
 class Drawn(Punctual):
-    """Random times. Soon after the last move, most runs keep only the jitter of their timers."""
+    """A schedule of random times. After the last move, most runs soon vary only their timers."""
 
     def __init__(self, clock: TaggedClock, rng: Random) -> None:
         self.clock = clock
         self.rng = rng
         self.style = rng.choice(("extremes", "by link", "uniform", "mixed", "prompt"))
-        self.shares: dict[Any, float] = {}  # of the range of delays, by channel
+        self.shares: dict[Any, float] = {}  # each channel's fixed fraction of the delay range
         self.steady_from = inf
         self.is_drawing = True
-        self.lateness = 0.0  # in periods: how long work without a time limit may wait
+        self.lateness = 0.0  # for how many timer periods work without a time limit may wait
         self.puts_off_notices = False
         # Independent draws cancel out, so with drift each node stays at one end of its ranges.
         self.has_drift = False
         self.is_slow = defaultdict[str, bool](lambda: rng.random() < 0.5)  # by node
-        self.drifting: set[Range] = set()  # the ranges of the timers that have done so
+        self.drifting: set[Range] = set()  # the ranges of the timers that have drifted
         self.is_calm = False
 
     def stop_drawing(self) -> None:
@@ -84,7 +90,7 @@ class Drawn(Punctual):
             share = self.rng.random()
             if self.style == "extremes" or (self.style == "mixed" and self.rng.random() < 0.5):
                 share = round(share)
-            elif self.style == "prompt" and not is_timer:  # whole exchanges overtake one message
+            elif self.style == "prompt" and not is_timer:  # a few slow messages get overtaken
                 share = 0 if self.rng.random() < 0.7 else share
             elif self.style == "by link" and not is_timer:
                 share = self.shares.setdefault(window.slot, share)
@@ -94,7 +100,10 @@ class Drawn(Punctual):
         return earliest, self.rng.random(), ()
 
     def drifts(self, timer: TimeWindow) -> bool:
-        """A wide range may have to break a tie, as in an election, so it is random in the end."""
+        """Return whether the timer stays at one end of its range, and if so record the range.
+
+        After the last move, a wide range is random again, since it may have to break a tie.
+        """
         bounds = timer.duration - (timer.latest - timer.earliest), timer.duration
         if not bounds[0] or (self.is_calm and not is_narrow(bounds)):  # at 0, time would stop
             return False
@@ -110,7 +119,10 @@ class Drawn(Punctual):
         return self.gap() if rng.random() < 1 / 3 else 0
 
     def later_notice(self, window: TimeWindow, periods: Sequence[int]) -> int | None:
-        """The first delay was drawn at the cut, before the other end could start a timer for it."""
+        """Return a later time for a due notice, so that the peer's timers fire first, or None.
+
+        The notice's first delay was drawn when the link failed, before the peer started any timer.
+        """
         fewest, most = UNAWARE_PERIODS
         now = self.clock.layout.now
         unmet = sorted({each for each in periods if now - window.earliest < fewest * each})
@@ -125,18 +137,18 @@ class Drawn(Punctual):
         return self.clock.latency[1] * len(self.clock.layout.nodes)
 
     def period(self) -> int:
-        """Draw a timer's duration, mostly by how often it starts. A lease may last for an hour."""
+        """Draw a timer's duration, mostly favouring frequent timers over, say, an hour's lease."""
         durations = self.clock.durations or [self.crossing_time()]
         return self.rng.choice(durations if self.rng.random() < 0.8 else sorted({*durations}))
 
     def gap(self) -> int:
-        """Draw a pause of the order of the latency, or of a timer."""
+        """Draw a pause that is roughly as long as the latency or as a timer."""
         scale = self.clock.latency[1] if self.rng.random() < 1 / 3 else self.period()
         return rounded(self.rng.random() * self.rng.choice((1, 2, 4)) * scale, scale)
 
 
 def is_narrow(bounds: Range) -> bool:
-    """Return whether a timer's range is that of an oscillator, which errs by a few percent."""
+    """Return whether a timer's range is under 10% wide, like the error of an oscillator."""
     low, high = bounds
     return 10 * (high - low) < high
 
@@ -148,18 +160,21 @@ def rounded(time: float, scale: int) -> int:
 
 @lru_cache
 def rounding_unit(scale: int) -> int:
-    """Keep two digits of the scale, since a trace waits once for each unit of each digit."""
+    """Return the unit that rounds times near `scale` to two significant digits.
+
+    More digits would lengthen traces, which spell out a delay in one wait per unit of each digit.
+    """
     unit: int = 10 ** max(0, len(str(scale)) - 2)
     return max(unit, MARGIN) if scale > MARGIN else unit
 
 
 class Scripted(Punctual):
-    """Each event takes the first moment of an earlier run that fits it, or else is punctual."""
+    """A schedule that reuses the times of an earlier run. An event with no match is punctual."""
 
     def __init__(self, steps: Sequence[GraphStep]) -> None:
         self.moments: dict[Key, list[Moment]] = {}
         for rank, step in enumerate(steps):
-            if step.is_queued_loss:  # it was no event
+            if step.is_queued_loss:  # such a loss was not a scheduled event
                 continue
             action = (
                 "deliver"

@@ -1,4 +1,8 @@
-"""Make the moves of a run at times of the order of the protocol's own durations."""
+"""Drive one random test run with simulated time: alternate pauses with moves and faults.
+
+The pauses are scaled to the protocol's own timers and latency. An occasional *long pause* lasts
+many timer periods, so that entries expire. A *flood* is a wave of messages through the network.
+"""
 
 from __future__ import annotations
 
@@ -38,13 +42,16 @@ from .plans import GraphPlan
 from .schedules import Drawn, Scripted, is_narrow, rounded
 from .timed_ending import TimedEnding
 
-PAUSE_STEPS = 150  # for each node, between two moves
-LEAST_EAGERNESS = 0.7  # the end of a run costs more than its moves, so most spend their budgets
-CLOCK_PAUSES = 0.75  # of the planned pauses of a short run that reads clocks; they await an expiry
-IDLE_SHARE = 0.5  # of those, if the network is then idle; the others test the shorter expiries
-DRIFT_SHARE = 0.25  # of the runs; most ranges are jitter, which needs independent draws
-DRIFTED_PERIODS = 8  # once a fast timer is so far ahead of a slow one, all phases have met
-BURSTS = (1, 1, 1, 2, 4, 16)  # a route expires only if several updates in a row are lost
+PAUSE_STEPS = 150  # the most steps per node in an ordinary pause
+# Most runs make all allowed moves, since ending a run costs more than the moves do.
+LEAST_EAGERNESS = 0.7
+# If nodes read clocks, at most this fraction of pauses waits for something to expire.
+CLOCK_PAUSES = 0.75
+IDLE_SHARE = 0.5  # the chance that an idle network then waits beyond `time_limit`
+# The fraction of runs with clock drift. Most timer ranges are jitter, and need independent draws.
+DRIFT_SHARE = 0.25
+DRIFTED_PERIODS = 8  # when a fast timer leads a slow one by this, all phases have occurred
+BURSTS = (1, 1, 1, 2, 4, 16)  # faults in a row; a route expires only after several losses
 
 
 class TimedDriver(Driver):
@@ -58,9 +65,9 @@ class TimedDriver(Driver):
         self.timeline = self.events.timeline
         self.rule = TimedEnding(self.events, limits)
         self.schedule = self.events.agenda.schedule = Drawn(self.events.clock, rng)
-        self.waits: dict[CodedWarning, bool] = {}  # as in `FastRun`
+        self.waits: dict[CodedWarning, bool] = {}  # by warning, whether the wait was completed
         self.pauses = 0  # so far; counted only if the plan `waits_in_full`
-        self.spare_steps = limits.steps // 2  # for its floods; the end needs the rest
+        self.spare_steps = limits.steps // 2  # extra steps for floods; the run's end needs the rest
 
     def is_resting(self) -> bool:
         return self.events.is_resting()
@@ -117,7 +124,7 @@ class TimedDriver(Driver):
         return turns
 
     def walk(self, steps: int) -> None:
-        """The agenda has drawn the order. The move may come at any time before the next event."""
+        """Serve up to `steps` events in their scheduled order, then perhaps let some time pass."""
         running = self.running
         self.events.run_until(inf, inf, self.position_after(steps))
         if self.rng.random() < 0.5:
@@ -140,7 +147,10 @@ class TimedDriver(Driver):
                 return
 
     def advance(self, pace: float) -> None:
-        """Time sets the pace here. Most moves meet full tables; the exact odds are guesses."""
+        """Run for a random time, ignoring `pace`. Most moves should find the routing tables built.
+
+        The exact probabilities are guesses.
+        """
         running = self.running
         rng = self.rng
         limit = min(self.max_steps, len(running.steps) + self.steps_per_wait)
@@ -159,11 +169,10 @@ class TimedDriver(Driver):
         return self.rng.randint(1, 3) * self.schedule.period() + self.events.clock.latency[1]
 
     def await_time(self, time: int) -> bool:
-        """Wait for as many steps as a pause has. Return false if that may be amid a flood.
+        """Run until `time`. Return False if the steps run out first, perhaps during a flood.
 
-        With a message for each row of a table, one flood can take more steps than all pauses. So a
-        run that `waits_in_full` then goes on for as long as a question and its answer need to cross
-        the network.
+        A flood with one message per table row can exceed the steps of all pauses. If the plan
+        `waits_in_full`, the run then continues for one round trip across the network.
         """
         running = self.running
         end = self.position_after(self.steps_per_wait)
@@ -180,7 +189,7 @@ class TimedDriver(Driver):
         return len(running.steps) < last
 
     def maybe_pause_long(self, moves: int) -> None:
-        """A duration that is compared with a clock shows in no timer, so try any length."""
+        """Perhaps make a long pause. If nodes read clocks, try any length: no timer shows it."""
         super().maybe_pause_long(moves)
         running = self.running
         rng = self.rng
@@ -202,7 +211,7 @@ class TimedDriver(Driver):
         return self.running.layout.reads_clock() or any(map(is_narrow, self.schedule.drifting))
 
     def wait(self, duration: float, steps: int) -> bool:
-        """Make a long pause of at most so many steps, and return whether they have sufficed."""
+        """Let `duration` pass within at most `steps` steps, and return whether that succeeded."""
         running = self.running
         start = len(running.steps)
         end = self.position_after(steps)
@@ -211,10 +220,14 @@ class TimedDriver(Driver):
         return len(running.steps) < end
 
     def pause(self, moves: int, rest_share: float) -> None:
-        """With `waits_in_full`, begin with full tables, and await `time_limit` before one move."""
+        """Let the network work until the next move.
+
+        If the plan `waits_in_full`, the first pause lets the tables fill. If nodes read clocks, one
+        pause also lasts for `time_limit`.
+        """
         if self.plan.waits_in_full:
             self.pauses += 1
-            if self.pauses == 1 and not self.has_rest_move:  # which warms up by itself
+            if self.pauses == 1 and not self.has_rest_move:  # `on_rest` has its own warm-up
                 self.waits[Shortfall.FLOOD] = self.await_time(self.start_up_time())
             is_last = self.pauses >= moves
             is_chosen = is_last or not self.rng.randrange(1 + moves - self.pauses)
@@ -223,7 +236,10 @@ class TimedDriver(Driver):
         super().pause(moves, rest_share)
 
     def await_expiry(self) -> None:
-        """If that takes too many steps, the default `time_limit` is not reached."""
+        """Wait for `time_limit`, and record in `waits` whether the steps sufficed.
+
+        The default limit gets fewer steps, and always counts as reached.
+        """
         if self.timeline.has_stated_limit():
             steps = self.max_steps // 2 if self.limits.is_stated else self.max_steps
             self.waits[Shortfall.EXPIRY] = self.wait(self.timeline.time_limit, steps)
@@ -232,7 +248,7 @@ class TimedDriver(Driver):
             self.waits[Shortfall.EXPIRY] = True
 
     def await_drift(self) -> None:
-        """Let fast and slow timers part. Even a run without moves needs that."""
+        """Perhaps pause while fast and slow timers drift apart, even in a run without moves."""
         rng = self.rng
         if self.schedule.drifting and rng.random() < aged_share(len(self.names)):
             low, high = rng.choice(sorted(self.schedule.drifting))
@@ -240,7 +256,11 @@ class TimedDriver(Driver):
             self.wait(min(periods * high, LONGEST_PAUSE), self.pause_steps)
 
     def periods(self, end: int) -> Iterator[bool]:
-        """Mostly the shortest timer sets the pace, but a lease of an hour has to expire too."""
+        """Run one timer period at a time, and yield whether every timer has had its turn.
+
+        The period is usually the shortest timer's, but sometimes the longest's, so that leases
+        expire.
+        """
         running = self.running
         pace = self.rng.choice((min, min, max))
         layout = running.layout
@@ -257,7 +277,7 @@ class TimedDriver(Driver):
             yield is_round
 
     def propose(self, action: str) -> Key | None:
-        """Channels are empty most of the time, so a fault may wait for the next message."""
+        """Propose a move. A message fault may target an empty channel, and wait for a message."""
         if action not in MESSAGE_FAULTS:
             return super().propose(action)
         busy = super().propose(action) if self.rng.random() < 0.5 else None
@@ -283,7 +303,7 @@ class TimedDriver(Driver):
         self.await_drift()
 
     def await_detection(self) -> None:
-        """Wait for the work that was put off, as a long pause, and put off no more."""
+        """Run until the delayed work, such as noticing a failed link, is done. Delay no more."""
         if not self.schedule.lateness:
             return
         self.schedule.lateness = 0
@@ -334,7 +354,7 @@ class TimedDriver(Driver):
     def await_rest(self, end: int) -> None:
         running = self.running
         steps = end - len(running.steps)
-        if self.events.agenda.unbounded:  # that delay is the run's own, and not the protocol's
+        if self.events.agenda.unbounded:  # the scheduler chose this delay, not the protocol
             self.await_detection()
         for _ in range(steps):
             if self.is_over() or self.has_finished_work():

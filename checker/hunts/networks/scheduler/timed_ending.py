@@ -1,9 +1,11 @@
-"""The rule that ends a run on the clock, which may neither come to rest nor repeat a state.
+"""Decide when a test run with simulated time may stop, and whether it has passed.
 
-Periodic timers prevent the one, and a growing sequence number the other. So the run is judged by
-how long its properties have held, or failed to. A *round* is the longest timer, or the time that
-news needs to cross the network if that is more. A *span* is some rounds, and more in a larger
-network, where news may cross one hop in each.
+Periodic timers can keep a run from becoming quiescent, and a growing sequence number can keep it
+from repeating a state. So a run passes once its properties have held for long enough. A property
+that stays false for too long is *suspected*: reported without proof.
+
+A *round* is the longest timer, or the time for a message to cross the network if that is longer. A
+*span* is 8 rounds or more. It grows with the network, since news may travel one hop per round.
 """
 
 from __future__ import annotations
@@ -21,14 +23,19 @@ from roamcheck.nodes.moments import PROPERTIES
 from .event_loop import EventLoop
 from .limits import Limits
 
-SPAN_ROUNDS = 8  # expiries usually take three or four periods; this leaves as many again
-NODES_PER_ROUND = 4  # a span has one more round for so many nodes
-SUSPECT_SPANS = 16  # a distance vector that counts to 64, by one in each round, stays below this
-# In a busy network, so many spans exceed the limit of steps, and the run would end with no finding.
-SUSPECT_STEPS = 25_000  # after these, fewer rounds suffice; a quarter of the usual limit
-# If a beacon of a second runs beside a lease of an hour, a span has 28,800 beacons of each node.
-HOLD_STEPS = 300  # so a run also passes after these, for each node and each of its `rounds`
-# After so many different states, a number probably grows. Only one in so many is then compared.
+SPAN_ROUNDS = 8  # an expiry usually takes three or four periods; this is twice that
+NODES_PER_ROUND = 4  # a span gains one round per this many nodes
+# The spans after which a false property is suspected. A distance vector that counts to 64, by one
+# per round, needs fewer.
+SUSPECT_SPANS = 16
+# After this many steps, fewer rounds suffice for a suspicion. Otherwise a busy network would reach
+# its step limit first, and report nothing.
+SUSPECT_STEPS = 25_000  # a quarter of the usual step limit
+# A run also passes once its properties have held for `HOLD_STEPS * rounds * nodes` steps. Time
+# alone can be too slow: with an hour's lease, a span has 28,800 one-second beacons per node.
+HOLD_STEPS = 300
+# After `EAGER_COMPARISONS` distinct states, some counter is probably growing. The search for a
+# cycle then compares only one state in `LAZY_COMPARISONS`.
 EAGER_COMPARISONS = 24
 LAZY_COMPARISONS = 8
 
@@ -50,11 +57,11 @@ class TimedEnding:
         self.patience = limits.patience
         self.size = len(self.layout.nodes)
         self.span_rounds = SPAN_ROUNDS + self.size // NODES_PER_ROUND
-        self.seen: dict[Hashable, int] = {}  # the position of each state that was compared
-        self.chances = 0  # to compare one
+        self.seen: dict[Hashable, int] = {}  # each compared state, and its step number
+        self.chances = 0  # how often a state could have been compared
 
     def settle(self, max_steps: int) -> None:
-        """End the run fairly. If it meets a bound, it may have held for long enough by then."""
+        """Run to the end. At a limit, the run may still pass if its properties have long held."""
         self.run_to_end(max_steps)
         has_held = self.events.is_detected and self.has_held_for_long() and not self.owes_time()
         if self.judgement.ending in INCOMPLETE and has_held:
@@ -65,21 +72,22 @@ class TimedEnding:
                 self.judgement.accept_as_held()
 
     def run_to_end(self, max_steps: int) -> None:
-        """Go on until the run rests, repeats a state, has held for long, or is suspected."""
+        """Run until no event is left, a state repeats, or the properties pass or are suspected."""
         running = self.running
         agenda = self.agenda
         agenda.schedule.note_end_of_faults()
         running.stop_faults()
         due = running.due_moves()
-        anchor = None  # states are compared whenever this step has come round
+        anchor = None  # states are compared each time this step recurs
         anchor_time = -inf
-        # Without rest, only a cycle settles the properties that need it. It gets half of the steps.
+        # If a property needs quiescence and the run never gets there, only a cycle decides it. So
+        # the second half of the steps has no random times, which lets a state repeat.
         halfway = (len(running.steps) + max_steps) // 2
         while not self.judgement.ending and len(running.steps) < max_steps:
             if self.monitors.needs_rest and len(running.steps) >= halfway:
                 agenda.schedule.stop_drawing()
             running.is_cut_off = False
-            if self.layout.acting is None:  # a crash may have cut the latest step
+            if self.layout.acting is None:  # a crash may have interrupted the latest step
                 due = running.due_moves()
             if due and any(map(running.attempt, due)):
                 continue
@@ -102,7 +110,7 @@ class TimedEnding:
                 anchor = event[3]
                 anchor_time = time
             self.events.serve(event)
-        return self.timeline.give_up(Ending.STEP_LIMIT)  # unless it has ended
+        return self.timeline.give_up(Ending.STEP_LIMIT)  # no effect if the run has ended
 
     def round_time(self) -> int:
         return max(self.clock.longest, self.clock.latency[1] * self.size)
@@ -118,7 +126,7 @@ class TimedEnding:
             self.agenda.schedule.stop_drawing()  # a cycle would turn the suspicion into a proof
         if running.has_ended or not (self.has_held() or self.suspects()):
             return
-        self.timeline.judge()  # in a large network, the last call may be some steps old
+        self.timeline.judge()  # in a large network, the last check may be some steps old
         if running.has_ended:
             return
         if self.has_held():
@@ -186,7 +194,11 @@ class TimedEnding:
         return found
 
     def is_overdue(self, time: int, steps: int) -> bool:
-        """Without timers, a protocol has no pace of its own, so only its steps count."""
+        """Return whether a property that is unmet after `time` and `steps` should be suspected.
+
+        A protocol without timers has no pace of its own, so it is judged by `SUSPECT_STEPS`.
+        Shrinking may set its own limit in `patience`.
+        """
         rounds = time // self.round_time()
         if self.patience is not None and self.patience.spans is not None:
             return rounds >= self.patience.spans * self.span_rounds

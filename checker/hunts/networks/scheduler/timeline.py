@@ -1,7 +1,10 @@
-"""Let time pass between two steps, and stop wherever a property has to be judged.
+"""Advance the simulated time between two steps of a test run, and check properties on the way.
 
-No node changes meanwhile. But the deadline of `converges_within` may pass, a property may read a
-clock, and a violation that was brief becomes one that lasts.
+No node changes between steps, but a verdict can. The deadline of `converges_within` may pass, or a
+property may read a clock.
+
+A *lapse* is a period in which an `eventually_always` property is false. In a large network, a
+costly property is *thinned*: it is checked only every few steps, and before much time passes.
 """
 
 from __future__ import annotations
@@ -24,7 +27,9 @@ from roamcheck.nodes.moments import PROPERTIES
 
 from .agenda import Agenda
 
-LOOKS_AT_REST = 16  # in one wait, at the properties that read a clock: about five in each decade
+# How often properties that read a clock are checked in one wait with no event ahead. That is about
+# five checks per power of ten of time.
+LOOKS_AT_REST = 16
 
 
 class Timeline:
@@ -39,17 +44,17 @@ class Timeline:
         within = layout.net.converges_within
         self.within = inf if within is None else round(within * MICROSECONDS)
         self.time_limit = parse_time_limit(layout.net.time_limit)
-        # In a large network, a violation may be missed only if it lasts at most so long.
+        # In a large network, a violation can be missed only if it is no longer than this.
         self.brief_time = min(self.clock.latency[1], MICROSECONDS)
-        self.judged_until = 0  # the time up to which the thinned properties are known
-        self.disturbed = 0  # the time of the last move, or of a node's noticing one
-        self.slowest = 0  # the longest after such a disturbance that a property was false
+        self.judged_until = 0  # the time up to which the thinned properties have been checked
+        self.disturbed = 0  # when a move last happened, or a node last noticed one
+        self.slowest = 0  # the longest time after `disturbed` at which a property was false
 
     def note_step(self, changed: set[Part]) -> None:
-        """Judge `eventually_always`, unless it is thinned as in `monitors/invariants.py`."""
+        """Check the `eventually_always` properties after a step, unless a costly check can wait."""
         lapses = self.lapses
         lapses.unseen |= changed
-        # A lapse that is known needs no second look before time passes.
+        # A property that is known to be false needs no new check until time passes.
         may_wait = lapses.is_costly and (self.monitors.is_large or lapses.current)
         is_stale = len(self.running.steps) >= lapses.called_at + len(self.layout.nodes)
         if not may_wait or is_stale or self.layout.acting is None:
@@ -60,14 +65,14 @@ class Timeline:
         self.running.end(bound)
 
     def unseen_wait(self) -> int:
-        """Return for how long a node may be waiting for its clock, which no timer would show."""
+        """Return how long a node may wait by reading its clock, without any timer to show it."""
         return self.time_limit if self.layout.reads_clock() else 0
 
     def has_stated_limit(self) -> bool:
         return not isinstance(self.layout.net.time_limit, DefaultBudget)
 
     def may_idle(self) -> bool:
-        """Return whether days can pass without a step, and the model sets no limit to that."""
+        """Return whether days may pass: no event is ahead, and the model does not limit time."""
         if self.has_stated_limit() or (
             self.monitors.constraint and self.monitors.constraint.reads_clock
         ):
@@ -75,7 +80,7 @@ class Timeline:
         return self.agenda.first(self.running.state) is None
 
     def judge(self) -> None:
-        """Call `eventually_always` in the present state."""
+        """Check the `eventually_always` properties in the present state."""
         running = self.running
         if not self.judgement.ending:
             self.lapses.update(running.state, self.layout.now, len(running.steps))
@@ -104,7 +109,7 @@ class Timeline:
             self.judge()
         if lapses.current and not self.judgement.ending:
             lapses.prolong(time, len(running.steps))
-            if running.is_calm or not running.due_moves():  # a calm run has tried them
+            if running.is_calm or not running.due_moves():  # `is_calm`: due moves were tried
                 self.count_lateness(time)
         if not self.judgement.ending:
             self.agenda.move_to(time)
@@ -114,7 +119,10 @@ class Timeline:
         return Random(self.layout.learned.clock_seed)
 
     def moments_until(self, time: int, is_at_rest: bool) -> list[int]:
-        """A property such as `not 0.2 < age < 0.8` may be false only between two events."""
+        """Return the times, up to `time`, at which to check the properties that read a clock.
+
+        A property such as `not 0.2 < age < 0.8` may be false only between two events.
+        """
         now = self.layout.now
         rng = self.moment_rng
         gap = time - now
@@ -160,7 +168,10 @@ class Timeline:
         ]
 
     def wait_at_end(self) -> None:
-        """At rest, a property that reads a clock may still turn false, or true at any time."""
+        """Let time pass after the last event, then report the properties that are still unmet.
+
+        A property that reads a clock is only suspected, since it may yet become true.
+        """
         deadline = 0 if self.within == inf else int(self.within)
         self.wait_until(self.layout.now + self.time_limit + deadline, is_at_rest=True)
         if self.may_idle():
@@ -180,8 +191,8 @@ class Timeline:
             self.judgement.fail(replace(failure, is_suspected=failure.property in timed))
 
     def count_lateness(self, time: int) -> None:
-        """Note that the current lapses last until this time, and end the run if that is late."""
-        if self.agenda.unbounded:  # a disturbance is still to come
+        """Record that the current lapses last until `time`, and fail if that is too late."""
+        if self.agenda.unbounded:  # a node has yet to notice a move
             return
         self.slowest = max(self.slowest, time - self.disturbed)
         deadline = self.disturbed + self.within

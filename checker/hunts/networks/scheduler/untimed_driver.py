@@ -1,4 +1,7 @@
-"""Schedule a run without a clock, in which any message or timer may come next."""
+"""Drive one random test run without simulated time, so that any message or timer may come next.
+
+A *slot* holds pending work, as a channel does. A *walk* is a series of random protocol steps.
+"""
 
 from __future__ import annotations
 
@@ -22,10 +25,10 @@ from .plans import GraphPlan
 from .rounds import Rounds
 from .untimed_ending import UntimedEnding
 
-SLOW_SPEED = 0.02  # of a slow slot, against 1
-# Of a timeout in a walk, as `GraphPlan.timers`. With the last, a message outlasts many retries.
+SLOW_SPEED = 0.02  # a slow slot is served this often, relative to a normal slot
+# The weights from which a walk picks that of a timeout. At 100, a message outlasts many retries.
 WALK_TIMERS = (0.1, 0.5, 0.5, 0.9, 100)
-RETRIES = 8  # the scale of a walk's timeouts. Each may start a flood, so they need a limit.
+RETRIES = 8  # scales the number of timeouts in a walk; each may start a flood of messages
 
 
 class UntimedDriver(Driver):
@@ -35,7 +38,7 @@ class UntimedDriver(Driver):
         super().__init__(running, plan, rng, limits)
         self.work = Rounds(running)
         self.rule = UntimedEnding(self.work, limits.rounds)
-        self.speeds: dict[Any, float] = {}  # by slot; each is drawn when it first holds something
+        self.speeds: dict[Any, float] = {}  # each slot's speed, drawn on first use
 
     def is_resting(self) -> bool:
         return self.work.is_resting()
@@ -59,7 +62,7 @@ class UntimedDriver(Driver):
                 self.work.drain(self.max_steps)
             elif step.action == ON_REST:
                 self.rest(step.choices)
-            elif step.action != RENEW and not self.is_over():  # each rest renews
+            elif step.action != RENEW and not self.is_over():  # `rest` takes the RENEW step
                 self.running.take(step)
 
     def improvise(self, steps: Sequence[GraphStep]) -> None:
@@ -72,14 +75,14 @@ class UntimedDriver(Driver):
         self.advance(0)
 
     def advance(self, pace: float, held: Collection[Any] = ()) -> None:
-        """With no `pace`, go on until the network rests."""
+        """Take protocol steps until a move is drawn, with weight `pace`, or no work is left."""
         running = self.running
         timeouts = self.rng.randrange(1 + int(2 * self.plan.timers * len(running.timer_nodes)))
         end = self.position_after(self.steps_per_wait)
         self.serve(end, pace, self.plan.timers, timeouts, held)
         if len(running.steps) >= end:  # it may never rest, and the moves need steps too
             self.steps_per_wait = 4 * len(self.names)
-            if self.plan.waits_in_full:  # or else a large table may never be complete before a move
+            if self.plan.waits_in_full:  # let large tables fill before the next move
                 self.work.drain(self.max_steps // 2)
 
     def advance_unsettled(self) -> None:
@@ -93,7 +96,7 @@ class UntimedDriver(Driver):
     def serve(
         self, end: int, pace: float, timer_share: float, timeouts: int, held: Collection[Any] = ()
     ) -> None:
-        """Serve the pending slots that are not `held`, and try up to so many `timeouts`."""
+        """Serve pending slots that are not `held`, and try to fire up to `timeouts` timers."""
         running = self.running
         random = self.rng.random
         stuck: set[Any] = set()  # the pending slots that cannot be served in this state
@@ -132,7 +135,7 @@ class UntimedDriver(Driver):
         )
 
     def propose(self, action: str) -> Key | None:
-        """A fault needs a message in flight, so a timer may first have to send one."""
+        """Propose a move. If a fault needs a message in flight, first let a timer send one."""
         if action in (*MESSAGE_FAULTS, "early") and not self.running.pending():
             self.walk(1)
         return super().propose(action)
@@ -146,7 +149,10 @@ class UntimedDriver(Driver):
                     return
 
     def periods(self, end: int) -> Iterator[bool]:
-        """Some timers may stay silent throughout, as an expiry does that is restarted in time."""
+        """Fire the timers round by round, and yield True after each round.
+
+        Some timers may be skipped throughout, like an expiry that is always restarted in time.
+        """
         running = self.running
         share = self.rng.choice((1, 1, 0.5))
         fires = defaultdict[str, bool](lambda: self.rng.random() < share)

@@ -1,4 +1,9 @@
-"""The rule that ends a run without a clock: at rest, in a cycle, or after enough good rounds."""
+"""Decide when a test run without simulated time may stop, and whether it has passed.
+
+The run continues in *rounds*, which serve all pending work and fire each timer once. It ends when
+nothing is left to do, when a state repeats, or after enough *good* rounds, in which the
+`eventually_always` properties hold. A *long run* needs more than `USUAL_ROUNDS` good rounds.
+"""
 
 from __future__ import annotations
 
@@ -11,8 +16,8 @@ from roamcheck.checker.hunts.networks.runs import REST, Ending
 
 from .rounds import Rounds
 
-COMPARED_ROUNDS = 8  # while all is well, a long run looks for a repeated state once in so many
-LATE_ROUNDS = 8  # of a long run; in earlier ones, a protocol may still be converging
+COMPARED_ROUNDS = 8  # a long run without failures looks for a cycle once in this many rounds
+LATE_ROUNDS = 8  # `close_held` looks at this many last rounds; earlier ones may be converging
 
 
 class UntimedEnding:
@@ -23,13 +28,14 @@ class UntimedEnding:
         self.judgement = running.judgement
         self.work = work
         self.rounds = rounds
-        self.is_prolonged = False  # whether the run has gone on where a usual one ends
-        self.relapsing: set[str] = set()  # as in `FastRun`
+        self.is_prolonged = False  # whether the run has outlasted `USUAL_ROUNDS` good rounds
+        self.relapsing: set[str] = set()  # the properties that were false during late good rounds
 
     def settle(self, max_steps: int) -> None:
-        """End the run fairly, in rounds that serve what is pending and fire each timer once.
+        """Run rounds until the run ends.
 
-        `eventually_always` fails only in a final state or on a cycle of rounds, never by patience.
+        `eventually_always` fails only in a final state or on a cycle, never because time has run
+        out.
         """
         running = self.running
         responses = self.monitors.responses
@@ -37,7 +43,7 @@ class UntimedEnding:
         seen: dict[Hashable, tuple[int, int]] = {}  # by state: its round, and the steps so far
         failing: list[list[Failure]] = []  # by round
         good_rounds = 0
-        # A long run may meet a bound first. It has then settled if it has this many good rounds.
+        # A long run that hits a limit first still passes if it has this many good rounds.
         enough = USUAL_ROUNDS
         while not running.has_ended and len(running.steps) < max_steps:
             is_resting = self.work.drain(max_steps)
@@ -55,7 +61,7 @@ class UntimedEnding:
             if good_rounds >= self.rounds and responses.may_end(len(running.steps)):
                 return self.close_held(failing, good_rounds)
             self.is_prolonged |= good_rounds >= USUAL_ROUNDS
-            if failed and self.is_prolonged:  # a relapse, which may come again after as long
+            if failed and self.is_prolonged:  # the property may fail again after as many rounds
                 enough = len(failing) + 1
             is_well = good_rounds > USUAL_ROUNDS and not any(failing[USUAL_ROUNDS:])
             is_well = is_well and not responses.awaits_response(len(running.steps))
@@ -65,7 +71,7 @@ class UntimedEnding:
             form = running.form()
             if form in seen and len(running.steps) < max_steps:
                 first, position = seen[form]
-                if running.last_cut_off >= position:  # the cycle passes over an enabled step
+                if running.last_cut_off >= position:  # the cycle skips an enabled step
                     break
                 if is_resting and not self.monitors.termination and self.are_timers_idle(position):
                     return running.end_at_rest()
@@ -78,9 +84,10 @@ class UntimedEnding:
         return running.end(Ending.STEP_LIMIT if is_out_of_steps else Ending.CONSTRAINT)
 
     def close_held(self, failing: list[list[Failure]], good_rounds: int) -> None:
-        """End after good rounds, but note what was false within the last of them, or is now.
+        """End the run as passed, and add the properties that were recently false to `relapsing`.
 
-        A round may repair what its timeouts break. If a number grows, no cycle proves that endless.
+        A round may repair what its timeouts break. If a counter grows, no cycle proves that this
+        recurs.
         """
         if not self.running.has_ended:
             recent = failing[-LATE_ROUNDS:] if good_rounds > 2 * LATE_ROUNDS else []
@@ -91,7 +98,7 @@ class UntimedEnding:
         self.running.end(Ending.HELD)
 
     def fire_timers(self, max_steps: int, is_resting: bool) -> list[Failure]:
-        """In a long run, also return what a timeout breaks, which the round may repair again."""
+        """Fire each timer once. In a long run, return the failures seen after each timeout."""
         running = self.running
         watched = self.monitors.lasting if self.rounds > USUAL_ROUNDS else ()
         failed: list[Failure] = []
@@ -99,7 +106,7 @@ class UntimedEnding:
             for timer in running.offered("timeout", name):
                 if len(running.steps) < max_steps and running.attempt(("timeout", (name,), timer)):
                     failed += filter(None, (prop.flag(running.state, {name}) for prop in watched))
-                    # Otherwise its messages could keep the next peer timer waiting in each round.
+                    # Deliver the timer's messages, or they could block a peer timer in every round.
                     is_resting = is_resting and self.work.drain(max_steps)
         return failed
 
@@ -122,7 +129,7 @@ class UntimedEnding:
         return is_idle
 
     def close_cycle(self, position: int, failing: list[list[Failure]], is_resting: bool) -> None:
-        """End in the cycle from `position`. `failing` has the failures of each of its rounds."""
+        """End the run in the cycle from `position`. `failing` has each round's failures."""
         running = self.running
         found = [*failing, self.monitors.endless_failures(position)]
         failures = {failure.property: failure for failed in found for failure in failed}
@@ -135,4 +142,4 @@ class UntimedEnding:
             self.monitors.watch_cycle(running.go_round(position, running.take))
         liveness = *self.monitors.lasting, *self.monitors.responses.properties
         self.judgement.judged.update(p for p in liveness if p.name not in failures)
-        running.end(Ending.UNFAIR_CYCLE if failures else Ending.CYCLE)  # or as a violation
+        running.end(Ending.UNFAIR_CYCLE if failures else Ending.CYCLE)  # a recorded violation wins

@@ -1,7 +1,9 @@
-"""Evaluate all outcomes of a nondeterministic action at once.
+"""Let a search engine compute all outcomes of a nondeterministic action in one call.
 
-A model has one deterministic step per outcome, which is what `fire` and traces see. The memoizing
-engines treat those steps as a group, so that the action runs once per distinct input.
+A model has one deterministic step per outcome of an action, such as a delivery whose handler makes
+a choice. The engines that cache results treat those steps as a group, so that the action runs once
+per distinct input. An outcome's *effect* is what it writes and appends to the *slots*, the parts of
+the state. A *footprint* lists the slots that a step accesses.
 """
 
 from __future__ import annotations
@@ -32,7 +34,10 @@ CONDITIONS = attrgetter("footprint", "cost", "only_when_quiescent", "constraints
 
 
 class BranchLimitExceeded(RebuildWith):
-    """An action needs more steps. Adding them changes no state or effect, so a search can go on."""
+    """Raised if an action has more outcomes than the model has steps for it.
+
+    Adding steps changes no state or effect, so the search can continue after the rebuild.
+    """
 
 
 def too_many_outcomes(action: str, outcomes: int, limit: int) -> BranchLimitExceeded:
@@ -40,10 +45,10 @@ def too_many_outcomes(action: str, outcomes: int, limit: int) -> BranchLimitExce
 
 
 class Translation:
-    """Converts the parts of an effect into what an engine stores. This one keeps the values."""
+    """Converts the values in an effect to an engine's own format. This base class keeps them."""
 
     def intern(self, slot: Slot, value: Value) -> Any:
-        """Convert a value that is written. It may be the same state as the old one."""
+        """Convert a value that a step writes to `slot`. It may equal the slot's old value."""
         return value
 
     def appender(self, slot: Slot, messages: tuple[SlotItem, ...]) -> Any:
@@ -52,11 +57,12 @@ class Translation:
 
 
 AS_VALUES = Translation()
-# What one outcome does after its message has been dequeued: its position among the outcomes, then
-# the (slot, value) pairs that it writes, and the (slot, messages) that it appends, once per slot.
-# It is a plain tuple, which Python builds and unpacks fastest.
+# What one outcome does after its message has been dequeued: (index of the outcome, writes,
+# appends). Writes are (slot, value) pairs, and appends are (slot, messages) pairs, one per slot.
+# Python builds and unpacks a plain tuple fastest.
 Effect = tuple[int, tuple[tuple[Slot, Any], ...], tuple[tuple[Slot, Any], ...]]
-Effects = Sequence[Effect | Disabled | Exception]  # by outcome; its step raises the exception
+# One entry per outcome. An exception is raised by the step of that outcome.
+Effects = Sequence[Effect | Disabled | Exception]
 Evaluate = Callable[[Footprint, SlotItem | None, Sequence[Value], Translation], Effects]
 
 
@@ -101,13 +107,14 @@ class StepGroup(NamedTuple):
 
     first: int  # the index of `step`
     size: int
-    step: Step  # its footprint, hints, cost and guards are those of the whole group
+    step: Step  # the first step; the whole group shares its footprint, hints, cost and guards
     action: BranchingAction | None
     # Groups with equal keys have the same cost, and the same effects for a footprint, message and
     # values. That also holds between models that differ only in their number of steps.
     key: Hashable
-    # Gives the result of step `first + k` at position k; steps past the end are disabled. An
-    # exception is the first step's. The result does not depend on `size`: see `require_steps`.
+    # Returns a sequence with the result of step `first + k` at position k. Steps past its end are
+    # disabled. An exception that the call raises belongs to the first step. The sequence may be
+    # longer than `size`, which `require_steps` checks.
     evaluate: Evaluate
 
     def require_steps(self, outcomes: int) -> None:
@@ -123,7 +130,7 @@ def step_effects(
     values: Sequence[Value],
     to: Translation,
 ) -> Effects:
-    """As `BranchingAction.effects`, for a step that is a group of its own."""
+    """Return a 1-tuple with the effect of an ungrouped step, or with why it is disabled."""
     context = evaluate_step(step, footprint, head, values)
     if isinstance(context, Disabled):
         return (context,)
@@ -154,7 +161,8 @@ def step_groups(model: Model) -> list[StepGroup]:
             key = action.narrowed_key if is_narrowed else action.key
             groups.append(StepGroup(first, action.limit, step, action, key, action.effects))
         else:
-            # Steps compare equal whatever they do, but bound methods compare by their object.
+            # The key is the bound method `step.__str__`, which is unique to this step object. The
+            # step itself would not do: steps with different effects can compare equal.
             groups.append(
                 StepGroup(first, 1, step, None, step.__str__, partial(step_effects, step))
             )
@@ -163,7 +171,10 @@ def step_groups(model: Model) -> list[StepGroup]:
 
 
 def is_whole(action: BranchingAction, steps: Sequence[Step]) -> bool:
-    """Return whether these are all steps of the action; a derived model may have replaced some."""
+    """Return whether `steps` are exactly the action's steps, all with the same conditions.
+
+    A model that was derived from another may have replaced some of the steps.
+    """
     branches = [Branch(action, choice) for choice in range(action.limit)]
     return [step.act for step in steps] == branches and all(
         a == b for a, b in pairwise(map(CONDITIONS, steps))

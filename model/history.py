@@ -1,18 +1,19 @@
-"""`History`: a monitor that decides linearizability while the calls and returns arrive.
+"""Check that the operations of a protocol's clients are linearizable, with the monitor `History`.
 
 A history is linearizable if each call can take effect at one instant before its return, so that a
-sequential specification gives the same results (Herlihy and Wing, 1990). A log of the history would
-tell apart all executions that differ in any past operation. So the monitor keeps only what the
-future depends on: the pending calls, and every *possibility*, which is a state of the specification
-with the results of those pending calls that have taken effect.
+sequential specification gives the same results (Herlihy and Wing, 1990). Storing the whole history
+would multiply the states to search. So the monitor keeps only the pending calls and every
+*possibility*: a state of the specification, with the results of the pending calls that have already
+taken effect.
 
 * A call adds all possibilities that follow if pending calls take effect, in any order.
 * A return keeps the possibilities in which its call has taken effect with that result. If there is
   none, the history is not linearizable.
-* A client that calls again *abandons* its pending call. That may still take effect, at any time.
+* A client that calls again *abandons* its pending call, which may still take effect at any time.
 
-The monitor computes on forms, which are hashable whatever the user's values are. But it stores
-objects, in sets: symmetry reduction must rename them, and no sorted order survives a renaming.
+The monitor computes on *forms*, which are hashable encodings of the user's values. But it stores
+sets of real objects, because symmetry reduction renames the nodes in them, which would break any
+sorted order.
 """
 
 from __future__ import annotations
@@ -90,7 +91,7 @@ class Failure:
     returned: Return
     call: Call | None  # None if the client had none pending
     allowed: frozenset[Member] = frozenset()  # the results that the call could have had
-    errors: frozenset[Member] = frozenset()  # if there are none: the exceptions' class names
+    errors: frozenset[Member] = frozenset()  # if `allowed` is empty: the exceptions' class names
 
     def expectation(self) -> str:
         """Say what should have happened, as in "must return 1"."""
@@ -216,11 +217,15 @@ class Codec:
         return frozen.form
 
     def thaw(self, form: Form) -> Any:
-        """Return a fresh copy. With these sets, a result that depends on their order is noticed."""
+        """Return a new object for a form. `CHOICE_SETS` detects a result that depends on set
+        order.
+        """
         return self.effects.unguarded(thaw, form, self.effects.references, CHOICE_SETS)
 
     def store(self, possibilities: Iterable[Possibility]) -> frozenset[Member]:
-        """Return the possibilities as objects. They share nothing, since sharing is state too."""
+        """Return the possibilities as separate objects, since aliasing would be part of the
+        state.
+        """
         return as_set(
             (
                 self.thaw(state),
@@ -250,7 +255,7 @@ class Effect(NamedTuple):
 
 
 class Linearizations:
-    """The monitor's state as forms, for the duration of one note."""
+    """The pending calls and possibilities of a `History`, while it handles one Call or Return."""
 
     def __init__(self, codec: Codec, pending: list[Call], possible: list[Possibility]) -> None:
         self.codec = codec
@@ -292,7 +297,7 @@ class Linearizations:
         if call is None:
             return Failure(returned, call=None)
         results = in_order(filter(None, {each.result_of(client) for each in self.possible}))
-        # The same form also covers NaN, and objects whose class defines no `==`.
+        # Comparing forms also matches NaN, and objects whose class defines no `==`.
         actual = self.codec.freeze(returned.value)
         equal = {r for r in results if r == actual or self.codec.thaw(r) == returned.value}
         if not equal:
@@ -319,7 +324,7 @@ class Linearizations:
                     yield Possibility(effect.state, results | {(client, effect.result)}, abandoned)
         for index, call in enumerate(abandoned):
             effect = self.effect(state, call)
-            # Using up a call without a change gives nothing that `most_general` would keep.
+            # Skip an abandoned call that changes nothing: `most_general` would drop the result.
             if isinstance(effect, Effect) and effect.state != state:
                 yield Possibility(effect.state, results, abandoned[:index] + abandoned[index + 1 :])
 
@@ -357,9 +362,10 @@ class Linearizations:
 
 
 def most_general(possibilities: Iterable[Possibility]) -> list[Possibility]:
-    """Drop each possibility that another one equals, except for further abandoned calls.
+    """Return the possibilities without the redundant ones.
 
-    Those need not take effect, so the other one explains every future that this one does.
+    A possibility is redundant if another differs from it only by having more abandoned calls.
+    Abandoned calls need not take effect, so the other possibility allows every future that it does.
     """
     groups: defaultdict[Possibility, set[tuple[Form, ...]]] = defaultdict(set)
     for possibility in possibilities:

@@ -1,4 +1,8 @@
-"""What a `Runtime` may replace in a compiled model. Each default is imported on first use."""
+"""Let special kinds of node, such as asyncio programs, replace parts of the model compiler.
+
+The `Runtime` that describes a kind of node overrides the methods of `ModelHooks`. The defaults
+serve ordinary nodes, and import their code on first use.
+"""
 
 from __future__ import annotations
 
@@ -20,29 +24,33 @@ if TYPE_CHECKING:
 
 class ModelHooks(Hooks):
     def class_nodes(self, network: Network, merges_dicts: bool) -> ClassNodes:
-        """Return what builds the network's class nodes, restores them, and runs their steps."""
+        """Return the object that builds the network's mutable nodes, restores them and runs
+        them.
+        """
         from .classes.lowering import ClassNodes
 
         return ClassNodes(network, merges_dicts)
 
     def has_risen(self, first: State, last: State) -> bool:
-        """Return whether a cycle that `can_repeat` ends with higher numbers than it began."""
+        """Return whether numbers grew from `first` to `last`, in a cycle that `can_repeat`
+        accepts.
+        """
         return not all(map(is_same, map(unmarked, first), map(unmarked, last)))
 
     def can_repeat(self, model: Model, steps: Sequence[Step], first: State, last: State) -> bool:
-        """Return whether steps between two unequal states can be taken for ever; see `Model`."""
+        """Return whether `steps`, from `first` to a different state `last`, can repeat forever."""
         from .counters.growing_cycles import can_grow
 
         return can_grow(model, steps, first, last)
 
     def timeouts(self) -> type[UntimedTimeouts]:
-        """Return what makes the steps that fire a node's timers, if the network has no time."""
+        """Return the class that builds the steps of a node's timers in an untimed network."""
         from .compiler.timers import UntimedTimeouts
 
         return UntimedTimeouts
 
     def tcp(self) -> type[Fault]:
-        """Return what `transport="tcp"` adds to the model."""
+        """Return the class that adds the slots and steps of `transport="tcp"` to the model."""
         from .compiler.faults.tcp import Tcp
 
         return Tcp

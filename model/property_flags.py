@@ -1,4 +1,7 @@
-"""What a library such as `pubsub` can say about the properties that it gives a `Network`."""
+"""Let a library such as `pubsub` control how the checker treats the properties that it defines.
+
+Two decorators set flags on a property function. `HoldsBut` is a result that passes with a warning.
+"""
 
 from __future__ import annotations
 
@@ -8,13 +11,19 @@ F = TypeVar("F")
 
 
 def needs_rest(func: F) -> F:
-    """In `eventually_always`, it also fails where `on_rest` can never happen again."""
+    """Make an `eventually_always` property also fail if the network can never come to rest again.
+
+    The network is at rest when nothing is pending and only background timers run.
+    """
     vars(func)["_needs_rest"] = True
     return func
 
 
 def on_request(func: F) -> F:
-    """It is checked only if it is selected, so models that predate it keep their exit codes."""
+    """Mark a property to be checked only if the user selects it.
+
+    Models that predate the property thus keep their exit codes.
+    """
     vars(func)["_on_request"] = True
     return func
 
@@ -28,9 +37,9 @@ def is_on_request(func: object) -> bool:
 
 
 class HoldsBut(NamedTuple):
-    """A property's result: it holds, but one that is checked on request would fail here.
+    """A property's result that counts as True, but warns that another property would fail here.
 
-    That gives a warning in every tool, without a second search.
+    `name` is that other property, which is checked only on request. No second search is needed.
     """
 
     name: str

@@ -1,7 +1,8 @@
-"""How a family of models wants to be compared, in the table of a sweep.
+"""Let a kind of model say how its protocols are compared in the table of a sweep (a batch of runs).
 
-The checker knows only that `in_order` holds. It cannot know that this means nothing with one event,
-or which moves make a hand-over. A subclass of `Network` says so by inheriting from `Rubric`.
+The checker knows only that a property such as `in_order` holds. It cannot know that this pass means
+nothing if only one event is sent, or which *moves* (actions of the environment) make up a client's
+hand-over. A subclass of `Network` supplies this knowledge by inheriting from `Rubric`.
 """
 
 from __future__ import annotations
@@ -16,30 +17,35 @@ Call = tuple[str, ...]  # a function move: its name, and then its arguments
 
 
 class Criterion(NamedTuple):
-    word: str | None = None  # for a violation, such as "lost"
+    word: str | None = None  # the word that the table shows for a violation, such as "lost"
     goal: str | None = None  # a property of `sometimes`, without which a pass is vacuous
 
 
 class Workload(NamedTuple):
-    """Moves whose messages are counted. Each waits until the network is at rest."""
+    """A sequence of moves for measuring how many messages an operation costs.
 
-    network: Network  # with the budget for them
-    preparation: Sequence[Call]  # not counted
+    Each move waits until nothing is pending and only background timers run.
+    """
+
+    network: Network  # the model, with budgets that allow these moves
+    preparation: Sequence[Call]  # moves that come first, and whose messages are not counted
     operations: Sequence[Sequence[Call]]
-    operation: str  # its name, such as "hand-over"
-    nodes: str  # what those of the graph are, such as "brokers"
+    operation: str  # the name of one operation, such as "hand-over"
+    nodes: str  # the word for the graph's nodes, such as "brokers"
     relays: Collection[str] = ()  # nodes that stand for a link, so what they send is not counted
 
 
 class Rubric:
-    """The defaults are those of a plain network."""
+    """Says how a model is judged in a comparison table. The defaults suit a plain network."""
 
     def criteria(self) -> Mapping[str, Criterion]:
-        """Return the properties that each cell speaks of, by name. Empty means all."""
+        """Return the properties that each table cell reports on, by name. Empty means all."""
         return {}
 
     def untested(self, calls: Sequence[Call] | None) -> Collection[str]:
-        """Return the properties that cannot fail in a run with these moves, or in any if None."""
+        """Return the properties that cannot fail with the moves `calls`; if None, with any
+        moves.
+        """
         return ()
 
     def graph_parameters(self) -> Collection[str]:
@@ -47,7 +53,10 @@ class Rubric:
         return ["graph"]
 
     def workload(self, pick: Callable[[Sequence[str]], str]) -> Workload | None:
-        """`pick` chooses at random, and alike for all models."""
+        """Return the moves whose messages are counted, or None if the model has no such workload.
+
+        `pick` chooses a name at random, with the same choices for all compared models.
+        """
         return None
 
 

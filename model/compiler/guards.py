@@ -1,4 +1,9 @@
-"""Set up the purity guards for a network's frozen nodes, function moves and properties."""
+"""Set up the checks that the user's code in a network is a pure function of its arguments.
+
+The search caches the result of each call, which is wrong if the code changes a global or reads a
+clock. *Guards* watch for such impurities. This module covers frozen (immutable) nodes, properties,
+and moves that the user wrote as functions. *Class nodes*, which are mutable, have separate guards.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +28,7 @@ NOT_DATA = (tuple, frozenset, CellType, ModuleType, property, staticmethod, clas
 
 
 class GuardHooks(Hooks):
-    """A subclass of `Network` may run some of the user's code under guards of its own."""
+    """The hook through which a subclass of `Network` adds guards for user code that it calls."""
 
     def own_guards(self) -> list[FunctionGuards]:
         return []
@@ -38,15 +43,17 @@ class NetworkGuards:
         self.notes: dict[
             CodedWarning, None
         ] = {}  # the warnings of earlier searches and other processes
-        # By trigger, goal or constraint, a text that it returned. Also the fields of a `HoldsBut`.
-        # Under its `hop_key`, an empty text marks each property that has seen a next hop.
+        # By label, a text that a trigger, goal or constraint function returned instead of a bool.
+        # Also the reason of each `HoldsBut` by its name, and "" under the `hop_key` of each routing
+        # property that has seen a next hop.
         self.texts: dict[str, str] = {}
         self.outside: OutsideReads | None = None
-        self.library_holes: dict[int, list[CodedWarning]] = {0: []}  # by how many causes were known
+        # The cache of `library_warnings`, keyed by the number of functions and places checked.
+        self.library_holes: dict[int, list[CodedWarning]] = {0: []}
 
     @cached_property
     def steps(self) -> FunctionGuards:
-        """For the handlers of frozen nodes, and for function moves."""
+        """The guards for the handlers of frozen nodes, and for function moves."""
         nodes = (node for nodes in self.network.initial_nodes() for node in nodes.values())
         frozen = [type(n) for n in nodes if not isinstance(n, Blueprint) and not is_snapshot(n)]
         guards = FunctionGuards([*frozen, *function_moves(self.network)], self.network.harmless)
@@ -55,7 +62,7 @@ class NetworkGuards:
 
     @cached_property
     def properties(self) -> FunctionGuards:
-        """For the properties and the state constraint."""
+        """The guards for the properties and the state constraint."""
         network = self.network
         guards = FunctionGuards(
             property_functions(network),
@@ -63,7 +70,7 @@ class NetworkGuards:
             may_remember=True,
             sealed=sealed_packages(network),
         )
-        # A property may call the methods of its arguments, which no global leads to.
+        # A property may call the nodes' methods, which a scan of its globals would not find.
         for nodes in network.initial_nodes():
             for node in nodes.values():
                 guards.shared.add_named_members(kind_of(node))
@@ -93,7 +100,11 @@ class NetworkGuards:
         return [*self.notes | dict.fromkeys(found)]
 
     def library_warnings(self) -> list[CodedWarning]:
-        """Return the warnings about set orders, if a large library or a mere sample has run."""
+        """Return the warnings about code that may depend on the iteration order of a set.
+
+        They cover the functions of large libraries that have run, and the sets of which at most a
+        sample of orders was tried.
+        """
         used = [entry for guards in self.in_use() for entry in guards.used_library_code()]
         used = network_runtime(self.network).with_open_set_orders(used)
         unsettled = {place for guards in self.in_use() for place in guards.unsettled_sets}
@@ -106,7 +117,7 @@ class NetworkGuards:
         return self.library_holes[causes]
 
     def renewed(self) -> NetworkGuards:
-        """Return guards that accept the shared state as it is now, and keep the warnings."""
+        """Return new guards, with the same warnings, that take the current globals as unchanged."""
         guards = NetworkGuards(self.network)
         guards.notes = dict.fromkeys(self.warnings())
         guards.texts = self.texts

@@ -1,7 +1,9 @@
-"""The slots of a system of nodes, and the hooks through which steps reach the nodes.
+"""Define the parts of a network's state, and the interface through which steps call its nodes.
 
-There is a slot for each node, one for each direction of a link, and some for bookkeeping.
-`NetworkLayout` implements the hooks for user-defined networks, and `ScenarioLayout` for scenarios.
+A state is a tuple of *slots*: one for each node, one for each *channel* (a direction of a link),
+and some for bookkeeping. A *step*, such as a delivery, calls a node's handler and updates slots.
+`NetworkLayout` implements the interface for users' networks, and `ScenarioLayout` for the published
+protocols.
 """
 
 from __future__ import annotations
@@ -38,7 +40,7 @@ ENVIRONMENT_SLOT = ("ground",)
 ORIGIN = ("origin",)
 HALF_OPEN = "fallen"  # stored traces spell the tag this way
 # A *lane* is the room for one live TCP connection between two nodes: a channel in each direction.
-LANE = "lane "  # with a number, the tag of the channels of a further lane
+LANE = "lane "  # followed by a number, it tags the channels of each lane after the first
 
 
 @serialized_as("Origin")
@@ -50,7 +52,7 @@ class RestartOrigin:
 
 
 def without_origin(state: tuple[Value, ...]) -> tuple[Value, ...]:
-    """Drop the state's `RestartOrigin` and the marks of step properties, which digests omit."""
+    """Return the state as it is hashed: without `RestartOrigin` and step properties' marks."""
     state = tuple(map(unmarked, state))
     return state[:-1] if state and isinstance(state[-1], RestartOrigin) else state
 
@@ -60,12 +62,14 @@ class LinkPolicy:
     """How links treat messages."""
 
     is_fifo: bool
-    synchronous: frozenset[Channel]  # these deliver in the step that sends
+    # On these channels, a message arrives in the step that sends it.
+    synchronous: frozenset[Channel]
     returns_in_flight: bool  # a disconnect passes the messages in flight to their sender
     reports_losses: bool = False  # a lost message is passed to its sender in the same step
-    reports_drops: bool = False  # so is a unicast that a crash or a partition drops
+    # The sender also gets back a unicast that a crash or partition drops.
+    reports_drops: bool = False
     unlimited_losses: frozenset[Channel] = frozenset()  # delivery on these is strongly fair
-    has_random_losses: bool = False  # a message is lost only where it could be delivered instead
+    has_random_losses: bool = False  # a message can be lost only when it could also be delivered
     # Unordered channels with unlimited duplicates, on which one copy of a message is enough.
     set_channels: frozenset[Channel] = frozenset()
     has_dialling: bool = False  # nodes may send Open and Close
@@ -81,10 +85,10 @@ class NodeLayout(ABC):
     learned = NOTHING_LEARNED
     faults: Sequence[Any] = ()  # see `faults/base.py`
     cuts: Any = None  # a `Cuts`, if a crash may fall within a handler
-    lanes = 1  # the live TCP connections that two nodes can have; see `faults/tcp.py`
+    lanes = 1  # how many live TCP connections two nodes can have; see `faults/tcp.py`
     connections: float = 1  # as in `Network`
-    late_accepts = False  # likewise
-    calls_start = True  # on a node that a change has reset
+    late_accepts = False  # as in `Network`
+    calls_start = True  # whether a node's `start` handler runs after a move has reset the node
 
     def __init__(
         self,
@@ -109,11 +113,11 @@ class NodeLayout(ABC):
         self.channels = [(n[0], n[1]) for n in names if isinstance(n, tuple) and len(n) == 2]
         self.return_channels = [(name[1], name[2]) for name in names if has_tag(name, "back")]
         self.half_open_ends = [(name[1], name[2]) for name in names if has_tag(name, HALF_OPEN)]
-        # By slot, the channel of which it is a further lane.
+        # Maps the slot of each additional TCP connection (lane) to its (sender, receiver).
         self.further_lanes = {
             name: channel for channel in self.channels for name in self.lane_slots(channel)[1:]
         }
-        # Every step reads these, and Python 3.11 is slow to read a default from the class.
+        # Every step reads these attributes, and Python 3.11 is slow to read a class's default.
         self.wraps_nodes = type(self).wrap_node is not NodeLayout.wrap_node
         self.copy_values: type[dict[SlotName, Any]] = dict
         self.step_checks: Any = None  # a `StepChecks`, if the model has step properties
@@ -158,7 +162,9 @@ class NodeLayout(ABC):
         return ()
 
     def tried(self, options: Sequence[Any]) -> Sequence[Any]:
-        """Return the options that a step follows: all, unless the nodes are live objects."""
+        """Return the alternatives that a step explores: all, or only one if nodes mutate in
+        place.
+        """
         return options
 
     def pack(self, message: Any) -> Any:
@@ -172,7 +178,11 @@ class NodeLayout(ABC):
     def react_deterministically(
         self, node_name: str, state: NodeState, event: str, arguments: Inputs, connection: int = 0
     ) -> tuple[NodeState, Any]:
-        """Return the outcome of a handler at which a step cannot fork. Raises ModelError."""
+        """Call a handler where the step cannot branch, and return one (new state, sends).
+
+        Raises ModelError unless there is exactly one outcome. The exception is a link handler that
+        iterates over a set: `link_orders` then picks the outcome.
+        """
         outcomes = self.react(node_name, state, event, arguments, connection)
         if len(outcomes) == 1:
             return outcomes[0]
@@ -227,7 +237,7 @@ class NodeLayout(ABC):
 
     @abstractmethod
     def volatile_slots(self, name: str) -> list[SlotName]:
-        """Return the other slots that are cleared when a node loses its state."""
+        """Return the slots, besides the node's own, that are cleared when it loses its state."""
 
     def fault_reads(self, purpose: str, *pairs: Channel) -> list[SlotName]:
         """Return the slots that a step must also read because of the network's faults.
@@ -256,9 +266,10 @@ class NodeLayout(ABC):
     def split_by_detection(
         self, falls: Sequence[Channel], cuts: Sequence[Channel] = ()
     ) -> tuple[list[Channel], list[Channel]]:
-        """Return the ends of failing links that detect it in this step, and those that do later.
+        """Return the link ends (node, peer) that detect a failure in this step, and the late ends.
 
-        The first node of a pair in `falls` detects it at once; in `cuts`, both may be late.
+        `falls` and `cuts` list the failing links. The first node of a pair in `falls` detects the
+        failure at once. In `cuts`, both nodes may detect it in a later step.
         """
         both = [end for u, v in falls for end in ((u, v), (v, u))]
         cut = [end for u, v in cuts for end in ((u, v), (v, u))]
@@ -268,7 +279,7 @@ class NodeLayout(ABC):
         return [end for end in (*both, *cut) if end not in later], later
 
     def on_disturbed(self, cause: str, sender: str, receiver: str) -> None:
-        """Called when a fault drops, returns or holds up a message, or a request for a link."""
+        """Record that a fault has dropped, returned or delayed a message or a link request."""
         if self.recorder is not None:
             self.recorder.disturbed.add((cause, sender, receiver))
 
@@ -302,7 +313,7 @@ class NodeLayout(ABC):
 
 
 def lane_slot(channel: Channel, lane: int) -> SlotName:
-    """Return the slot of the messages on the sender's live connection of this rank in age."""
+    """Return the slot of the channel's live TCP connection number `lane`; 0 is the oldest."""
     return (f"{LANE}{lane}", *channel) if lane else channel
 
 
@@ -324,7 +335,7 @@ def nonempty_guard(name: SlotName) -> str:
 
 
 def slot_runtime(value: Value) -> Runtime:
-    """Return the runtime of the node in a slot; the plain one for any other value."""
+    """Return the `Runtime` of the mutable node that a slot holds, or else `PLAIN_RUNTIME`."""
     node = value.node if isinstance(value, NodeState) else None
     return node.kind.__runtime__ if isinstance(node, Snapshot) else PLAIN_RUNTIME
 

@@ -1,7 +1,8 @@
-"""Explore each outcome of a link handler, such as `opened` or `returned`, that iterates over a set.
+"""Try every outcome of a link handler, such as `opened` or `returned`, that iterates over a set.
 
-A step calls such a handler in the middle of changing its links, where it cannot fork. So the whole
-step is repeated, once for each *script*: the outcome to take at each such call.
+The checker explores each iteration order of a set, so the handler may have several outcomes. But a
+step of the model calls it in the middle of changing links, and cannot branch there. So the whole
+step is repeated for each *script*: a tuple that says which outcome to take at each of these calls.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ MAX_SCRIPTS = 5_000  # per step
 
 class LinkOrders:
     def __init__(self) -> None:
-        self.script: tuple[int, ...] = ()  # later calls take their first outcome
+        self.script: tuple[int, ...] = ()  # calls beyond the script's end take their first outcome
         self.widths: list[int] | None = None  # the number of outcomes of each call, during `run`
 
     def pick(self, count: int) -> int:

@@ -1,4 +1,8 @@
-"""Warn of the set orders and hash values that a network's code may depend on unnoticed."""
+"""Warn where a user's code may depend on hash values or on the iteration order of a set.
+
+These can differ between real runs, so the model checker's verdict may not cover them all. This
+module collects the code that a network can reach, and `find_order_holes` analyzes it.
+"""
 
 from __future__ import annotations
 
@@ -32,17 +36,18 @@ def set_warnings(
     unsettled: Collection[str] | None = None,
     wording: Wording | None = None,
 ) -> Iterator[CodedWarning]:
-    """Yield the warnings for all handlers, properties and function moves.
+    """Yield the warnings about set orders for all handlers, properties and function moves.
 
-    `class_nodes` are the initial class nodes as their handlers get them, and `class_scan` has the
-    code that they can reach. `executed` has the addresses of the code that they have run. With
-    `keeps_sets`, one of them keeps ordinary sets from call to call.
+    `class_nodes` are the initial mutable nodes, and `class_scan` has the code that they can reach.
+    `executed` has the `id` of each code object that they have run. `keeps_sets` says that one of
+    these nodes stores an ordinary set between calls.
 
-    Of a large library that the other code uses, only the functions in `observed` are read. So
-    `NetworkGuards` asks again when some of those have run.
+    In large libraries, only the functions in `observed` are analyzed. So `NetworkGuards` calls this
+    function again when more library functions have run.
 
-    A caller that runs handlers in the orders of their built sets passes `unsettled`, the places at
-    which that has proved nothing. It is not warned of the other iterations that those runs see.
+    If the caller reruns handlers in each order of the sets that they build, it passes `unsettled`:
+    the source locations where the reruns were inconclusive. Other iterations that the reruns cover
+    get no warning.
     """
     nodes = [node for nodes in network.initial_nodes() for node in nodes.values()]
     frozen = [node for node in nodes if not isinstance(node, Blueprint)]
@@ -62,7 +67,7 @@ def set_warnings(
     large = [key for key, (_, space) in scan.code.items() if is_in_large_library(space)]
     watched.update(network_runtime(network).with_open_set_orders(large))
     inputs = [*class_nodes, *map(node_view, frozen), convert_sets(network.environment, CHOICE_SETS)]
-    if class_scan is None:  # else they are copied for each delivery
+    if class_scan is None:  # with mutable nodes, messages are copied for each delivery
         inputs += [convert_sets(message, CHOICE_SETS) for message in messages]
     functions = [unwrap(getattr(function, "func", function)) for function in properties]
     if unsettled is not None and network_runtime(network).reruns_handlers:

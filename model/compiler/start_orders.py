@@ -1,13 +1,15 @@
-"""The orders in which the nodes of a network must be started to reach every initial state.
+"""Find every initial state that starting a network's nodes in some order can produce.
 
-Nodes start concurrently, so the order in which they are listed means nothing. No `start` sees
-another's effects, but a `synchronous` receiver or a monitor sees their sends one after another.
+Nodes start concurrently, so the order in which they are listed must not matter. No `start` handler
+sees another's effects. But their sends reach two kinds of node one after another: a receiver on a
+`synchronous` link, which delivers at once, and an *observer*, a node that monitors other nodes.
 
-Running all n! orders would be too slow. So the consequences of each `start` are treated as a
-*thread*, and the threads are interleaved, merging equal states. Where they commute that takes 2^n
-states, and less cannot show that they do. The interleavings include every order of starts, but also
-some that no order produces. They therefore only propose orders, and tell when enough were tried:
-each initial state comes from `StepExecution.start`.
+Running all n! orders would be too slow. So the deliveries and observer calls that follow from one
+`start` are treated as a *thread*. The threads are interleaved, and equal states are merged. If the
+threads commute, that takes 2^n states, the fewest that can show it.
+
+The interleavings cover every order of starts, but some match no order. So they only propose orders,
+and tell when enough were tried. Each initial state comes from `StepExecution.start`.
 """
 
 from __future__ import annotations
@@ -24,10 +26,12 @@ from .execution import StepExecution
 from .layout import SlotName
 from .network_layout import NetworkLayout
 
-MAX_THREADS = 12  # that compete at one time
-MAX_STEPS = 50_000  # enough for that many requests and their replies, if they commute
-VARIANT_STEPS = 10  # what each further variant of a class node costs: their number can grow as n!
-MAX_RUNS = factorial(7)  # of all starts, when every order must be tried
+MAX_THREADS = 12  # the most threads that may be ready to advance in one state
+MAX_STEPS = 50_000  # enough for MAX_THREADS requests and their replies, if they commute
+# The steps charged for each further variant (order of dict entries) of a mutable node. The number
+# of variants can grow as n!.
+VARIANT_STEPS = 10
+MAX_RUNS = factorial(7)  # the most runs of all `start` handlers, if every order must be tried
 FAILURE = "failure"  # the result of an interleaving in which a handler raises
 
 Order = tuple[str, ...]
@@ -36,7 +40,7 @@ Calls = tuple[tuple[str, tuple[Any, ...]], ...]  # for each observer, the calls 
 
 
 class Thread(NamedTuple):
-    """What is left of the consequences of one node's `start`."""
+    """The deliveries and observer calls that one node's `start` has caused and that are pending."""
 
     hops: int  # the `synchronous` links that its messages have crossed so far
     messages: tuple[tuple[str, str, Any], ...]  # on `synchronous` links: sender, receiver, message
@@ -47,9 +51,9 @@ class Interleaving(NamedTuple):
     """A state in which all nodes have started, and some threads have advanced."""
 
     values: Mapping[SlotName, Any]
-    appended: Appended  # to channels and queues, since the starts
-    threads: Mapping[str, Thread]  # the unfinished ones, by the node that started them
-    order: Order  # in which the threads first advanced
+    appended: Appended  # the items added to channels and queues since all nodes started
+    threads: Mapping[str, Thread]  # the unfinished threads, by the node that started them
+    order: Order  # the order in which the threads first advanced
 
 
 class TooManyOrders(Exception):
@@ -57,7 +61,7 @@ class TooManyOrders(Exception):
 
 
 class StartOrders:
-    """Starts the nodes of one initial configuration, whose slot values are `slots`.
+    """Tries the orders of starting the nodes, from the slot values `slots` of one configuration.
 
     `is_sampled` becomes true if an order that may matter was left out.
     """
@@ -74,12 +78,14 @@ class StartOrders:
         self.shared = [n for n in layout.nodes if n in observers or len(self.groups[n]) > 1]
 
     def run(self, order: Sequence[str]) -> list[StepExecution]:
-        """Return each branch of starting the nodes in this order, followed by all others."""
+        """Start the nodes in `order` and then all other nodes, and return each possible outcome."""
         others = [name for name in self.layout.nodes if name not in order]
         return self.layout.begin_step(self.slots).start([*order, *others])
 
     def other_branches(self) -> Iterator[StepExecution]:
-        """Yield a branch for each result that the listed order does not have."""
+        """Yield an execution for each initial state that starting the nodes as listed cannot
+        give.
+        """
         if not self.shared:
             return
         beginnings = self.beginnings()
@@ -111,7 +117,8 @@ class StartOrders:
         """Return all orders, or if there are too many, each rotation in both directions."""
         names = sorted(self.senders)
         if self.layout.observers and not self.senders <= self.groups[names[0]]:
-            # A silent node can hold back its group's messages while an observer hears of others.
+            # A node that sends nothing matters too: until it starts, it can delay the messages of
+            # its synchronous neighbours, while an observer sees other messages.
             names = sorted(self.senders.union(*(self.groups[name] for name in names)))
         if factorial(len(names)) * branches <= MAX_RUNS:
             return [*permutations(names)]
@@ -130,7 +137,7 @@ class StartOrders:
 
     @staticmethod
     def key(values: Mapping[SlotName, Any], appended: Appended, nodes: Iterable[str]) -> Hashable:
-        # Clocks are left out: no time has passed, so they follow from the nodes.
+        # Timer countdowns are left out: no time has passed, so the nodes determine them.
         states = tuple(identity(values[name].with_clocks()) for name in nodes)
         return states, frozenset((slot, identity(items)) for slot, items in appended.items())
 
@@ -147,7 +154,9 @@ class StartOrders:
     # ---- threads ---------------------------------------------------------------------------------
 
     def beginnings(self) -> list[tuple[Interleaving, Appended]]:
-        """Return each state after all starts but before any delivery, and what they appended."""
+        """Return each state after all starts but before any delivery, with what the starts
+        queued.
+        """
         states = [Interleaving(self.slots, {}, {}, ())]
         for name in self.layout.nodes:
             states = [
@@ -177,7 +186,8 @@ class StartOrders:
 
         `sent` is what the starts themselves appended to channels and queues.
         """
-        # By `id`, with the thread to keep it alive. Most states share most of their threads.
+        # Caches each thread's key by `id`, since most states share most of their threads. The entry
+        # also holds the thread, so that its `id` is not reused.
         encoded: dict[int, tuple[str, Thread]] = {}
 
         def thread_key(thread: Thread) -> str:
@@ -195,7 +205,7 @@ class StartOrders:
                 order = state.order if name in state.order else (*state.order, name)
                 try:
                     successors = self.advance(state._replace(order=order), name)
-                except (HandlerError, ModelError):  # reported if an order of starts does the same
+                except (HandlerError, ModelError):  # reported only if a real order raises too
                     yield FAILURE, order
                     continue
                 for after in successors:

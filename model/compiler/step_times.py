@@ -1,4 +1,8 @@
-"""Which steps of a timed model take time, and for which it sets no time at all."""
+"""Tell how much time each step takes in a model with latencies and timer durations.
+
+Time passes only in special steps, the *ticks*. A *disturbance* is a step whose moment the model
+does not bound, such as a fault. Deadlines count from the last disturbance.
+"""
 
 from __future__ import annotations
 
@@ -8,11 +12,11 @@ from roamcheck.nodes.interface import NodeState
 from .budget import RENEW
 from .durations import MICROSECONDS, WAIT
 
-UNTIMED_ACTIONS = ("notice", "return")  # they serve a slot that does not count down
+UNTIMED_ACTIONS = ("notice", "return")  # these steps process work that has no deadline
 
 
 def tick_seconds(step: Step) -> float:
-    """Return the length of a tick that has a fixed one, and 0 for any other step."""
+    """Return the seconds that a fixed-length tick takes, and 0 for any other step."""
     return float(dict(step.arguments).get("seconds", 0)) if step.action == "tick" else 0
 
 
@@ -20,7 +24,7 @@ def seconds_taken(step: Step, before: State) -> float:
     """Return how much time passes in a step from the state `before`."""
     if step.action != WAIT:
         return tick_seconds(step)
-    # Few checks need it.
+    # Imported here, since few checks need these modules.
     from roamcheck.model.compiler.faults.common_clock import longest_wait, time_passed
     from roamcheck.model.compiler.faults.time import next_wait
 
@@ -33,16 +37,21 @@ def is_tick(step: Step) -> bool:
 
 
 def is_disturbance(step: Step) -> bool:
-    """Return whether the model sets no time for a step, as for a move, a fault or a `notice`."""
+    """Return whether a step may happen at any time, as a move, a fault or a `notice` may."""
     if is_tick(step) or step.action == RENEW:  # no node can tell that a budget was renewed
         return False
-    # An entry of `settles` and a connection's timeout are protocol steps that serve no slot.
+    # Repeating moves (`settles`) and connection timeouts are protocol steps, but have no queue or
+    # timer (`serves`) that gives them a deadline.
     is_timed = step.kind.is_node_step and step.serves is not None
     return not is_timed or step.action in UNTIMED_ACTIONS
 
 
 def may_wait_uncounted(model: Model, state: State) -> bool:
-    """Return whether only timers are running whose ends a widened model does not count."""
+    """Return whether any amount of time may pass without a change of the state.
+
+    That happens if a model with coarsened time has dropped the deadline of a long timer (`latest <
+    0`), and nothing else counts down.
+    """
     clocks = (clock for value in state if isinstance(value, NodeState) for clock in value.clocks)
     has_open_end = any(latest < 0 for _, _, latest in clocks)
     return has_open_end and fire(model, model.steps[-1], state) == state

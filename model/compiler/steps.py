@@ -1,8 +1,12 @@
-"""Build the steps that networks and scenarios share: deliveries, losses, disconnects and moves.
+"""Build a model's transitions (*steps*), such as the delivery of a message or a disconnect.
 
-Engines need deterministic steps, so an action with several outcomes becomes one step per outcome,
-and an unordered channel gets one step per distinct message. How many are needed is discovered
-during the search: a step raises BranchLimitExceeded, and the caller rebuilds the model.
+Users' networks and the published protocols share this code. A state is a tuple of *slots*, one for
+each node and channel. A step's *footprint* lists the slots that it reads and appends to. A
+*dynamic* footprint narrows that list for a given state.
+
+The search engines need deterministic steps. So an action with several outcomes becomes one step per
+outcome, and an unordered channel gets one step per distinct message. If the search finds that more
+steps are needed, a step raises BranchLimitExceeded, and the caller rebuilds the model.
 """
 
 from __future__ import annotations
@@ -43,7 +47,7 @@ from .layout import (
     nonempty_guard,
 )
 
-SELECTION_CACHE_SIZE = 1_000  # values of one channel
+SELECTION_CACHE_SIZE = 1_000  # for how many contents of one channel the next messages are cached
 CUTTING = ("cut", "crash")  # the argument of a step in which a node crashes; see `faults/cuts.py`
 DELIVER_TOGETHER = "deliver together"  # the action that joins the first few messages of a stream
 Arguments = tuple[tuple[str, str], ...]
@@ -52,9 +56,12 @@ DynamicFootprint = Callable[[Any], Footprint | Disabled]
 
 
 class Action(NamedTuple):
-    """A protocol action before it is split into steps. It serves the items in the slot `source`."""
+    """A protocol action, such as a delivery, before it is split into one step per outcome.
 
-    key: StepKey  # of its first step
+    `source` is the slot whose pending messages or timers the action processes.
+    """
+
+    key: StepKey  # the key of the action's first step
     source: Slot | None
     footprint: Footprint
     outcomes: Callable[[tuple[Any, ...]], Outcomes]  # takes (slots read, head, *their values)
@@ -66,12 +73,17 @@ class Action(NamedTuple):
 
     @property
     def inputs(self) -> tuple[Slot, ...]:
-        """The slots that it reads, and then any channel from which it dequeues."""
+        """The slots that the action reads, followed by the channel that it dequeues from, if
+        any.
+        """
         takes = self.footprint.takes
         return self.footprint.reads if takes is None else (*self.footprint.reads, takes)
 
     def outcomes_on(self, values: Sequence[Any]) -> Outcomes:
-        """Return its outcomes for the values of `inputs`. That channel must not be empty."""
+        """Return the action's outcomes, given the values of the slots in `inputs`.
+
+        If the action dequeues from a channel, that channel must not be empty.
+        """
         reads = self.footprint.reads
         head = None if self.footprint.takes is None else values[-1][0]
         return self.outcomes(ExactTuple((reads, head, *values[: len(reads)])))
@@ -79,10 +91,10 @@ class Action(NamedTuple):
 
 @lru_cache(1_000)
 def deferral(node: str, handler: str, synchronous: frozenset[Channel]) -> Disabled:
-    """Return why a step is disabled when its event is deferred, that is, answered with LATER.
+    """Return the `Disabled` for a step whose handler postpones its event by returning LATER.
 
-    If the node sends on one of the `synchronous` links, a receiver there may be the one that
-    defers.
+    If the node has `synchronous` links, the text also names their receivers, which run in the same
+    step and may have returned LATER.
     """
     if any(sender == node for sender, _ in synchronous):
         return Disabled(f"neither {node}.{handler} nor a synchronous receiver returns LATER")
@@ -90,12 +102,13 @@ def deferral(node: str, handler: str, synchronous: frozenset[Channel]) -> Disabl
 
 
 class StepFactory:
-    """Creates steps over a layout, and collects their dynamic footprints.
+    """Creates the steps for a layout of slots, and collects their dynamic footprints.
 
-    With `keeps_delivered`, a message stays on one of the `set_channels` and can be delivered again.
+    With `keeps_delivered`, a delivered message stays on its channel and can be delivered again.
+    That applies only to the policy's `set_channels`.
     """
 
-    repeats_states = True  # so that it pays to memoize a function move
+    repeats_states = True  # whether states recur, so that caching a function move's result pays
 
     def __init__(
         self,
@@ -133,11 +146,13 @@ class StepFactory:
         outcomes, or one Disabled, or nothing if a receiver defers. A step raises
         BranchLimitExceeded if there are more outcomes than steps.
 
-        `accesses` lists the slots (state variables) that it reads and appends to. `takes` is the
-        channel from which `message` is dequeued, `serves` the slot whose pending work it processes,
-        and `cost` charges a budget. `emptiness_only` lists channels that it only tests for being
-        empty. Actions with the same `narrowed_key` share cached results once their footprint is
-        narrowed to one message.
+        * `accesses` lists the slots that the action reads and appends to.
+        * `takes` is the channel from which `message` is dequeued.
+        * `serves` is the slot whose pending work the action processes.
+        * `cost` charges a budget.
+        * `emptiness_only` lists the channels that are only tested for being empty.
+        * Actions with the same `narrowed_key` share cached results once their footprint is narrowed
+          to one message.
         """
         limit = self.learned.outcomes.get(action, 1)
         footprint = self.footprint(accesses, takes)
@@ -154,7 +169,7 @@ class StepFactory:
         branching = NodeAction(self.layout, action, act, footprint, limit, keys)
         ends = tuple(value for _, value in arguments[:2])  # the channel of a loss or delivery
         is_fair_loss = action == "lose" and ends in self.policy.unlimited_losses and not is_twin
-        # A message's class does not depend on its position in an unordered channel.
+        # A message's fairness class must not depend on its position ("which") in the channel.
         subject = tuple(pair for pair in arguments if pair[0] != "which")
 
         # Steps of one class share a fairness obligation. An unlimited loss joins the class of the
@@ -295,7 +310,7 @@ class StepFactory:
         connection: int | None = None,
         lane: int = 0,
     ) -> Arrival | Disabled:
-        """Return how an item of a channel arrives, or why it cannot.
+        """Return the `Arrival` that describes a message's delivery, or why it cannot arrive now.
 
         Nothing arrives while the link is down and its sender has yet to notice (HALF_OPEN). Each
         fault may then delay the message or add to its `Arrival`.
@@ -320,7 +335,7 @@ class StepFactory:
         """
         u, v = channel
         item, connection, is_blocked, is_urgent, _ = arrival
-        # Connections succeed each other in a lane, and each is an obligation of its own.
+        # Successive TCP connections reuse a channel, and each needs its own fairness obligation.
         if self.layout.lanes > 1:
             fairness_key = connection
         branches: Iterable[StepExecution]
@@ -350,13 +365,12 @@ class StepFactory:
     ) -> Iterator[Step]:
         """Yield steps for each distinct message that may leave the channel next.
 
-        Step `number` calls `act(slots, message)` on the distinct message at that position; on a
-        FIFO channel there is only the head. The channel only selects the message, so the step's
-        dynamic footprint (its accesses in a given state) carries the message and does not read the
-        channel.
+        The n-th step calls `act(slots, message)` on the n-th distinct message. A FIFO channel
+        offers only its head. The channel is needed only to select the message. So the step's
+        dynamic footprint carries the message, and omits the read of the channel.
 
-        `accesses` lists the slots that `act` reads and appends to, `serves` is the slot whose
-        pending work it processes, and `cost` charges a budget.
+        `accesses` lists the slots that `act` reads and appends to. `serves` is the slot whose
+        pending work `act` processes, and `cost` charges a budget.
         """
         limit = 1 if self.policy.is_fifo else self.learned.distinct_messages
         reads, appends = accesses
@@ -388,7 +402,7 @@ class StepFactory:
             picked = dynamic_footprint(number, slots[channel])
             return [picked] if isinstance(picked, Disabled) else act(slots, picked.message)
 
-        # The effect on a message does not depend on its position, so all steps share one table.
+        # A message's effect does not depend on its position, so all steps share one cache.
         shared_key = None if self.policy.is_fifo else f"{action}{channel}"
         accesses = [*reads, channel], [*appends, channel]
         for number in range(limit):
@@ -461,6 +475,9 @@ class StepFactory:
 
 
 class FlippedName(str):
-    """A timer's name as the other of its two fairness keys."""
+    """A timer's name, as a fairness key that differs from the plain name.
+
+    A timer that keeps switching between the two keys is not forced to fire by fairness.
+    """
 
     __slots__ = ()

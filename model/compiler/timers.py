@@ -1,4 +1,8 @@
-"""The steps that fire a node's timers, with or without time."""
+"""Build the steps of the model in which a node's timers fire.
+
+In a timed model, a timer fires when its duration has passed. In an untimed model, it may fire at
+any moment. A step's *footprint* lists the *slots* (parts of the state) that it accesses.
+"""
 
 from __future__ import annotations
 
@@ -20,10 +24,11 @@ from .steps import Cost, FlippedName, SlotValues, StepFactory
 
 
 def expire(layout: NodeLayout, slots: SlotValues, node: str, timer: str) -> list[Outcome]:
-    """Return the outcomes of one timeout.
+    """Call the node's `timeout` handler for one timer, and return the outcomes.
 
-    The timer's name is their fairness key. Each reset of a timer toggles the entry `(timer,)` in
-    the node's `clocks`, and with it the key, so a timer that is reset forever need not fire.
+    Their fairness key is the timer's name, so a timer that stays active must eventually fire. Each
+    reset toggles the entry `(timer,)` in the node's `clocks`, which switches the key. So a timer
+    that is reset forever need not fire.
     """
     key = FlippedName(timer) if (timer,) in slots[node].clocks else timer
     try:
@@ -36,8 +41,8 @@ def expire(layout: NodeLayout, slots: SlotValues, node: str, timer: str) -> list
 def timed_timeouts(factory: StepFactory, node: str) -> Iterator[Step]:
     """Yield the steps that fire the timers whose minimum duration has passed.
 
-    A node's `clocks` hold (timer, ticks until it may fire, ticks until it must). Time cannot pass
-    while an urgent outcome is possible.
+    A node's `clocks` hold (timer, ticks until it may fire, ticks until it must). If a timer must
+    fire, its outcomes are marked urgent, which keeps time from passing.
     """
     layout = factory.layout
     flips_keys = isinstance(layout, NetworkLayout) and layout.learned.is_widened
@@ -47,8 +52,9 @@ def timed_timeouts(factory: StepFactory, node: str) -> Iterator[Step]:
         if not ready:
             yield Disabled(f"a timer of {node} has run for its minimum duration")
         for name, latest in ready:
-            # A widened timer may be ready at all times although the real one never is, because it
-            # is restarted in time. With a key that each tick flips, fairness does not force it.
+            # If durations are rounded to a coarser tick (`is_widened`), a timer may always be ready
+            # although the real timer is always restarted in time. So switch its key at each tick,
+            # which keeps fairness from forcing it to fire.
             key = FlippedName(name) if flips_keys and latest % 2 else name
             for outcome in expire(layout, slots, node, name):
                 yield outcome._replace(fairness_key=key, is_urgent=not latest)
@@ -59,10 +65,12 @@ def timed_timeouts(factory: StepFactory, node: str) -> Iterator[Step]:
 
 
 class UntimedTimeouts:
-    """Fires a node's timers at any moment or, on a common clock, at any once they are due.
+    """Builds the steps that fire a node's timers in a model without latencies.
 
-    A timer named after a neighbour fires only while no message is in flight between the two. With
-    `is_early`, the steps fire it in the opposite case. `on_busy(node, timer)` reports that case.
+    A timer may fire at any moment or, if the nodes share a clock, at any moment after it is due. A
+    timer named after a neighbour is *busy* while a message is in flight between the two nodes. With
+    `is_early`, the steps fire only busy timers, and otherwise only the other timers. `on_busy(node,
+    timer)` is called for each busy timer.
     """
 
     def __init__(
@@ -143,7 +151,7 @@ class UntimedTimeouts:
         return Disabled(f"{self.node} {'has an active timer' if state.up else 'is running'}")
 
     def is_busy(self, slots: SlotValues, timer: str) -> bool:
-        """Return whether the timer names a peer with a message in flight, and report it if so."""
+        """Return whether the timer names a peer with a message in flight. If so, call `on_busy`."""
         is_busy = timer in self.channels and self.sees_traffic(slots, timer)
         if is_busy:
             self.on_busy(self.node, timer)

@@ -1,4 +1,7 @@
-"""Which of a user's functions a network runs, and what they can observe."""
+"""List the properties and moves that a user wrote as functions, for the checks of their code.
+
+Also tell whether anything in the network can observe the order of a handler's sends.
+"""
 
 from __future__ import annotations
 

@@ -1,8 +1,12 @@
-"""Prove that a cycle repeats for ever although its numbers grow, so that no state recurs.
+"""Prove that a sequence of steps can repeat forever, although it raises some numbers each time.
 
-Each int that one turn raises by d becomes a Number of level d. With slacks of d * k, that state is
-the start of turn k, for every k at once. If the turn then adds d to each again, and every answer on
-the way is certain, induction does the rest. The proof needs no `counter` in the model.
+A counterexample to liveness is normally a cycle of states. If a sequence number grows in each
+*turn* (one pass through the steps), no state recurs, so the repetition needs a proof.
+
+Each int that a turn raises by d is replaced by a symbolic `Number`, which stands for its value plus
+d * k for any k. The resulting state represents the start of every turn k at once. The turn is then
+run on that state. If it adds d to each Number again, and no comparison on the way depends on k, the
+claim follows by induction. The model need not declare a `counter` for this.
 """
 
 from __future__ import annotations
@@ -25,13 +29,15 @@ from roamcheck.nodes.values.identity import ExactTuple, identity, is_same
 
 from .renumbering import SlotRewriter, numbers_in, packet_of, renumbered, rewritten_state, sorted_in
 
-PROOFS = count()  # each has its own family, since a memoized call would not tell its ledger
+# Numbers the proofs. Each proof needs its own family of Numbers, since a call that was cached in an
+# earlier proof would not report its comparisons to the new `Ledger`.
+PROOFS = count()
 JUDGED_ON_CYCLES = (PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.LEADS_TO)
 
 
 class ProofLedger(Ledger):
     def new_number(self, family: str, start: int) -> Any:
-        return start  # the proof shares its memos with a model of ints
+        return start  # a plain int, since the proof shares its caches with a model that uses ints
 
 
 def can_grow(model: Model, steps: Sequence[Step], first: State, last: State) -> bool:
@@ -46,7 +52,10 @@ def repeats_with_growth(
     turn: Callable[[State], State | None],
     arranged: Callable[[State], State] = tuple,
 ) -> bool:
-    """`turn` leads from `first` to `last`. `arranged` restores an order that depends on values."""
+    """Return whether `turn`, which leads from `first` to `last`, can repeat forever as ints grow.
+
+    `arranged` re-sorts the parts of a state whose order depends on their values.
+    """
     olds, news = ints_in(first), ints_in(last)
     if len(olds) != len(news) or olds == news:
         return False
@@ -83,7 +92,12 @@ def with_sorted_channels(model: Model, state: State) -> State:
 
 
 def take_turn(model: Model, steps: Sequence[Step], real: Any, state: State) -> State | None:
-    """Follow the real turn with Numbers. Whatever judges the cycle is evaluated too."""
+    """Run `steps` on the symbolic `state`, and return the result, or None if the proof fails.
+
+    `real` is the same state with plain ints, and both must advance alike. Liveness predicates,
+    constraints and fairness classes (`duties`) are evaluated too, so that their comparisons are
+    also checked for every turn.
+    """
     judged = [
         p for each in model.properties if each.kind in JUDGED_ON_CYCLES for p in each.predicates
     ]
@@ -97,7 +111,8 @@ def take_turn(model: Model, steps: Sequence[Step], real: Any, state: State) -> S
         duties.update((identity(duty), identity(in_first_turn(duty))) for duty in pending)
         duty = duty_of(step, real)
         real = successor(model, step, real)
-        # Outcomes and unordered messages are numbered by their values, so another step may fit.
+        # Outcomes and unordered messages are sorted by value, so the symbolic state may need
+        # another step of the same action to match the real step.
         for other in (step, *(each for each in model.steps if each.action == step.action)):
             after = successor(model, other, state)
             if isinstance(after, Disabled) or not is_same(
@@ -109,12 +124,16 @@ def take_turn(model: Model, steps: Sequence[Step], real: Any, state: State) -> S
                 break
         else:
             return None
-    # Fairness was judged on the first turn, where two duties might be equal by chance.
+    # Fairness was judged on the first turn. Reject the proof if two fairness classes are equal
+    # there, but differ in later turns.
     return state if len(duties) == len({first for _, first in duties}) else None
 
 
 def successor(model: Model, step: Step, state: State) -> State | Disabled:
-    """As `fire`, without the marks of step properties, which a cycle need not restore."""
+    """Return the state after `step`, without the marks that `every_step` properties leave.
+
+    A cycle need not restore those marks.
+    """
     after = fire(model, step, state)
     return after if isinstance(after, Disabled) else ExactTuple(map(unmarked, after))
 
@@ -135,7 +154,7 @@ def duty_of(step: Step, state: State) -> Any:
 
 
 class OrderedRewriter(Rewriter):
-    """Visits the ints of two states in the same order, if only the size of those ints differs."""
+    """A `Rewriter` that visits ints in the same order in states that differ only in their ints."""
 
     def rewrite(self, value: Any) -> Any:
         if not self.in_place:
@@ -183,6 +202,6 @@ def ints_in(value: Any, **options: Any) -> list[int]:
 
 
 def replacing(numbers: Iterable[Any], **options: Any) -> Rewriter:
-    """Return what replaces the `ints_in` a value, one by one."""
+    """Return a `Rewriter` that replaces a value's ints by `numbers`, in the order of `ints_in`."""
     remaining = iter(numbers)
     return OrderedRewriter(lambda _: next(remaining), int, **options)

@@ -1,8 +1,12 @@
-"""Give back their marks to the counters that were made before the check, as plain ints.
+"""Make symbolic the counters in a network's initial nodes that were created before the check.
 
-A frozen node exists before its check does, and so does the default of a field. The source tells
-which field such a call of `counter` has filled. A wrong guess is safe either way: any int may be a
-Number, and a number without a mark only keeps the search from ending.
+A user declares an ever-growing number, such as a sequence number, with `counter(...)`. During a
+check, that call returns a symbolic `Number`, which lets the search end. But immutable nodes and
+field defaults are built earlier, when the call returns a plain int. This module reads the source to
+find the field that each early call filled, and *marks* the int there: replaces it by a Number.
+
+A wrong guess is safe. A Number can stand for any int, and a missed counter only keeps the search
+from ending.
 """
 
 from __future__ import annotations
@@ -23,7 +27,8 @@ from roamcheck.nodes.counting import COUNTER_FIELDS, COUNTING, EARLY_CALLS, coun
 from roamcheck.nodes.support.inspection import is_dataclass_type
 from roamcheck.nodes.values.identity import attributes
 
-Families = dict[str | int, str]  # by the name or position of a constructor's argument
+# Maps the name or position of a constructor's argument to the family (group) of its counter.
+Families = dict[str | int, str]
 
 
 def marked_network(network: Network) -> Network:
@@ -81,7 +86,7 @@ def marked_fields(kind: type) -> Families:
 
 
 def marked_arguments(kind: type) -> Families:
-    """Return the arguments for which a class's own file has passed `counter(...)` to it."""
+    """Return the constructor arguments that get a `counter(...)` in the class's own source file."""
     own_file = getattr(sys.modules.get(kind.__module__), "__file__", None)
     families: Families = {}
     for (file, code, offset), family in EARLY_CALLS.items():
@@ -92,7 +97,7 @@ def marked_arguments(kind: type) -> Families:
 
 @lru_cache(256)
 def argument_at(code: CodeType, offset: int) -> tuple[str, str | int] | None:
-    """Return the function that gets the result of a call, and as which argument."""
+    """Return (function name, keyword or position) if the call at `offset` is another's argument."""
     for node, parents in syntax_at(code, offset):
         match parent := parents[node]:
             case ast.keyword(str(name)):

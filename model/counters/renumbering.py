@@ -1,7 +1,11 @@
-"""List and renumber the counters in the value of any slot.
+"""List and replace the counters in a state, so that the search can normalize their values.
 
-A form holds a Number by name. So a class node is renumbered by thawing it while those names stand
-for the new Numbers, and freezing it again, which also sorts its sets and merges its dict orders.
+A counter, such as a sequence number, is a symbolic `Number`. Its *point* identifies it: a triple
+(family, level, least value), which `nodes/counters/__init__.py` explains.
+
+A mutable node is stored frozen, as a *form* that refers to each Number by name. To renumber the
+node, its object is rebuilt (*thawed*) while those names are bound to the new Numbers. Freezing it
+again also sorts its sets, and merges states that differ only in the order of dict entries.
 """
 
 from __future__ import annotations
@@ -24,11 +28,11 @@ from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.objects.thawing import thaw
 from roamcheck.nodes.outcomes import HandlerCall
 
-Moves = dict[str, Number]  # by the symbol of the old Number
+Moves = dict[str, Number]  # maps the name (symbol) of each old Number to its replacement
 
 
 def numbers_in(value: Any) -> tuple[Point, ...]:
-    """Return the distinct points in a value, in order."""
+    """Return the distinct points of the counters in a value, sorted."""
     points = set()
 
     def collect(number: Number) -> Number:
@@ -40,7 +44,7 @@ def numbers_in(value: Any) -> tuple[Point, ...]:
 
 
 def renumbered(value: Any, mapping: Mapping[Point, Point], spec: SlotSpec | None = None) -> Any:
-    """Return a value with its counters at new points. May request a rebuild."""
+    """Return `value` with each counter's point replaced as in `mapping`. May raise RebuildModel."""
 
     def change(number: Number) -> Number:
         point = point_of(number)
@@ -51,7 +55,7 @@ def renumbered(value: Any, mapping: Mapping[Point, Point], spec: SlotSpec | None
 
 
 def sorted_in(value: Any, spec: SlotSpec) -> Any:
-    """Sort an unordered channel again, which appending nothing does."""
+    """Return a slot's value, re-sorted if it is an unordered channel. An empty append does that."""
     return spec.append(value, ()) if type(value) is tuple and len(value) > 1 else value
 
 
@@ -64,7 +68,8 @@ def symbols_of(holder: LocalState | FrozenPacket) -> list[str]:
 
 class SlotRewriter(Rewriter):
     def rewrite_object(self, value: Any) -> Any:
-        if type(value) is not NodeState:  # most values are, and only the node can hold a counter
+        # Most values are a NodeState, where only `node` can hold a counter.
+        if type(value) is not NodeState:
             return super().rewrite_object(value)
         node = self.rewrite(value.node)
         return (
@@ -98,7 +103,11 @@ def thaw_with(form: Form, references: References, moves: Moves) -> Any:
 
 
 def moved_snapshot(old: MergedSnapshot, moves: Moves) -> MergedSnapshot:
-    """Renumber each order of the node's dicts, including those that are found later."""
+    """Return the snapshot of a node with its counters replaced as in `moves`.
+
+    A snapshot has one variant for each order of the node's dict entries. All variants are
+    renumbered, including those that the search finds later.
+    """
     merger = old.merger
     first = old.variants[0]
     new = merger.snapshot(moved_state(merger.table, first, moves))
@@ -136,7 +145,10 @@ def moved_state(table: LocalStateTable, old: LocalState, moves: Moves) -> LocalS
 def rewritten_state(
     table: LocalStateTable, old: LocalState, rewriter: Callable[..., Rewriter]
 ) -> LocalState:
-    """Rewrite a live node, which keeps what its form leaves out, as with `ignore`."""
+    """Return the state that results from applying `rewriter` to the restored node object.
+
+    Unlike thawing, this keeps the attributes that the frozen form omits, such as those in `ignore`.
+    """
     way = derivation(old, rewriter)
     node = old.restore()
     old.repeat(node, [way])

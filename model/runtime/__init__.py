@@ -1,5 +1,5 @@
-"""Semantics that the server and the simulator share with the checker.
+"""Run a model's nodes outside the checker, in the simulator or the server, with the same semantics.
 
-`node` executes one node's steps, `moves` plays the environment, and `log` and `codec` define how
-steps and messages are written as JSON.
+`node` executes one node's steps. `moves` lists what the environment can do. `log` and `codec`
+define how steps and messages are written as JSON.
 """

@@ -31,7 +31,8 @@ TYPE = "$type"  # replaces the key "kind" where a field has that name
 MAX_PLAIN_INT_BITS = 4096  # Python refuses to parse very long decimal numbers
 VALUE_MODULES = ("datetime", "decimal", "fractions", "ipaddress", "pathlib", "uuid")
 Conversion = Callable[[Any], Any]
-# The types that are written as {"kind": name, "of": content}: to the content, and back.
+# The types that are written as {"kind": name, "of": content}. Each has a function from a value to
+# its content, and the inverse function.
 BUILT_IN: dict[type, tuple[Conversion, Conversion]] = {
     frozenset: (lambda value: tuple(sorted(value, key=sort_key)), frozenset),
     set: (lambda value: tuple(sorted(value, key=sort_key)), set),
@@ -46,11 +47,14 @@ BUILT_IN: dict[type, tuple[Conversion, Conversion]] = {
     type(...): (lambda _: None, lambda _: ...),
 }
 DECODERS = {kind.__name__: decode for kind, (_, decode) in BUILT_IN.items()}
-BASES = (tuple, frozenset, str, bytes, int, float, dict)  # that user classes may extend
+BASES = (tuple, frozenset, str, bytes, int, float, dict)  # the built-ins that messages may extend
 
 
 class MessageCodec:
-    """A codec that knows the given classes and constants. Namesakes are numbered: `Ping#2`."""
+    """Converts messages to and from JSON data, given the classes and constants that may occur.
+
+    Classes with the same name are told apart by a number, as in `Ping#2`.
+    """
 
     def __init__(self, known: Iterable[Any]) -> None:
         # Each known class or constant by its name in JSON, and that name by the object's address.
@@ -106,11 +110,11 @@ class MessageCodec:
         )
 
     def decode(self, data: Any) -> Any:
-        """Return the value. Raises ValueError for unknown types and wrong fields.
+        """Return the value that JSON data encodes. Raises ValueError for unknown types or fields.
 
-        A list is a tuple, and "$ref" names a known class or constant. Any other dict has its type
-        under "kind", or under TYPE if a field is called "kind". A built-in type has its content
-        under "of".
+        A list becomes a tuple, and "$ref" names a known class or constant. Any other dict has its
+        type under "kind", or under TYPE if a field is called "kind". A built-in type has its
+        content under "of".
         """
         if isinstance(data, list):
             return tuple([self.decode(part) for part in data])
@@ -229,7 +233,7 @@ def network_definitions(layout: NodeLayout) -> list[Any]:
 
 
 def matches(logged: Any, expected: Any) -> bool:
-    """Compare JSON data. Booleans are not numbers, and a log may omit `$type`."""
+    """Return whether two JSON values are equal. True is not 1, and the log may omit `$type`."""
     if isinstance(logged, dict) and isinstance(expected, dict):
         return logged.keys() | {TYPE} == expected.keys() | {TYPE} and all(
             matches(value, expected.get(key)) for key, value in logged.items()

@@ -1,11 +1,12 @@
-"""The TCP connections of a running network, kept by the checker's own rules.
+"""Track the TCP connections of a simulated or real run, by the same rules as the model checker.
 
-A `ConnectionTable` holds the slots of `compiler/faults/tcp.py` without messages or node states, and
-executes the model's steps on them. So numbers, limits and dropped dials cannot differ from those of
-a check. A step calls no handler: it returns a `Plan` of what the nodes and their sockets must do.
+A `ConnectionTable` holds the model's state variables for TCP (`compiler/faults/tcp.py`), without
+messages or node states, and executes the model's steps on them. So a run numbers, limits and drops
+connections exactly as a check does. These steps call no handlers. Each returns a `Plan` of what the
+nodes and their sockets must do.
 
-A driver has one table for all nodes. A node without a driver has its own, in which its peers do
-only what their sockets show.
+The *driver*, which coordinates a run, has one table for all nodes. A node that runs without a
+driver has its own table, and enters in it what its sockets show of its peers.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ class LinkCall(NamedTuple):
     handler: str
     arguments: Sequence[Any]  # the first is the peer
     connection: int | None
-    ends: Mapping[str, Sequence[int]]  # by linked peer, the node's numbers, with the newest last
+    ends: Mapping[str, Sequence[int]]  # by peer, the node's connection numbers, newest last
     provisional: int | None = None  # the negative number that a new connection has had so far
 
 
@@ -39,20 +40,23 @@ class LinkCall(NamedTuple):
 class Plan:
     """What one step asks of the nodes, in the order of the fields."""
 
-    values: Mapping[SlotName, Any]  # of the table afterwards
+    values: Mapping[SlotName, Any]  # the table's contents after the step
     severed: list[tuple[str, str, int, bool]] = field(default_factory=list)  # see `Planner`
     dials: list[Channel] = field(default_factory=list)  # (dialler, acceptor)
     calls: dict[str, list[LinkCall]] = field(default_factory=dict)  # by node
 
 
 class Planner(TcpExecution):
-    """A step that records its effects on nodes and sockets in `events`.
+    """A step that records its effects on nodes and sockets in `events`, and calls no handlers.
 
-    "sever" has (node, peer, number, is_graceful): that end has yet to notice.
+    A "sever" event stands for (node, peer, number, is_graceful): the node's connection has ended,
+    and the node has yet to notice.
     """
 
     def require_lanes(self, count: int = 2) -> None:
-        self.layout.lanes = max(self.layout.lanes, count)  # they stay empty, so nothing is rebuilt
+        # Make room for `count` connections per pair. The table stores no messages, so unlike the
+        # checker it need not rebuild the model for the extra channels.
+        self.layout.lanes = max(self.layout.lanes, count)
 
     def can_reach(self, node: str, other: str) -> bool:
         return other not in self.values["unreachable",]
@@ -95,9 +99,10 @@ def plan_of(step: StepExecution | Outcome) -> Plan:
 
 
 class ConnectionTable:
-    """Who has which connections and requests. A method that returns plans changes nothing.
+    """The connections of each node, and its pending requests to open or close one.
 
-    Its plans are alternatives. In the first, both ends learn of a new connection at once.
+    A method that returns plans changes nothing. The plans are alternatives, and the caller passes
+    one to `commit`. In the first plan, both ends learn of a new connection at once.
     """
 
     def __init__(self, layout: NodeLayout, slots: Mapping[SlotName, Any]) -> None:
@@ -105,7 +110,7 @@ class ConnectionTable:
         self.layout = copy(layout)
         self.layout.lanes = 2
         self.values: dict[SlotName, Any] = {}
-        # An initial link is number 0, and counts as dialled by both.
+        # An initial link is connection number 0, and counts as opened by both ends.
         initial = End(0, 0, is_counted=1 < layout.connections < ALL)
         for u in layout.nodes:
             links = slots[u].links
@@ -135,7 +140,9 @@ class ConnectionTable:
         return self.values["wish", node, ""]  # type: ignore[no-any-return]
 
     def unaware_of(self, node: str) -> list[str]:
-        """Return the peers with a connection of which the node has yet to learn."""
+        """Return the peers that have a new connection to `node` of which `node` has yet to
+        learn.
+        """
         return [peer for peer in self.layout.nodes if self.values.get(("opening", peer, node))]
 
     # ---- what a node does by itself --------------------------------------------------------------
@@ -160,16 +167,16 @@ class ConnectionTable:
     # ---- plans -----------------------------------------------------------------------------------
 
     def serve(self, node: str, unreachable: Collection[str]) -> list[Plan]:
-        """Serve the node's first request. There is no plan if it has none, or that must wait."""
+        """Return the plans for the node's first request; none if it has no request or must wait."""
         if not self.requests(node):
             return []
         outcomes = self.begin_step(unreachable).serve_request(node)
         return [plan_of(outcome) for outcome in outcomes if isinstance(outcome, Outcome)]
 
     def learn(self, node: str, other: str) -> list[Plan]:
-        """Tell the node of one connection to `other` that it does not know yet.
+        """Return the plans in which the node learns of one new connection to `other`.
 
-        As from a listening socket, it gets those that the peer has dialled in their order.
+        The connections that `other` has opened arrive in order, as on a listening socket.
         """
         plans = []
         openings = self.values["opening", other, node]
@@ -182,11 +189,11 @@ class ConnectionTable:
         return plans
 
     def apply(self, change: Change) -> list[Plan]:
-        """End and open the connections of a move."""
+        """Return the plans for ending and opening the connections that `change` names."""
         return [*map(plan_of, self.begin_step().apply_change(change))]
 
     def disconnect(self, a: str, b: str) -> list[Plan]:
-        """Break one connection between two nodes."""
+        """Return the plans in which one connection between two nodes breaks."""
         return [*map(plan_of, self.begin_step().failures(a, b))]
 
     def crash(self, node: str) -> list[Plan]:

@@ -1,4 +1,4 @@
-"""Read and replace the items of mutable containers."""
+"""Read and replace the items of lists, dicts and other containers, bypassing subclass methods."""
 
 from __future__ import annotations
 

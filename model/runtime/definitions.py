@@ -43,7 +43,7 @@ def definitions(nodes: Iterable[Any], *others: Any) -> list[Any]:
 
 
 def is_reference(value: Any) -> bool:
-    """Return whether only the object itself is equal to it."""
+    """Return whether the value compares by identity, so that a message must refer to it by name."""
     kind: Any = type(value)
     by_address = kind.__eq__ is object.__eq__ and not isinstance(value, Enum | ModuleType)
     # `type(len)` is the type of built-in functions, which defines its own `__eq__`.
@@ -68,7 +68,7 @@ def declared_types(nodes: Iterable[Any]) -> Iterator[type]:
 
 
 def imported_classes(nodes: Iterable[Any]) -> Iterator[type]:
-    """Yield the classes in the modules of class nodes, and in those that they import from."""
+    """Yield the classes in the mutable nodes' modules, and in the modules that those import."""
     for name in dict.fromkeys(n.kind.__module__ for n in nodes if isinstance(n, Snapshot)):
         values = getattr(sys.modules.get(name), "__dict__", {}).values()
         sources = [value for value in values if isinstance(value, ModuleType)]
@@ -154,7 +154,10 @@ def function_referents(function: FunctionType) -> Iterator[Any]:
 
 
 def local_imports(codes: Iterable[CodeType], package: str | None) -> Iterator[ModuleType]:
-    """Yield the modules that function bodies import; the receiver may never run that code."""
+    """Import and yield the modules that these function bodies import.
+
+    A process that receives a message may never run the function that imports its class.
+    """
     for code in codes:
         for name, _, level in imports(code):
             with suppress(ImportError, TypeError):

@@ -1,7 +1,8 @@
-"""The driver's view of a running network, and which moves it enables.
+"""Decide which actions of the environment (*moves*) are possible in a simulated or real run.
 
-The driver tracks the environment state, the remaining budgets and each node's view of its links. It
-never sees the nodes' own states.
+The *driver* coordinates the run and plays the moves, such as a crash or a link change. It tracks
+the environment's state, the remaining budgets of moves and faults, and which links each node
+believes to be up. It never sees the nodes' own states.
 """
 
 from __future__ import annotations
@@ -78,7 +79,7 @@ class Environment:
         if isinstance(change, Change) and change != Change(environment=change.environment):
             if not self.down.isdisjoint(change.required_nodes):
                 return None
-            # The only faults that are a `Change` cut one link, which must still be live.
+            # A fault that is a `Change` always cuts one link, which must still be up.
             if move.fault:
                 return change if self.is_live(*change.cuts[0]) else None
             return None if self.must_wait(change, move.awaited_ends) else change
@@ -139,7 +140,7 @@ class Environment:
 
 
 class TcpEnvironment(Environment):
-    """The view over TCP, whose links follow from a `ConnectionTable`."""
+    """The driver's view of a run over TCP, where a `ConnectionTable` determines the links."""
 
     def __init__(
         self, layout: NodeLayout, slots: Mapping[SlotName, Any], nodes: Iterable[str]
@@ -151,7 +152,10 @@ class TcpEnvironment(Environment):
         return bool(self.table.live(u, v))
 
     def must_wait(self, change: Change, ends: Sequence[Channel] | None = None) -> bool:
-        """Return whether the change dials an unreachable node, or before an earlier answer."""
+        """Return whether the change must wait before it opens a connection.
+
+        It waits while the peer is unreachable, or an earlier attempt has no answer yet.
+        """
         return any(
             self.table.begin_step(self.unreachable_from(dialler)).pending_detection(change)
             for dialler, *_ in change.opens
@@ -168,10 +172,10 @@ class TcpEnvironment(Environment):
 
 
 def local_change(change: Change, falls: Sequence[Channel], node: str) -> Change:
-    """Return the part of a change that concerns one node. `falls`: the links that did go down.
+    """Return the part of a change that concerns one node. `falls` lists the links that went down.
 
-    Each entry begins with the node that acts or is told. `opens`, `meets` and `parts` change both
-    ends of a link, so they concern the second node too.
+    An entry of a `Change` concerns the node that it names first. `opens`, `meets` and `parts`
+    change both ends of a link, so they concern the second node too.
     """
     return Change(
         falls=tuple(pair for pair in change.falls if pair[0] == node and pair in falls),

@@ -1,4 +1,8 @@
-"""The fault options of a running network, and what remains of its fault budgets."""
+"""Track which crashes, partitions and disconnects a simulated or real run may still inject.
+
+Each kind of fault has a *budget*, such as `Network(crashes=2)`. This module also reads the
+network's transport and latency.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +42,11 @@ def latency_range(layout: NodeLayout) -> tuple[float, float] | None:
 
 
 class FaultState:
-    """The faults of one run. A `fault` is a budget's name, TIMEOUT, or "" for a model's move."""
+    """The faults that one run has injected so far, and the budgets that they have used.
+
+    The argument `fault` of the methods is a budget's name, or TIMEOUT, or "" for an action that the
+    model lists itself.
+    """
 
     def __init__(self, layout: NodeLayout) -> None:
         self.net = layout.net if isinstance(layout, NetworkLayout) else None  # None: a scenario
@@ -60,7 +68,7 @@ class FaultState:
         """Return the keys in `spent` that a budgeted fault is charged to, with their limits."""
         assert self.net is not None
         budget = FaultBudget(self.net, fault)
-        place: Names = ()  # a partition has none
+        place: Names = ()  # the affected nodes; empty for a partition
         if isinstance(effect, Crash):
             place = (effect.who,)
         elif isinstance(effect, Change):

@@ -1,4 +1,9 @@
-"""What a running node needs from a live object. `model/classes/running.py` implements it."""
+"""Support runs in which nodes are ordinary (*live*) objects that their handlers change in place.
+
+The checker works on snapshots, caches handler calls and explores every choice. A simulated or real
+run must call each handler once, and choose at random. This module has the interfaces and layouts
+for that. `model/classes/running.py` implements `LiveSnapshot`.
+"""
 
 from __future__ import annotations
 
@@ -26,10 +31,10 @@ class RandomSource(Protocol):
 
 
 class RandomScripts:
-    """Runs code that makes choices again and again, each time with other choices, in random order.
+    """Enumerates, in random order, all sequences of choices that a piece of code can make.
 
-    A *script* is a sequence of option indices. A run follows one, and draws its later choices. Each
-    option that those pass over becomes a new script.
+    A *script* is a sequence of option indices. Each run of the code follows one script, and then
+    chooses at random. Each option that a random choice skips becomes a new script.
     """
 
     def __init__(self, rng: RandomSource) -> None:
@@ -39,7 +44,9 @@ class RandomScripts:
         self.taken: list[int] = []
 
     def runs(self, first: tuple[int, ...] = ()) -> Iterator[None]:
-        """Yield before each run, until every sequence of choices that begins so is tried."""
+        """Yield before each run, until all sequences of choices that start with `first` are
+        tried.
+        """
         untried: list[tuple[int, ...]] = [first]
         while untried:
             self.script = untried.pop(self.rng.randrange(len(untried)))
@@ -48,7 +55,7 @@ class RandomScripts:
             yield
 
     def choose(self, options: Sequence[Any], drawn: int | None = None) -> int:
-        """Return the index of the option that this run takes, which may be `drawn` already."""
+        """Return the index of the option to take: the script's, else `drawn`, else a random one."""
         taken = self.taken
         if len(taken) < len(self.script):
             index = self.script[len(taken)] % len(options)
@@ -60,7 +67,7 @@ class RandomScripts:
 
 
 class LiveSnapshot(Snapshot):
-    """A state of a class node whose handlers really run: once each, with random choices."""
+    """The state of a mutable node in a real or simulated run, where each handler call runs once."""
 
     @abstractmethod
     def launch(
@@ -74,7 +81,7 @@ class LiveSnapshot(Snapshot):
 
 
 class TcpStart(StepExecution):
-    """The calls of `start` over TCP, when the only connections are the initial links: number 0."""
+    """Runs the `start` handlers over TCP. Only the initial links exist, as connection number 0."""
 
     def require_numbered_connections(self, node: str, send: Send | Close) -> None:
         return

@@ -1,4 +1,8 @@
-"""The moves and faults that the driver of a running network can play."""
+"""List what the environment can do in a simulated or real run: the model's moves, and faults.
+
+A *move* is an action of the environment, such as injecting a message or changing a link. The
+*driver*, which coordinates the run, chooses among these moves.
+"""
 
 from __future__ import annotations
 
@@ -47,7 +51,8 @@ class RuntimeMove:
     effect: Callable[[Any], Any]  # returns a Change, a Move or ACT, or why it is disabled
     kind: StepKind
     cost: Callable[[Any], Any] | None = None
-    # Link ends that must have detected any disconnect; None: those of the links that it changes.
+    # The move waits until these link ends (node, peer) have detected any disconnect. None means
+    # both ends of each link that the move changes.
     awaited_ends: Sequence[Channel] | None = None
     only_when_quiescent: bool = False
     fault: str = ""  # see `FaultState`
@@ -101,7 +106,7 @@ def perform_action(_: object) -> object:
 
 
 def scenario_runtime_moves(layout: ScenarioLayout) -> Iterator[RuntimeMove]:
-    """Yield the scenario's moves and its overlay's own steps."""
+    """Yield the scenario's moves, and the steps that maintain its tree of brokers."""
     steps = [
         (move.action, move.kind, move.cost, move.only_when_quiescent)
         for move in overlay_steps(layout)

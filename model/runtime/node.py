@@ -1,4 +1,8 @@
-"""Execute the steps of a single node, with the same semantics as the checker."""
+"""Execute the steps of one node in a simulated or real run, with the same semantics as the checker.
+
+The caller (the *driver*) passes events to a `NodeRunner`, and sends the messages that it returns. A
+handler *defers* an event by returning LATER. A *move* is an action of the environment.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +37,7 @@ class StepOutput(NamedTuple):
     line: dict[str, Any] | None  # the log line, if the node keeps a log
     reset_timers: Sequence[str] = ()
     has_restarted: bool = False
-    connections: Mapping[str, Sequence[int | None]] = {}  # over TCP, that of each of `sends`
+    connections: Mapping[str, Sequence[int | None]] = {}  # over TCP, the connection of each send
 
 
 def empty_output() -> StepOutput:
@@ -41,10 +45,10 @@ def empty_output() -> StepOutput:
 
 
 class LocalTcpExecution(TcpExecution):
-    """One node's share of a step over TCP. Its sockets hold what the model keeps in slots.
+    """One node's part of a step over TCP, where real sockets replace the model's state variables.
 
-    Of those slots it has only ("ends", node, peer). For each message on the channel (node, peer),
-    the number of its connection is appended to ("on", node, peer).
+    Only the variables ("ends", node, peer) remain, with the node's connections. For each message on
+    the channel (node, peer), the number of its connection is appended to ("on", node, peer).
     """
 
     def know(self, node: str, ends: Mapping[str, Sequence[int]]) -> None:
@@ -96,19 +100,20 @@ class NodeRunner:
         self.origin = origin
         self.is_timed = latency_range(layout) is not None
         self.execution_class = LocalTcpExecution if uses_tcp(layout) else StepExecution
-        # Over TCP, as in `LinkCall`. An initial link is number 0.
+        # Over TCP, `ends` has the node's connection numbers by peer. An initial link is number 0.
         peers = state.links - {name} if uses_tcp(layout) else ()
         self.ends: Mapping[str, Sequence[int]] = dict.fromkeys(peers, (0,))
         self.is_live = isinstance(getattr(state, "node", None), LiveSnapshot)
-        self.needs_launch = self.is_live  # other nodes' initial states include their `start`
-        self.readings: list[Reading] = []  # of clocks, since the last step
+        self.needs_launch = self.is_live  # an immutable node's initial state is already started
+        self.readings: list[Reading] = []  # the clock values that were read since the last step
         self.has_read_clock = False
 
     def launch(self, rng: RandomSource, uses_stubs: bool) -> StepOutput:
-        """Build and start a class node. The model begins after that, so only readings are logged.
+        """Construct a mutable node, call its `start`, and return the output of that step.
 
-        `rng` makes its random choices. With `uses_stubs`, the functions that its class replaces
-        during a check are replaced here too.
+        The model's initial state comes after `start`, so only the clock values read are logged.
+        `rng` makes the node's random choices. With `uses_stubs`, the functions that its class
+        replaces during a check are replaced here too.
         """
         self.needs_launch = False
         readings = self.readings if self.is_timed else None  # only a timed model has clocks
@@ -118,7 +123,7 @@ class NodeRunner:
         return self.commit(execution)._replace(line=line)
 
     def take_readings(self) -> dict[str, Any] | None:
-        """Return a `read` line with the readings that are not logged yet, if there are any."""
+        """Return a log line with the clock values that are not logged yet, or None. Forget them."""
         if not self.readings:
             return None
         self.has_read_clock = True
@@ -156,7 +161,7 @@ class NodeRunner:
         `event` names the handler, and `choose` picks one of several outcomes. `connection` is the
         number of the event's TCP connection, if any.
         """
-        if not self.state.up:  # a crashed node drops it
+        if not self.state.up:  # a crashed node drops the event
             return empty_output()
         execution = self.begin_step({})
         branches = execution.call_branching(self.name, event, *arguments, connection=connection)

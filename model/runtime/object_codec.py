@@ -1,4 +1,6 @@
-"""Extend the JSON codec to the mutable messages of class nodes.
+"""Encode messages that are mutable objects as JSON, and decode them, for real runs and logs.
+
+This extends `MessageCodec`, which handles immutable values. Some messages and their JSON:
 
     {"vote": 1}              {"vote": 1}
     Entry(term=2)            {"kind": "Entry", "term": 2}
@@ -26,7 +28,7 @@ from .containers import CONTAINERS, content_of, refill
 from .live import node_classes
 
 STANDARD_TYPES = (*CONTAINERS, Counter, defaultdict, SimpleNamespace)
-RESERVED_KEYS = ("kind", "took", "welcome")  # the last two begin control lines on a link
+RESERVED_KEYS = ("kind", "took", "welcome")  # "took" and "welcome" begin a link's control lines
 
 
 class ObjectCodec(MessageCodec):

@@ -1,4 +1,4 @@
-"""Record what a running node reads from its clocks, for the key `clock` of its log."""
+"""Record the clock values that a node reads in a real run, for the key `clock` of its log."""
 
 from __future__ import annotations
 

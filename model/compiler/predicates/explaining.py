@@ -1,4 +1,7 @@
-"""Evaluate a property once more, on copies of the nodes, for the parts that make it false."""
+"""Find the parts of a failed property's condition that make it false, for the report.
+
+The property is evaluated once more, on copies of the nodes. Each part to blame is a `Reason`.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from roamcheck.nodes.analysis.annotations import resolved_parameters
 from roamcheck.nodes.analysis.reasons import Reason, reasons_against
 from roamcheck.nodes.snapshot import Snapshot
 
-# Gets a reason, and the names of the nodes by their addresses.
+# A function that describes a `Reason`. Its second argument maps the `id` of each node to its name.
 Describe = Callable[[Reason, Mapping[int, str]], Any]
 
 
@@ -26,16 +29,16 @@ def explain(
     describe: Describe,
     may_be_whole: bool,
 ) -> list[Any]:
-    """Return what `describe` makes of each reason; see `reasons_against` for `may_be_whole`.
+    """Return `describe(reason, names)` for each part of the property `func` that makes it false.
 
-    `bindings` has the node's name for each of the `arguments`.
-
-    The search's copies, memos and trials are not used, so this changes no result.
+    `bindings` maps each parameter in `arguments` to its node's name. If no single part is to blame,
+    the result is empty unless `may_be_whole` is set. The search's node copies and caches are not
+    used, so the call changes no verdict.
     """
     nodes = {bindings[name]: node for name, node in arguments.items() if name != "net"}
     if (net := arguments.get("net")) is not None:
         nodes |= {name: net.values[slot].node for slot, name in enumerate(compiler.nodes)}
-    # Equal frozen nodes may be one object, which could not be named.
+    # Copy the nodes: equal immutable nodes may be one object, whose `id` would have two names.
     nodes = {k: v.restore() if isinstance(v, Snapshot) else copy(v) for k, v in nodes.items()}
     names = {id(node): name for name, node in nodes.items()}
     live = {name: nodes.get(bindings[name]) for name in arguments}
@@ -48,8 +51,8 @@ def explain(
         keywords = dict(given)
         positional = [p.name for p in resolved_parameters(func) if p.kind is p.POSITIONAL_ONLY]
         condition = partial(func, *[keywords.pop(n) for n in positional if n in given], **keywords)
-        # A runtime watches which code runs, and calls again with the globals that it needs. So it
-        # must see the real function, and not the copy.
+        # A runtime may trace which code runs, and call again with the globals that this code needs.
+        # Hide `reasons_against` from the tracer, which must see the real function below.
         tracer = sys.gettrace()
         sys.settrace(None)
         described.clear()

@@ -1,13 +1,15 @@
-"""Give `is` a meaning for the frozen nodes that a property sees.
+"""Make `is` behave predictably when a user's property applies it to frozen (immutable) nodes.
 
-Which frozen nodes are one object is not part of a state, yet properties ask it in two ways.
-`p is q` asks whether two nodes have the same name, and `p is IDLE` whether a node has some value.
-No choice of objects answers both: `p is not q and p is IDLE and q is IDLE` could never be true.
+A state records the values of nodes, not their identity. Yet properties use `is` in two ways: `p is
+q` asks whether two nodes have the same name, and `p is IDLE` whether a node has some value. Real
+objects cannot answer both: `p is not q and p is IDLE and q is IDLE` could never be true.
 
-So each name gets its own copy of its node, and while the property runs, `is` in the user's code is
-redirected to `NodeCopies`. Two copies are compared by name, and a copy and any other object by
-value. Python's `id`, `operator.is_` and default `==` cannot be redirected. Where those may see a
-node, the property is evaluated on the originals, and on copies only if two names share one.
+So each name gets its own copy of its node. While the property runs, its bytecode is patched so that
+`is` calls `NodeCopies`. That class compares two copies by name, and a copy with any other object by
+value.
+
+Python's `id`, `operator.is_` and default `==` cannot be patched. If they may see a node, the
+property is evaluated on the original nodes, and again on copies only if two names share one object.
 """
 
 from __future__ import annotations
@@ -44,7 +46,7 @@ class NodeCopies:
         self.identical: set[int] = set()  # the addresses of the objects for which `is` was true
 
     def show(self, name: str, node: Any) -> Any:
-        """Return the one object that stands for this name."""
+        """Return the copy of `node` that the property sees for `name`, and make it on first use."""
         if not is_record(node):
             return node
         if name not in self.by_name:
@@ -70,8 +72,9 @@ class NodeIdentity:
     """Evaluates one property on copies of the frozen nodes, with `is` redirected."""
 
     def __init__(self, label: str, roots: Iterable[Any] = (), has_default_eq: bool = False) -> None:
-        """`roots` lead to all the code that may compare a node with anything but another node.
+        """Find the functions that use `is` and are reachable from `roots`, and prepare patches.
 
+        `roots` must reach all code that may compare a node with anything but another node.
         `has_default_eq` says that this code may apply the default `==` to a node.
         """
         self.label = label
@@ -120,9 +123,10 @@ class NodeIdentity:
         return self.evaluate(call_showing)
 
     def evaluate(self, call: Callable[[Show], bool | str]) -> bool | str:
-        """Return the result of `call`, which shows the property its nodes through its argument.
+        """Return `call(show)`, evaluated while `is` is redirected.
 
-        Raises ModelError if the result depends on which frozen nodes are one object.
+        `call` runs the property, and passes each node through `show(name, node)` first. Raises
+        ModelError if the result depends on which frozen nodes are one object.
         """
         with REDIRECTING:
             self.copies.clear()
@@ -137,7 +141,7 @@ class NodeIdentity:
                     function.__code__ = code
 
     def evaluate_on_originals(self, call: Callable[[Show], bool | str]) -> bool | str:
-        """Return the result for the nodes as they are, unless copies would give another."""
+        """Run the property on the uncopied nodes. Raises ModelError if copies change the result."""
         shown: dict[str, Any] = {}
         result = call(shown.setdefault)
         holders = Counter(id(node) for node in shown.values() if is_record(node))

@@ -1,7 +1,9 @@
-"""Project slot values onto what a property function reads; see `Predicate.observed`.
+"""Find the part of the state that a user's property reads, to cache its result by that part.
 
-A property usually reads few fields of a node. If its result is memoized by those fields alone, many
-states share one evaluation. Where the analysis cannot tell what it reads, the whole value counts.
+A property usually reads few fields of a node, so many states can share one evaluation. A
+*projection* maps the value of a *slot* (a node or a channel in the state) to a cache key with only
+those fields. If static analysis cannot tell what the property reads, the whole value is the key.
+`Predicate.observed` holds the projections.
 """
 
 from __future__ import annotations
@@ -26,7 +28,7 @@ if TYPE_CHECKING:
 
 @record(frozen=True)
 class NodeProjection:
-    """Maps a node's slot value to a key. Equal projections give equal keys."""
+    """A function from a node's state to a cache key. Equal instances compute equal keys."""
 
     objects: ObjectLayer
     reads: NodeReads
@@ -74,7 +76,7 @@ class PropertyReads:
     ) -> None:
         """Analyze which node attributes `func` reads through each of its `parameters`.
 
-        `by_parameter` omits those for which the analysis fails. `label` names it in errors.
+        `by_parameter` omits a parameter if its analysis fails. `label` names `func` in errors.
         """
         self.compiler = compiler
         self.func = func
@@ -90,7 +92,7 @@ class PropertyReads:
         self.identity = self.find_identity(label)
 
     def find_identity(self, label: str) -> NodeIdentity | None:
-        """Return what gives `is` its meaning, or None if the function cannot apply it to a node."""
+        """Return a `NodeIdentity`, which redefines `is`, if `func` may apply `is` to a node."""
         initial = [node for nodes in self.compiler.initial_nodes for node in nodes.values()]
         frozen = [node for node in initial if is_record(node) and not is_snapshot(node)]
         if not frozen:  # each class node is an object of its own

@@ -1,12 +1,16 @@
-"""A property that promises something after each rest is empty once no rest can come any more.
+"""Fail a liveness property that would pass only because the network can never calm down.
 
-A subscriber repeats a request that its broker never confirms. No event is ever due to it, so its
-service would count as resumed. Hence such a property also fails in a *trap*: states from which no
-steps, moves included, lead to a moment at which `on_rest` may happen. A cycle without rest is no
-proof of that, since correct heartbeats can overlap in one schedule and pause in another.
+The network is at *rest* when nothing is pending and only background timers run. Some properties
+promise something after each rest, and are vacuously true if no rest comes. For example, a
+subscriber forever repeats a request that its broker never confirms. No event is ever due to it, so
+its service would count as resumed.
 
-With exact latencies, they can even overlap in every schedule. So on a clock, a trap is a violation
-only if one node always has a timer that is not declared as periodic. Otherwise it gives a warning.
+Hence these properties also fail in a *trap*: a set of states from which no steps, not even the
+environment's, lead to rest. A cycle without rest does not prove a trap, since correct heartbeats
+can overlap in one schedule and pause in another.
+
+With exact latencies, heartbeats can even overlap in every schedule. So in a timed model, a trap is
+a violation only if one node always has a non-periodic timer. Otherwise it gives a warning.
 """
 
 from __future__ import annotations
@@ -21,18 +25,19 @@ from roamcheck.model.interface import Disabled, Model, Pruned, State, failed_con
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
-MAX_STATES = 20_000  # of one trap; the reference semantics is slow
-MAX_KNOWN = 100_000  # bounds the memory of a long sample
-# A sample meets thousands of cycles, and must not become an exhaustive search.
+MAX_STATES = 20_000  # the most states explored for one trap, since `fire` is slow
+MAX_KNOWN = 100_000  # the most cached verdicts; bounds the memory of long random runs
+# Limits on the states explored during random runs, which meet thousands of cycles and must not turn
+# into an exhaustive search.
 SAMPLED_STATES = 1_000  # for one cycle
-ALL_SAMPLED_STATES = 10_000  # for all that turn out to be no violation
+ALL_SAMPLED_STATES = 10_000  # in total, for the cycles that turn out to be no violation
 
 
 class Traps:
     def __init__(self, compiler: NetworkCompiler, name: str) -> None:
         self.compiler = compiler
         self.name = name
-        self.known: dict[State, bool] = {}  # whether the property fails there
+        self.known: dict[State, bool] = {}  # by state, whether the property fails
         self.sampled_states_left = ALL_SAMPLED_STATES
 
     def may_rest(self, model: Model, state: State) -> bool:
@@ -42,7 +47,7 @@ class Traps:
     def fails_in(self, model: Model, states: Iterable[State], is_sampled: bool = False) -> bool:
         """Return whether the property fails in these states, which all lead to each other."""
         cycle = []
-        for state in states:  # a sample goes round a cycle often, so the first is usually known
+        for state in states:  # random runs repeat cycles, so the first state is usually known
             cycle.append(state)
             if state in self.known or self.may_rest(model, state):
                 fails = self.known.get(state, False)
@@ -63,7 +68,11 @@ class Traps:
         return fails
 
     def is_closed(self, model: Model, reached: list[State], most: int) -> bool:
-        """Add all later states to `reached`, unless one may rest or there are too many."""
+        """Return whether no state that is reachable from `reached` may rest, and add them to the
+        list.
+
+        Gives up and returns False beyond `most` states, or if a step raises or leaves the bounds.
+        """
         seen = set(reached)
         for state in reached:  # breadth first; the list grows during the loop
             if len(reached) > most:
@@ -94,7 +103,7 @@ class Traps:
 
 
 def successors(model: Model, state: State) -> Iterator[State | None]:
-    """Yield None for a step that raises or leaves the bounds, after which anything may happen."""
+    """Yield each next state, or None for a step that raises or leaves the model's bounds."""
     for step in model.steps:
         try:
             after = fire(model, step, state)

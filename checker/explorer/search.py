@@ -1,4 +1,4 @@
-"""Search a `System` by sampling executions; shrink and replay whatever violates a property."""
+"""Look for violations in random runs of a model, then shrink and replay the failing runs."""
 
 from __future__ import annotations
 
@@ -92,7 +92,9 @@ def search_with(
     progress: Callable[[SamplingProgress], None] | None = None,
     on_violation: ViolationListener | None = None,
 ) -> Result:
-    """As `search_system`, with a prepared builder. `graph_of` supplies graphs without states."""
+    """Sample runs with a prepared `builder`. `graph_of` may supply each search's empty state
+    graph.
+    """
     refinement = Refinement(builder)
     announcer = None
     if on_violation is not None:
@@ -110,7 +112,7 @@ def search_with(
                 break
             if (scale := refinement.next_scale(result)) is not None:
                 refinement.restart(scale, result)
-            # A path without real times is no violation, so the search has to go beyond it.
+            # A `Mistimed` path exists only because durations were rounded, so search beyond it.
             mistimed = {name for name in stop_at if isinstance(result[name].verdict, Mistimed)}
             if not mistimed:
                 break
@@ -124,7 +126,7 @@ def search_with(
     if max_states is None:
         is_late = options.seconds is not None and monotonic() >= start_time + options.seconds
         max_states = memory.sampling.compared_states(is_late)
-        if builder.system.learned.has_common_clock:  # its states never repeat
+        if builder.system.learned.has_common_clock:  # with a common clock, states never repeat
             max_states = 0
     if result.stats.interrupted or not traces or not max_states:
         return result
@@ -140,7 +142,7 @@ def search_with(
 
 
 def decisive_properties(system: System, model: Model) -> frozenset[str]:
-    """Return the properties of which one trace fails the search. To reach a goal does not."""
+    """Return the required or selected properties, except goals. Violating any fails the search."""
     names = [prop.name for prop in model.properties if prop.kind is not PropertyKind.REACHABILITY]
     required = [name for name in names if system.is_required(name) or name in system.selected]
     return frozenset([*required, NO_EXCEPTION])
@@ -197,7 +199,7 @@ def search_model(
         if name in sampler.counterexamples:
             found = sampler.counterexamples[name].counterexample
             is_real = partial(has_real_times, builder.system, model, name)
-            # A path without real times may get them by shrinking, which changes the verdict.
+            # Shrinking may turn a path that needs rounded durations into a real violation.
             if name not in ending.shrunk and (options.shrinks or not is_real(found)):
                 publish()
                 with confirming(), hurry_when(is_late):
@@ -226,7 +228,7 @@ def search_model(
 
 
 def with_discoveries(result: Result, ledger: RunLedger) -> Result:
-    """Add the run that found each trace, its length then, and the failures that did not replay."""
+    """Add to the result each trace's run number and original length, and any failed replays."""
     discoveries = {
         name: replace(result[name], discovery=Discovery(hit.example, hit.found_length))
         for name, hit in ledger.counterexamples.items()
@@ -256,7 +258,7 @@ def run_strategy(
 ) -> bool:
     """Sample until the budget is spent, and return whether the search was interrupted.
 
-    With `live`, the runs are on live objects for as long as those serve.
+    With `live`, runs use ordinary node objects until `NeedsGraph` switches to the state graph.
     """
 
     def sample(live: LiveRuns | None) -> None:
@@ -296,7 +298,8 @@ def shortest_lengths(
 ) -> dict[str, int]:
     """Return the minimum trace lengths that a bounded breadth-first search can establish."""
     model = replace(model, properties=tuple(p for p in model.properties if p.name in traces))
-    # Only a lasso needs the states beyond a known trace. One more level shows which are quiescent.
+    # Search one level past the longest trace, to see which states there are quiescent. Only a
+    # liveness cycle may need deeper states.
     has_liveness = any(prop.kind in LIVENESS_KINDS for prop in model.properties)
     max_depth = (
         None if has_liveness else max(trace.unfolded.length for trace in traces.values()) + 1

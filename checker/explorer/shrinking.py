@@ -21,7 +21,7 @@ from .lazy_graph import HandlerRaised, LazyGraph, StateNode
 from .sampler import EXCEPTION, SampledRun
 
 STEP_BUDGET = 200_000  # candidate steps executed per counterexample
-RANDOM_EDIT_BUDGET = 100_000  # likewise, for random edits in a large network
+RANDOM_EDIT_BUDGET = 100_000  # steps executed for random edits, once STEP_BUDGET is spent
 BFS_BUDGET = 4_000  # states expanded to find shortcuts, per counterexample
 
 
@@ -36,10 +36,11 @@ def shrink(
     """Return a counterexample to the same property that is no longer than the original.
 
     Each pass greedily accepts its first improvement. The search for shortcuts expands at most
-    `bfs_budget` states; if that covers the model, the result is a shortest counterexample.
+    `bfs_budget` states. If that covers the model, the result is a shortest counterexample.
 
-    In a widened model, `is_real` says whether a path has real times. Once the counterexample has,
-    it keeps them. `on_pause` is called between candidates. A stop leaves the shortest so far.
+    If the model rounds durations, `is_real` says whether a path is possible with exact durations. A
+    real path is never replaced by an unreal path. `on_pause` is called between candidates. After an
+    interrupt, the shortest path so far is returned.
     """
     try:
         shrinker = _Shrinker(graph, property_index, counterexample, bfs_budget, is_real, on_pause)
@@ -133,7 +134,7 @@ class _Shrinker:
                 if self.has_real_run and not is_real:
                     return None
                 self.has_real_run = is_real  # every caller adopts a failing run
-        except RebuildModel:  # not worth repeating the search for
+        except RebuildModel:  # a candidate is not worth rebuilding the model
             return None
         if self.step_budget < 0:
             raise _StopShrinking

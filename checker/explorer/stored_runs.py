@@ -1,8 +1,8 @@
-"""The failing runs of `search --database`, kept in a Hypothesis example database.
+"""Store the failing runs of `search --database`, so that the next search tries them first.
 
-A run is stored as the names of its steps, under the name of its property. Unlike a plan and a seed,
-those mean the same on the graph and on live objects, in another release, and after most edits of
-the model.
+A run is stored in a Hypothesis example database as the names of its steps, under its property's
+name. Unlike a random seed, step names keep their meaning however the run is executed, in another
+release, and after most edits of the model.
 """
 
 from __future__ import annotations
@@ -42,14 +42,14 @@ class StoredRuns:
                 self.files.delete(name.encode(), stored)
 
     def follow(self, property_index: int, initial: int, steps: list[str]) -> SampledRun:
-        """Return the run that takes those of the named steps that are enabled."""
+        """Take the named steps in order, skipping any that is disabled, and return the run."""
         indices = {name: index for index, name in enumerate(self.step_names)}
         run = SampledRun(self.sampler.graph, (property_index,), initial)
         for name in steps:
             if name in indices:
                 run.follow(indices[name])
             else:
-                run.choices()  # rebuilds the model, if it only lacks that step so far
+                run.choices()  # triggers a rebuild if the step is not compiled yet
         return run
 
     def save_new(self) -> None:

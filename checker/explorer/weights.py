@@ -1,4 +1,4 @@
-"""The weights by which a run draws its steps, on the graph or on live objects."""
+"""Choose the next step of a random run, with a probability proportional to the step's weight."""
 
 from __future__ import annotations
 
@@ -9,16 +9,16 @@ from itertools import accumulate
 from random import Random
 
 Weights = Mapping[int, float] | None  # by step; None if all are equally likely
-# The parts of a run: the length at which each ends, in strictly ascending order, and its weights.
+# The phases of a run, as (step count at which the phase ends, weights). The counts strictly rise.
 Periods = Iterator[tuple[int, Weights]]
-Weigh = Callable[[Random], Periods]  # starts a run's weights, given its random numbers
+Weigh = Callable[[Random], Periods]  # makes a run's periods from its random generator
 NEVER = sys.maxsize  # the end of a run's last period
 
 
 class LazyWeights(dict[int, float]):
-    """The weights of one run, by step. That of a group is drawn when the run first meets it.
+    """One run's weights by step. A group of steps shares a weight, which is drawn on first use.
 
-    So a run stays the same when a rebuild of the model adds steps that it never meets.
+    So a run stays the same when a rebuild of the model adds steps that the run never meets.
     """
 
     def __init__(self, groups: Sequence[Hashable], draw: Callable[[], float]) -> None:

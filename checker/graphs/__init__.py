@@ -1,5 +1,5 @@
-"""Draw, read and shrink the graphs that a model's function gets. Hunts, scopes and proofs use them.
+"""Generate, read and shrink the network graphs on which a user's protocol is checked.
 
-Every graph is in the sorted form of `adjacency.py`, so no result depends on the order of a file, on
-hashing, or on the version of networkx.
+Every graph is a sorted dict of neighbours (`adjacency.py`), so no result depends on the order of a
+file, on hashing, or on the version of networkx.
 """

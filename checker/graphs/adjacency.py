@@ -1,4 +1,4 @@
-"""A graph as a model's function gets it, and its conversions to and from networkx."""
+"""Represent a network graph as a sorted dict of neighbours, and convert to and from networkx."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ MAX_GIVEN_NODES = 5_000  # community meshes have a few thousand
 def node_names(size: int) -> list[str]:
     """Return n00, n01 and so on, which sort by their numbers.
 
-    A name such as `a` would capture a property's parameter.
+    A name such as `a` is avoided, since a property's parameter `a` would then mean only that node.
     """
     digits = max(2, len(str(size - 1)))
     return [f"n{k:0{digits}}" for k in range(size)]
@@ -27,7 +27,7 @@ def literal(graph: nx.Graph[str]) -> Graph:
 
 
 def named(graph: nx.Graph[T], names: Mapping[T, str]) -> Graph:
-    """As `literal`, with these names for the nodes."""
+    """Convert a networkx graph to a sorted `Graph`, renaming its nodes by `names`."""
     return dict(sorted((names[u], sorted(names[v] for v in graph[u])) for u in graph))
 
 
@@ -41,7 +41,7 @@ def links_of(graph: Graph) -> list[Link]:
 
 
 def dead_ends(graph: Graph, names: Iterable[str]) -> list[str]:
-    """Return those of the nodes that the others do not need in order to stay connected."""
+    """Return the `names` that can be deleted together without disconnecting the remaining nodes."""
     unneeded = set(names)
     whole = editable(graph)
     towards_root: dict[str, str] = {}

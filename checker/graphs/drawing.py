@@ -1,9 +1,9 @@
-"""Draw the graph of a run: a tree, a line, a ring, a grid, a few hubs, or radios on a plane.
+"""Generate a random network graph: a tree, a line, a ring, a grid, hubs, or radios on a plane.
 
-A seed must give the same graph in every process, and with every version of networkx. So all
-randomness is drawn here, and networkx gets only questions that have one answer.
+A seed must give the same graph in every process, and with every version of networkx. So all random
+choices are made here, and networkx is used only where its result is unique.
 
-Every graph is connected, since many protocols assume that they start so. Moves may split it later.
+Every graph is connected, since many protocols assume that at the start. Links may fail later.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ import networkx as nx
 from .adjacency import Graph, literal, named, node_names
 
 MAX_NODES = 1_000  # of a drawn graph; `unit_disk` compares all pairs
-LARGEST_SHARE = 0.25  # of the time, for the bugs that need the full size
+LARGEST_SHARE = 0.25  # the fraction of run time for the largest size, which some bugs need
 FIXED_COST = 4  # a run's time is about proportional to its nodes plus this
 RADIO_RANGE = 1000  # positions are integers, so that no distance depends on rounding
 
@@ -38,7 +38,10 @@ def draw_graph(sizes: range, rng: Random) -> Graph:
 
 
 def draw_size(sizes: range, rng: Random) -> int:
-    """Each doubling of the size gets about the same time, and the largest a share of its own."""
+    """Draw a node count, so that each doubling of the size gets about the same total run time.
+
+    The largest size gets `LARGEST_SHARE` of the time in addition.
+    """
     times = [1 / size for size in sizes]
     times[-1] += sum(times) * LARGEST_SHARE / (1 - LARGEST_SHARE)
     weights = [time / (size + FIXED_COST) for size, time in zip(sizes, times, strict=True)]
@@ -57,7 +60,7 @@ def hubs(size: int, rng: Random) -> nx.Graph[int]:
 
 
 def tree_with_inner(inner: range, size: int, rng: Random) -> nx.Graph[int]:
-    """Only the nodes in a tree's Prüfer sequence have several neighbours."""
+    """Return a random tree in which only `inner` nodes can have several neighbours."""
     graph: nx.Graph[int] = nx.from_prufer_sequence(rng.choices(inner, k=size - 2))
     return graph
 
@@ -73,7 +76,7 @@ def ring(size: int, rng: Random) -> nx.Graph[int]:
 
 
 def grid(size: int, rng: Random) -> nx.Graph[int]:
-    """Its last row may be incomplete."""
+    """Return a grid of random width. Its last row may be incomplete."""
     width = rng.randint(2, max(2, isqrt(size)))
     numbers = {divmod(k, width): k for k in range(size)}
     cells = nx.grid_2d_graph(size // width + 1, width).subgraph(numbers)
@@ -81,7 +84,9 @@ def grid(size: int, rng: Random) -> nx.Graph[int]:
 
 
 def unit_disk(size: int, rng: Random) -> nx.Graph[int]:
-    """Radios hear all others within range. Each stands near the edge of a recent one's range."""
+    """Place radios on a plane, each just in range of a recent radio, and link all pairs in
+    range.
+    """
     places = [(0, 0)]
     while len(places) < size:
         x, y = rng.choice(places[-3:])

@@ -1,7 +1,8 @@
-"""Make a graph smaller.
+"""Propose smaller versions of a network graph, for shrinking a failing run.
 
-An edit yields candidates. It reads the `current` graph anew for each, since the last one may have
-been adopted. With a `topology`, the nodes keep their names, and no link is invented.
+Each edit yields candidate graphs. It calls `current()` again for each candidate, since the caller
+may have adopted the previous candidate. With a `topology` (the user's own graph), the nodes keep
+their names, and no link is invented.
 """
 
 from __future__ import annotations
@@ -64,7 +65,10 @@ def without_nodes(graph: Graph, gone: Sequence[str]) -> Edited:
 def contractions(
     current: Callable[[], Graph], later: Callable[[], list[Link]] = list
 ) -> Iterator[Edited]:
-    """Merge the ends of a link, or of one that comes up `later`. Either end may keep its rank."""
+    """Yield graphs in which two linked nodes are merged. `later` lists links that come up later.
+
+    The merged node takes either end's position in the order of names.
+    """
 
     def pairs() -> list[Link]:
         links = [*links_of(current()), *later()]
@@ -77,7 +81,7 @@ def contractions(
 
 
 def merged_into(graph: Graph, kept: Sequence[str]) -> Edited:
-    """Merge each other node with the nearest kept one. Unlike a deletion, that keeps detours."""
+    """Merge every node into the nearest `kept` node. Unlike deletion, this keeps indirect paths."""
     nearest = {name: name for name in kept}
     queue = [*kept]
     for name in queue:  # the list grows during the loop
@@ -112,7 +116,7 @@ def renumbered(graph: nx.Graph[str]) -> Edited:
 
 
 def each(current: Callable[[], Sequence[T]]) -> Iterator[T]:
-    """Yield the items of a list that shrinks meanwhile, from its end."""
+    """Yield the items of `current()` from last to first. The list may shrink between items."""
     for k in reversed(range(len(current()))):
         yield from current()[k : k + 1]
 

@@ -1,8 +1,8 @@
-"""Find the nodes of a topology that a model names, as in `ROOT = "oslo"`.
+"""Find the nodes of a user's graph that the model's code names, as in `ROOT = "oslo"`.
 
-Without its root, even a correct protocol fails, so shrinking must keep such a node. To run the
-model would not tell: that failure looks like the real one. So this reads the model's constants. A
-wrong answer changes only how far a failure is shrunk, and never a verdict.
+Shrinking a failure must keep these nodes, since even a correct protocol fails without its root.
+Running the model cannot tell that failure from the real bug, so this module reads the model's
+constants instead. A wrong answer changes only how far a failure is shrunk, and never a verdict.
 """
 
 from __future__ import annotations
@@ -63,7 +63,11 @@ def constants(code: CodeType, namespace: Mapping[str, object]) -> Iterator[objec
 
 
 def captured_parameters(network: Network, graph: Graph) -> list[str]:
-    """`a: Peer` stands for every peer, until a topology happens to have a node called a."""
+    """Return the property parameters that accidentally have the name of a node.
+
+    `a: Peer` normally ranges over all peers, but means only the node "a" if the graph has that
+    node.
+    """
     kinds = [*map(kind_of, network.initial_nodes()[0].values())]
     properties: list[Any] = [*filter(callable, property_functions(network))]
     captured = {

@@ -1,8 +1,8 @@
-"""`Topology`, and the parts of it to which a failure may be shrunk.
+"""Hold a user's own network graph, and find the subgraphs to which a failing run may be shrunk.
 
-Its owner must recognize a finding, so a *part* has only real nodes and links, under their names. A
-part should not fail for reasons of its own either. So it keeps the nodes to which the model gives a
-role, and those of its nodes that were connected stay so.
+Such a subgraph is called a *part*. The user must recognize it, so it has only real nodes and links,
+under their real names. A part must not cause new failures either. So it keeps the `required` nodes,
+such as a root, and any two of its nodes that were connected stay connected.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ class Topology:
     graph: Graph
     was_directed: bool = False
     required: frozenset[str] = frozenset()  # the nodes that every part has
-    is_fixed: bool = False  # the function builds it whatever it gets, so it is its only part
+    is_fixed: bool = False  # the model ignores its `graph` argument, so no smaller part exists
     guess: CodedWarning | None = None  # a warning that its file may mean another graph
 
     @cached_property
@@ -37,7 +37,7 @@ class Topology:
 
     @cached_property
     def largest_group(self) -> set[str]:
-        """Of equally large ones, that with the lowest name."""
+        """The largest connected component. Ties go to the component with the lowest name."""
         groups = nx.connected_components(editable(self.graph))
         return min(groups, key=lambda group: (-len(group), min(group)))
 
@@ -87,7 +87,11 @@ class Topology:
         return restricted(graph, kept)
 
     def without(self, graph: Graph, gone: Sequence[str], ranked: Sequence[str]) -> Iterator[Graph]:
-        """Yield smaller graphs. If a deletion splits one, drop the lesser side or spare a path."""
+        """Yield `graph` without the `gone` nodes, except the required nodes.
+
+        If that splits a component, first keep only the side with the earliest node of `ranked`.
+        Then try keeping both sides and a path between them.
+        """
         unneeded = {*gone} - self.required
         rest = editable(restricted(graph, graph.keys() - unneeded))
         leaders = {self.components[name]: name for name in reversed(ranked) if name in rest}

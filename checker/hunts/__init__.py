@@ -1,5 +1,6 @@
-"""Hunts: random runs on networks that are too large to search, with a new network for each seed.
+"""Look for bugs in networks that are too large to search exhaustively, by making random runs.
 
-`scenarios/` hunts the papers' protocols and their variants, and `networks/` a user's `Network`.
-Neither imports the other. Both implement `interface.py`, which `search.py` drives.
+This is called a *hunt*. Each seed gives one run, on a new network. `networks/` hunts a user's
+`Network`, and `checker/papers/hunts/` the papers' protocols. Both implement `interface.py`, which
+`search.py` drives.
 """

@@ -1,7 +1,8 @@
-"""Say what causes a failure, in words that make sense by themselves.
+"""Turn the short stored cause of a failure into a sentence for the user.
 
-JSON and the rows of sweeps have short texts, such as "converged after link-down", which reads as a
-success. They are released, and they are all that `report` has. So the sentence is made from them.
+The stored text "converged after link-down" reads as a success, so it is shown as "converged is
+violated after a link failure". Stored texts are a released format, and are all that the `report`
+command has. So the sentence is made by parsing them.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 
 REMOVED_BY = "removed by "
 WITHOUT_MOVES = " in a network that does not change"
-# These are nouns, since a cause is a set of kinds. Clauses in a row would read as a sequence.
+# A noun for each kind of move. Clauses would suggest an order, but a cause is an unordered set.
 MOVES = {
     "link-down": "a link failure",
     "link-up": "a link coming up",
@@ -34,7 +35,7 @@ MOVES = {
     "lose": "a lost message",
     "duplicate": "a duplicated message",
 }
-# The part of the pseudocode that each reading concerns.
+# For each reading (a choice of how to interpret a paper), the part of the pseudocode concerned.
 TOPICS = {
     "queue": "queueing of events",
     "flush": "loop that empties a queue",
@@ -64,7 +65,8 @@ def cause_sentence(stored: str, name: str, is_suspected: bool) -> str:
     else:
         return stored
     if name.startswith(NO_EXCEPTION):
-        # A network's cause has only the exception's class. A scenario's has these words too.
+        # For a user's network, `subject` is only the exception's class. For a scenario, it already
+        # begins with "a handler raises".
         return f"a handler raises {subject.removeprefix('a handler raises ')}{occasion}"
     return f"{subject} {'may be' if is_suspected else 'is'} violated{occasion}"
 

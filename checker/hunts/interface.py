@@ -1,7 +1,9 @@
-"""What the two kinds of hunt have in common: that of a scenario's protocol, and a user's network.
+"""Define the interface for testing a protocol with many random runs, which is called a *hunt*.
 
-Seeds, Spark jobs, findings and reports know a hunt only as a `SeedHunter`. It *runs* a seed,
-*shrinks* a run that has failed, and *confirms* it on the compiled model, which makes the trace.
+Hunts of the papers' protocols and of users' networks both implement `SeedHunter`. Searches, Spark
+jobs and reports use only this interface. A hunter *runs* a seed, *shrinks* a failing run, and
+*confirms* the failure by replaying it on the compiled model. The result is a `Finding`, with a
+trace.
 """
 
 from __future__ import annotations
@@ -28,7 +30,8 @@ from .cause_wording import cause_sentence
 from .long_bursts import Threshold
 from .totals import RunFacts
 
-# How many seeds of each `Failure.kind()` a hunt examines, from the lowest. It counts the rest.
+# How many failing seeds are shrunk for each `Failure.kind()`, lowest first. Others are only
+# counted.
 SHRUNK_PER_KIND = 8
 
 
@@ -38,7 +41,8 @@ class Failure:
 
     property: str
     violation: Violation
-    # The network did not come to rest. Only a fair cycle shows that it never would.
+    # True if the network was still busy when the run ended. Only a fair cycle would prove a
+    # violation.
     is_suspected: bool = False
 
     def kind(self) -> tuple[str, str]:
@@ -48,11 +52,11 @@ class Failure:
 
 @dataclass(frozen=True)
 class HuntRun(ABC):
-    """What a seed has done. It can be pickled, unlike a finding."""
+    """The record of one seed's run. It can be pickled, unlike a `Finding`."""
 
-    # One for each property that it violates.
+    # One failure for each property that the run violates.
     failures: tuple[Failure, ...] = field(default=(), kw_only=True)
-    # Set by `shrink`, if it has shrunk only the length of a long burst.
+    # Set by `shrink` if it has only reduced how often a long run repeats one move.
     threshold: Threshold | None = field(default=None, kw_only=True)
 
     @property
@@ -78,7 +82,8 @@ class Cause:
     key: str  # usable in a file name
     text: str
     readings: tuple[tuple[str, str], ...] = ()  # the (name, value) pairs that remove the failure
-    # Those of a variant that the trace runs. They are not in the key, since most are bystanders.
+    # The user's replacement functions that the trace calls. They are not in `key`, since most are
+    # unrelated to the failure.
     functions: tuple[str, ...] = ()
 
 
@@ -89,22 +94,22 @@ class FindingFiles(NamedTuple):
 
 @dataclass(frozen=True, eq=False, kw_only=True, repr=False)
 class Finding(ABC):
-    """A failure that has been shrunk.
+    """A failure that has been shrunk and replayed.
 
-    `result` has a verdict for each of `failures`, first for the leading property, `name`. A verdict
-    is a violation if `fire` has confirmed it, and suspected for an endless run without a fair
-    cycle. Otherwise `result.disagreements` says why.
+    `result` has a verdict for each of `failures`, beginning with the property `name`. The verdict
+    is a violation if the replay confirmed the failure, and "suspected" for an endless run without a
+    fair cycle. Otherwise `result.disagreements` says why the replay failed.
     """
 
     name: str
     failures: tuple[Failure, ...]
     cause: Cause
     result: Result
-    # Where it comes from, before it was shrunk.
-    seed: int | None = None  # None if the run was found in a scope
+    # These fields describe the original run, before shrinking.
+    seed: int | None = None  # None if an exhaustive search of small networks found the run
     discovery: Discovery | None = None
     found_size: int = 0  # in brokers or nodes
-    threshold: Threshold | None = None  # as in its shrunk `HuntRun`; `confirm` passes it on
+    threshold: Threshold | None = None  # copied from the shrunk `HuntRun` by `confirm`
 
     @property
     def shown_name(self) -> str:
@@ -126,7 +131,7 @@ class Finding(ABC):
         return self.outcome.trace
 
     def key(self) -> Hashable:
-        """Alike findings are shown once."""
+        """Return a key for grouping. Findings with equal keys are shown once."""
         return self.name, self.outcome.status, self.cause.key
 
     def source(self) -> str:
@@ -141,12 +146,12 @@ class Finding(ABC):
         """Return the seed, and how far its run was shrunk."""
 
     def facts(self) -> list[str]:
-        """Return its rows of the closing block."""
+        """Return the finding's rows in the summary that ends the output."""
         burst = [Fact("burst", self.threshold.describe())] if self.threshold else []
         return [Coverage("cause", self.cause_sentence()), *burst, Fact("found", self.origin())]
 
     def assumptions(self) -> Fact | None:
-        """Return what its trace assumes, unless the hunt's heading is true of every run."""
+        """Return the trace's assumptions, or None if those reported for the whole hunt apply."""
         return None
 
     def cause_sentence(self) -> str:
@@ -183,14 +188,14 @@ F = TypeVar("F", bound=Finding)
 
 class SiftedRun(NamedTuple, Generic[R]):
     run: R  # without the failures that `--regressions` sets aside
-    is_cut_short: bool  # by any failure
+    is_cut_short: bool  # whether any failure, even one set aside, ended the run
 
 
 class SeedHunter(ABC, Generic[R, F]):
-    """The same seed gives the same run and the same finding, in any process and in any order."""
+    """Runs, shrinks and confirms seeds. A seed's result is the same in any process and order."""
 
     shrunk_per_kind = SHRUNK_PER_KIND
-    # Whether shrinking, which keeps a run endless, may lose the schedule that made it a cycle.
+    # Whether shrinking may turn a run with a proven cycle into a run that is merely suspected.
     may_lose_cycle = True
 
     @abstractmethod
@@ -202,11 +207,13 @@ class SeedHunter(ABC, Generic[R, F]):
 
     @abstractmethod
     def run(self, seed: int) -> R:
-        """Return a seed's run, which ends at rest or at its first violation."""
+        """Return a seed's run, which ends when the network has settled or at the first
+        violation.
+        """
 
     @abstractmethod
     def shrink(self, run: R) -> R:
-        """Return a smaller run, even after a stop. Only the leading failure is sure to survive."""
+        """Return a smaller run, even if interrupted. Only `run.failure` is sure to be preserved."""
 
     @abstractmethod
     def confirm(self, run: R) -> F:
@@ -218,11 +225,11 @@ class SeedHunter(ABC, Generic[R, F]):
 
     @abstractmethod
     def warnings(self) -> Sequence[CodedWarning]:
-        """Return what the guards have had to let pass so far."""
+        """Return the warnings so far from the checks that the user's code is pure."""
 
     @abstractmethod
     def guards(self) -> Iterable[Guards]:
-        """Return those that outlast a run."""
+        """Return the `Guards` (purity checks on user code) that are kept from run to run."""
 
     @abstractmethod
     def facts(self, run: R) -> RunFacts:
@@ -233,7 +240,7 @@ class SeedHunter(ABC, Generic[R, F]):
         return any(guards.shared.harmless for guards in self.guards())
 
     def abridged(self, run: R) -> R:
-        """Return what a hunt needs in order to count a run. Its `length` may be lost."""
+        """Return the run without data that the totals do not need. Its `length` may be lost."""
         return run
 
     def sifted_run(self, seed: int) -> SiftedRun[R]:
@@ -254,7 +261,9 @@ class SeedHunter(ABC, Generic[R, F]):
 
 
 def best_finding(findings: Iterable[F], name: str) -> F | None:
-    """Return the first that violates a property, if possible one that was shrunk for it."""
+    """Return a finding for property `name`. Prefer a confirmed violation, then one shrunk for
+    it.
+    """
     return min(
         (finding for finding in findings if name in finding.result.properties),
         key=lambda finding: (not finding.result[name].failed, finding.name != name),

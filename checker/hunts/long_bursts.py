@@ -1,8 +1,9 @@
-"""Choose the seeds and the lengths of long bursts, in hunts of variants and of networks.
+"""Choose which random runs repeat one action about a thousand times, and when they stop.
 
-A *long burst* repeats one kind of move about a thousand times, which is the usual limit of a real
-queue. It costs as much as a hundred usual runs. So a hunt makes one for each pattern of burst, and
-not for each limit, and ends it as soon as more repeats could show nothing new.
+Such a *long burst* overflows a real queue, whose limit is often near a thousand. It costs as much
+as a hundred usual runs. So there is one long burst for each *pattern* of repetition (such as
+publishing while a peer is away), not for each limit in the user's code. A burst ends early if no
+node grows and no known limit lies ahead.
 """
 
 from __future__ import annotations
@@ -18,17 +19,19 @@ from roamcheck.nodes.limits.reading import MAX_LIMIT, MAX_LONG_LIMIT, Limit
 from .bursts import USUAL_LIMITS, longest_burst
 
 LENGTH = MAX_LONG_LIMIT + 2  # `len(queue) > LIMIT` lets one more in
-# One seed for each pattern. All lie within a hunt of 20 runs, and none makes a usual burst.
+# One seed for each pattern. All are among the first 20, and none is used by `bursts.py`.
 SEEDS = 3, 8, 11, 13, 16, 18
-# `--seed` jumps far ahead, so the seeds recur: in any 200 runs if the code shows a large limit, and
-# otherwise once in a hunt of the default length. Primes keep clear of the other kinds of run.
+# `SEEDS` recur with these periods, because `--seed` skips the low seeds. If the code has a large
+# limit, they recur in any 200 runs, and otherwise once in the default number of runs. Prime periods
+# avoid coinciding with other special runs.
 PERIOD = 199
 PERIOD_WITHOUT_LIMITS = 1_999
 STEPS_PER_REPEAT = 20  # on average; a burst that takes more is cut short
 ROUND_LIMITS = 1_000, 1_024, 512, 500, 256  # the likeliest values of a limit that was not read
 NAMED_ATTRIBUTES = 2  # in the note on growth, which should fit one row
-FIRST_LOOK = 16  # repeats, before the nodes are first measured
-# Repeats between the last two looks. With many, a table that has just filled would seem to grow.
+FIRST_LOOK = 16  # the number of repeats before the nodes' sizes are first measured
+# The number of repeats between the last two measurements of the nodes. It is small, or a table that
+# has just filled up would seem to be still growing.
 LAST_GAP = 2
 
 
@@ -65,9 +68,8 @@ class Repeats:
         grown: Callable[[Growth], Sequence[str]],
         is_late: Callable[[], bool] = never,
     ) -> None:
-        """`grown` shows the nodes to a `Growth`, and returns its answer.
-
-        `is_late` tells whether the burst has taken so many steps that it must end.
+        """Prepare the count. `grown` measures the nodes with the given `Growth`, and returns the
+        attributes whose size is new. `is_late` tells whether the burst has used up its steps.
         """
         self.needed = min(max(map(longest_burst, long_limits(limits)), default=0), LENGTH)
         self.grown = grown
@@ -77,7 +79,7 @@ class Repeats:
 
     def __iter__(self) -> Iterator[int]:
         growth = self.growth
-        looks = {FIRST_LOOK << doublings for doublings in range(7)}  # each walks all of each node
+        looks = {FIRST_LOOK << doublings for doublings in range(7)}  # measuring is costly
         count = 0
         while count < LENGTH - LAST_GAP and not self.is_late():
             if count in looks and not self.grown(growth) and count >= self.needed:
@@ -91,7 +93,7 @@ class Repeats:
 
 
 class Threshold(NamedTuple):
-    """Two lengths of one burst, which were both run. JSON has them under these names."""
+    """A failing and a passing length of one burst, both tested. JSON uses these field names."""
 
     fails_with: int
     passes_with: int | None  # None if shrinking was stopped before a shorter burst had passed
@@ -104,10 +106,10 @@ class Threshold(NamedTuple):
 def find_threshold(
     fails: Callable[[int], bool], repeats: int, limits: Iterable[Limit]
 ) -> Threshold | None:
-    """Find the length at which a burst begins to fail. It is known to fail with `repeats`.
+    """Find the length at which a burst begins to fail, given that it fails with `repeats`.
 
     The last call of `fails` that returns true has the length `fails_with`. Return None if a short
-    burst fails too, since the usual shrinkers then do better. A stop ends the search early.
+    burst fails too, since the usual shrinkers then do better. An interrupt ends the search early.
     """
     short = USUAL_LIMITS[-1]
     # The answer mostly lies next to a limit, so a few guesses spare the ten tries of a bisection.

@@ -1,8 +1,8 @@
-"""Notice tables that only look like lists of links.
+"""Detect tables that look like lists of links but may mean something else, to warn the user.
 
-`1 2 3` is a link with a weight, a link after its id, or a node with two neighbours. The first
-reading is by far the most common, so it is always taken. The signs here only add a warning: none of
-them changes the graph.
+The row `1 2 3` could be a link with a weight, an id and then a link, or a node with two neighbours.
+The first meaning is by far the most common, so it is always assumed. The tests here never change
+the graph.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ ID_OR_TIME = "the first column may be an id or a time"
 
 
 def doubt_without_header(rows: Rows) -> str | None:
-    """Return why the first two cells of each row may be no link."""
+    """Return a reason to doubt that the first two cells of each row are a link, or None."""
     if any(len(row) > 3 for row in rows):
         return "no header says which columns are nodes"
     if len(rows) > 1 and may_be_header(rows[0], rows[1:]):
@@ -70,10 +70,12 @@ def doubt_of_weights(rows: Rows) -> str | None:
 
 
 def may_be_contacts(rows: Rows) -> bool:
-    """Return whether the last two columns share names that the first lacks, as in `time a b`.
+    """Return whether the rows may be `time a b`: the last two columns share names that the first
+    column lacks.
 
-    A sorted list of links lacks its highest nodes in the first column too, and a weight may equal
-    one by chance. So if that column mostly holds names of the others, more signs are needed.
+    A sorted list of links also lacks its highest nodes in the first column, and a weight may equal
+    such a node by chance. So more evidence is needed if the first column mostly holds names from
+    the other columns.
     """
     firsts, seconds, thirds = map(set, zip(*rows, strict=True))
     shared = seconds & thirds
@@ -86,7 +88,10 @@ def may_be_contacts(rows: Rows) -> bool:
 
 
 def list_among_names(links: Sequence[tuple[str, str]]) -> str | None:
-    """Return a name such as "b, c". Next to York, New York counts only if the graph falls apart."""
+    """Return a node name that seems to list several nodes, such as "b, c", or None.
+
+    Every part of the name must be a node too. In a disconnected graph, one such part is enough.
+    """
     names = names_in(links)
     enough = any if links and not nx.is_connected(nx.Graph(links)) else all
     for name in sorted(names):
@@ -97,7 +102,7 @@ def list_among_names(links: Sequence[tuple[str, str]]) -> str | None:
 
 
 def count_flaws(links: Iterable[tuple[str, str]]) -> int:
-    """Real networks are mostly connected, and link no node to itself."""
+    """Count the extra components and the self-loops, both of which are rare in real networks."""
     graph = nx.Graph([*links])
     return nx.number_connected_components(graph) - 1 + nx.number_of_selfloops(graph)
 

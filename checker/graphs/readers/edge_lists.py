@@ -1,8 +1,8 @@
-"""Read a table with one link in each line, as people type it and spreadsheets save it.
+"""Read a graph from a table with one link per line, typed by hand or saved by a spreadsheet.
 
-Almost any text can be split into pairs, and a misread file would be hunted without complaint: a
-header becomes two nodes, and a list of neighbours loses most links. So what is no list of links
-raises a ValueError, and a table whose columns had to be guessed comes with a warning.
+Almost any text can be split into pairs, so a misread file could go unnoticed: a header becomes two
+nodes, and a list of neighbours loses most links. So text that is not a list of links raises
+ValueError, and a table whose columns had to be guessed comes with a warning.
 """
 
 from __future__ import annotations
@@ -22,11 +22,12 @@ from .headers import begins_with_ends, named_ends
 from .times import with_times
 
 ARROW = r"\s*(?:<?-+>|--|–)\s*|\s+-\s+"
-SEPARATORS = ("\t", ";", ",", "|", ARROW, " ")  # a name or a weight may contain a later one
+SEPARATORS = ("\t", ";", ",", "|", ARROW, " ")  # by priority: cells may contain later separators
 # Comments, Excel's hint, and the attributes that networkx writes.
 IGNORED = re.compile(r"""^\s*"?(#|%|//|sep=).*|\s(#|//)(?!\d)[^"]*$|\{('.*)?\}\s*$""")
-ATTRIBUTE = re.compile(r"[{,] ?'([^'\n]+)': ")  # its name, as networkx writes it
-# What may be the rest of a name, as in `Rack #A` or `Rack # 2`. Words after a space are a comment.
+ATTRIBUTE = re.compile(r"[{,] ?'([^'\n]+)': ")  # an attribute's name, as networkx writes it
+# Matches an apparent comment that may be the end of a node's name, as in `Rack #A` or `Rack # 2`. A
+# `#` followed by a space and ordinary words is a real comment.
 NAME_SUFFIX = r" +(#|//)([^\s\d#/][^\s,;|]*| (\w|\d+)(?= *($|[,;|\t])))"
 WEIGHT = re.compile(r"[-+]?[.,]?\d[\d.,]*(e[-+]?\d+)? ?[a-zµ%/]*|inf|nan|n/?a|null|-|", re.I)
 CONTACT_PLAN = re.compile(r"^ *a\s+(contact|range)(\s+[+\d]\S*){4}", re.MULTILINE)  # as ION has it
@@ -117,7 +118,7 @@ def split_lines(text: str) -> list[Line]:
 
 
 def is_well_split(cells: list[str]) -> bool:
-    """The comma in `a "b, c"` is no separator."""
+    """Return whether the line was split, and not within quotes, as at the comma of `a "b, c"`."""
     return len(cells) > 1 and not any(cell.count('"') % 2 for cell in cells)
 
 
@@ -150,7 +151,10 @@ def is_matrix(rows: list[list[str]]) -> bool:
 
 
 def has_zero_diagonal(rows: list[list[str]]) -> bool:
-    """A square of only zeros and ones counts too, since it may link each node to itself."""
+    """Return whether the rows form a square with a zero diagonal, or with only zeros and ones.
+
+    A 0/1 matrix needs no zero diagonal, since it may link each node to itself.
+    """
     if any(len(row) != len(rows) for row in rows):
         return False
     is_binary = {cell for row in rows for cell in row} <= {"0", "1"}
@@ -158,7 +162,10 @@ def has_zero_diagonal(rows: list[list[str]]) -> bool:
 
 
 def below_header(lines: list[Line]) -> Table | None:
-    """Return the two columns that a header names, if there is one. Titles may precede it."""
+    """Return the links in the two columns that the header names, or None without a header.
+
+    Captions of one cell may precede the header.
+    """
     wide = [line for line in lines if len(line.cells) > 1]
     if not wide:
         return None
@@ -172,7 +179,8 @@ def below_header(lines: list[Line]) -> Table | None:
         for number, cells in lines
         if number > header.number and cells != header.cells
     ]
-    # Nodes may be called "source", or node1 and node2, but then the other lines have such names.
+    # The apparent header is a link if other lines use its names too, as with nodes called "source",
+    # or node1 and node2.
     titles = {header.cells[k].rstrip("0123456789") for k in columns}
     names = {name for line in links for name in line.cells}
     is_link = any(header.cells[k] in names for k in columns) or (

@@ -1,8 +1,8 @@
 """Find the two columns that a table's header names as the ends of its links.
 
-`src_node` and `node1` can only be nodes. `start` may be a time, and `src_port` is something else of
-a node's. So titles of the second kind are chosen last, and trusted only if no other column could
-hold the nodes.
+The titles `src_node` and `node1` can only mean nodes. But `start` may be a time, and `src_port` is
+a port. Such ambiguous titles are chosen last, and trusted only if no other column could hold the
+nodes.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class Ends(NamedTuple):
 
 
 def named_ends(titles: list[str], first_row: list[str]) -> Ends | None:
-    """Return the columns that these cells would name as a header."""
+    """Return the two columns that `titles` name as a link's ends, or None if they name no ends."""
     plain = [title.lower() for title in titles]
     if plain.count("source") == plain.count("target") == 1:  # as every warning advises
         return Ends([plain.index("source"), plain.index("target")], is_clear=True)
@@ -71,7 +71,7 @@ def named_ends(titles: list[str], first_row: list[str]) -> Ends | None:
 
 
 def begins_with_ends(titles: list[str]) -> bool:
-    """Judge a line such as `a,b,cost`, once the numbers below have shown it to be a header."""
+    """Return whether a header is like `a,b,cost`: the two ends of a link, then only measures."""
     has_only_measures = all(words_of(title) & MEASURES for title in titles[2:])
     return has_only_measures and bool(LIKELY_ENDS.fullmatch(joined(titles[:2])))
 

@@ -1,7 +1,7 @@
-"""Read JSON whose `links` or `edges` each have a `source` and a `target`.
+"""Read a graph from JSON whose `links` or `edges` each have a `source` and a `target`.
 
-networkx, D3, NetJSON and meshviewer all write that. They differ in the key that names a node, and
-in whether a link gives the names of its ends or their positions in `nodes`.
+networkx, D3, NetJSON and meshviewer all write this format. They differ in the key that names a
+node, and in whether a link gives the names of its ends or their positions in `nodes`.
 """
 
 from __future__ import annotations
@@ -43,14 +43,14 @@ def graph_of(document: Any) -> tuple[nx.Graph[str], str | None]:
     for number, link in enumerate(links, 1):
         if not isinstance(link, dict) or not link.keys() >= {"source", "target"}:
             raise ValueError(f"link {number} lacks a source or a target; write {EXAMPLE}")
-        # What then remains of the link is its own data, without that of its ends.
+        # Pop the ends, so that `keys_in` later sees only the link's own attributes.
         ends += id_of(link.pop("source")), id_of(link.pop("target"))
 
     listed = {*names}
     linked = [*map(name_of, ends)]
     unlisted = [name for name in linked if name not in listed]
     are_positions = unlisted and all(type(end) is int and 0 <= end < len(ids) for end in ends)
-    # A map may list a node twice. But 1 and "1" are two nodes, and so are two positions.
+    # A file may repeat an id, unless links refer to positions. The ids 1 and "1" would collide.
     if len(listed) < len(ids if are_positions else {*map(repr, ids)}):
         raise ValueError("has two nodes of the same name; give each an id of its own")
     is_guess = bool(listed and unlisted)

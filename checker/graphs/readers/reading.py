@@ -1,4 +1,4 @@
-"""Turn a file, or a graph from Python, into a `Topology`. A file's content tells its format."""
+"""Load a user's network graph from a file or a Python object. A file's content tells its format."""
 
 from __future__ import annotations
 
@@ -27,14 +27,15 @@ from .node_link import parse_node_link
 from .times import keys_in, with_times
 
 GML_START = re.compile(r"^\s*graph\s*\[", re.MULTILINE)
-# After comments it takes more than a bracket, since an edge list may have names such as [::1].
+# After comments, a bracket alone does not indicate JSON: an edge list may have names like [::1].
 JSON_START = re.compile(r"""\s*[\[{]|(?:\s|(?:[#%]|//).*|/\*(?s:.*?)\*/)++[\[{]\s*["\[{]""")
-# Emoji and Persian need the joiners, and a flag such as Scotland's the tags. After an ASCII
-# character they would only make two names look alike.
+# Invisible characters that a name may contain: emoji and Persian need joiners, and Scotland's flag
+# needs tags. After an ASCII character they would only make two names look alike.
 JOINERS = re.compile(r"(?<=[^\0-\x7f])[\u200c\u200d\U000e0020-\U000e007f]")
 FORMATS = "an edge list, CSV, JSON, GraphML or GML"
 MAX_JSON_BYTES = 20_000_000  # 4 kB for each node; parsing may take 30 times as much memory
-# For each, how a line of it begins, and the function of networkx that reads it.
+# Unsupported formats: a regex for the start of a typical line, and networkx's reader for the
+# format.
 OTHER_FORMATS = {
     "GEXF": (r"(<.*)?<gexf\b", "read_gexf"),
     "DOT": (r"""(strict )?(di)?graph\b\s*("[^"]*"|\w+)?\s*\{(?!['}])""", "nx_pydot.read_dot"),
@@ -44,7 +45,7 @@ OTHER_FORMATS = {
 
 
 def read_topology(source: object) -> Topology:
-    """Raises UsageError."""
+    """Read a graph from a path, a networkx graph or a dict of neighbours. Raises UsageError."""
     where = "graph"
     guess = None
     try:
@@ -80,7 +81,7 @@ def as_networkx(source: object) -> nx.Graph[Any]:
 def read_bytes(path: Path) -> bytes:
     with path.open("rb") as file:
         data = file.read(MAX_JSON_BYTES + 1)
-        # The class covers byte order marks, and the zeros of UTF-16.
+        # The character class skips byte order marks, and the zero bytes of UTF-16.
         if len(data) > MAX_JSON_BYTES and re.match(rb"[\s\0\xbb-\xff]*[\[{]", data):
             raise ValueError(f"is JSON of over {MAX_JSON_BYTES // 10**6} MB; keep only the links")
         return data + file.read()
@@ -125,13 +126,13 @@ def parse(text: str) -> tuple[nx.Graph[Any], str | None]:
 
 
 def parse_gml(text: str) -> Any:
-    """networkx takes only ASCII, and parallel links only if they are declared."""
+    """Parse GML, after escaping non-ASCII text and declaring a multigraph, as networkx requires."""
     text = GML_START.sub(r"\g<0> multigraph 1 ", text, count=1)
     return nx.parse_gml(text.encode("ascii", "xmlcharrefreplace").decode(), label="id")
 
 
 def labelled(graph: nx.Graph[Any]) -> nx.Graph[Any]:
-    """Editors number the nodes, and keep the names in labels. Equal labels get their numbers."""
+    """Rename numbered nodes to their labels. Duplicate labels get the number too: "Paris (7)"."""
     if not all(re.fullmatch(r"n?\d+", str(node)) for node in graph):
         return graph
     labels = {

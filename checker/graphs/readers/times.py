@@ -1,7 +1,7 @@
-"""Notice that links have times, as in a contact plan. A hunt takes every link as permanent.
+"""Warn if the links of a user's graph have times, since the checker treats links as permanent.
 
-Only a title tells a time from a weight. So all of its words must be known: `start_utc` is a time,
-but `start_port` and `travel_time` are not.
+Only a column's title distinguishes a time from a weight. A title counts as a time if all its words
+are known: `start_utc` does, but `start_port` and `travel_time` do not.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ MAX_TITLE = 40  # characters; this bounds the backtracking in `TIME_TITLE`
 
 
 def with_times(doubt: str | None, titles: Iterable[str]) -> str | None:
-    """Return the doubt about a graph, extended if any title of its links' data names a time."""
+    """Return the warning `doubt`, plus a warning about times if any of `titles` names a time."""
     times = [*filter(is_time, dict.fromkeys(titles))]
     if not times:
         return doubt

@@ -1,21 +1,21 @@
-"""Hunt a user's `Network`: one random run for each seed, on a drawn or a given graph.
+"""Test a user's `Network` with random runs, one for each seed, on random or given graphs.
 
-A run depends only on the hunt's settings and its seed, so any process can take any seed. Begin with
-`GraphHunter.one_run`. It takes the *fast path*, which builds each step when a run first needs it,
-and does not compile the model. Imports go down this list:
+This is called a *hunt*. A run depends only on the settings and its seed, so any process can take
+any seed. Begin reading at `GraphHunter.one_run`. It takes the *fast path*, which builds each step
+on first use instead of compiling the whole model. Imports go down this list:
 
     search.py          counts the runs, and makes the result
     graph_hunter.py    turns a seed into a run, and a failing run into a finding (`findings.py`)
-    slow_path.py       compiles a graph instead, for programs and for a few small graphs
+    slow_path.py       compiles the model instead, for programs and for a few small graphs
     system.py          loads and validates a hunt
-    counterexamples/   shrinks a failure, and replays it with `fire`
+    counterexamples/   shrinks a failure, and replays it on the compiled model
     coverage/          says what the runs have done, and warns
     scheduler/         chooses each step, and ends the run
     execution/         takes a step
     monitors/          judge the properties
     settings.py, runs.py, pauses.py, long_runs.py    the values that all of them share
 
-A new fault of the compiler needs:
+To support a new kind of fault from the compiler, add:
 
 * a name in `runs.MOVES`, and in `MESSAGE_FAULTS` if it strikes a message;
 * its actions and its budget in `execution/actions.py`;

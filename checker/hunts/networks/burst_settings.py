@@ -1,7 +1,9 @@
-"""`BurstSettings`: whether the hunt of a network makes bursts, and which bounds those may raise.
+"""Plan the random runs that repeat one action until a buffer or table in the user's code is full.
 
-A library's default bounds are parameters of the model's function. A run with bursts simply sets
-them, so its trace stores them, and replays as any other.
+Such a repetition is a *burst*, and the buffer's size is a *limit*. A library such as `pubsub` has
+default *bounds*, for example on the number of events, that are too small for a burst. They are
+parameters of the model's function, so a run with bursts raises them, and its trace replays as
+usual.
 """
 
 from __future__ import annotations
@@ -27,11 +29,11 @@ from .settings import NetworkHunt
 
 MAX_BURST_NODES = 12  # if even the smallest graph is larger, a burst would take all steps
 MAX_CROWD_LIMIT = 32  # each subscriber makes every step slower
-CHEAP = 100  # the largest limit that any burst may take
+CHEAP = 100  # bursts at larger limits come only in every other lap of the patterns
 CROWD_MARGIN = 2  # `len(table) > LIMIT` lets one more in
-EXACT_LAPS = 3  # one lap of the patterns in so many ends exactly at a limit
-SPARE_MOVES = 8  # for those that follow a burst
-# Seeds take these in turn, since a few long runs that are drawn would often leave one out.
+EXACT_LAPS = 3  # in every third lap through the patterns, bursts end exactly at a limit
+SPARE_MOVES = 8  # room for the moves that follow a burst
+# Seeds use these patterns in rotation. A random choice would often miss one in so few runs.
 PATTERNS = Pattern.AWAY, Pattern.CYCLE, Pattern.HURRIED, Pattern.AWAY, Pattern.STEADY
 
 
@@ -44,8 +46,8 @@ class Burst(NamedTuple):
 @dataclass(frozen=True)
 class BurstSettings:
     limits: Sequence[Limit]
-    budgets: Sequence[str]  # the open bounds on moves and events
-    crowds: Mapping[str, int]  # those on subscribers and filters, with their defaults
+    budgets: Sequence[str]  # the names of the raisable bounds on moves and events
+    crowds: Mapping[str, int]  # the raisable bounds on subscribers and filters, with their defaults
     repeats: bool  # whether the bounds leave room to repeat a move
 
     @property
@@ -62,12 +64,12 @@ class BurstSettings:
             return self.crowd(turn, rng.choice(values) if is_exact else values[-1] + CROWD_MARGIN)
         limit = self.draw_limit(lap, rng)
         length = limit if is_exact else bursts.draw_length(limit, rng)
-        if turn is Pattern.CYCLE:  # it rests after each repetition, so every length is judged
+        if turn is Pattern.CYCLE:  # this pattern checks every shorter length on the way
             length = max(length, limit + 2)
         return Burst(turn, length, dict.fromkeys(self.budgets, budget_for(limit)))
 
     def draw_limit(self, lap: int, rng: Random) -> int:
-        """A long burst costs as much as dozens of usual runs, so only every other lap has them."""
+        """Draw a limit. Only even laps exceed `CHEAP`, since such bursts cost dozens of runs."""
         if lap % 2:
             return bursts.draw_limit([each for each in self.limits if each.value <= CHEAP], rng)
         bounds = bursts.tried_values(each for each in self.limits if each.is_bound)
@@ -102,7 +104,7 @@ class BurstSettings:
 
 
 def budget_for(limit: int) -> int:
-    """A run may have two bursts, or a repetition two moves."""
+    """Return a bound on moves that allows two bursts at `limit`, or two moves per repetition."""
     return 2 * bursts.longest_burst(limit) + SPARE_MOVES
 
 
@@ -113,7 +115,10 @@ def crowd_limits(limits: Sequence[Limit]) -> list[int]:
 def burst_settings(
     hunt: NetworkHunt, network: Network, limits: Sequence[Limit]
 ) -> BurstSettings | None:
-    """`network` is one of the hunt's smallest. Return None if its bounds leave no room."""
+    """Return the settings, or None if the graphs are too large or the bounds allow no burst.
+
+    `network` is built on one of the smallest graphs.
+    """
     if hunt.nodes[0] > MAX_BURST_NODES:
         return None
     hooks = NetworkHooks.of(network)
@@ -126,7 +131,7 @@ def burst_settings(
 
 
 def has_room(network: Network, limits: Sequence[Limit]) -> bool:
-    """Under a small bound, the usual runs come as far as a burst could."""
+    """Return whether the network allows so many moves that a burst goes beyond a usual run."""
     values = bursts.tried_values(limits)
     nodes = network.initial_nodes()[0].values()
     acts = any(hasattr(kind_of(node), "actions") for node in nodes)
@@ -138,7 +143,9 @@ def has_room(network: Network, limits: Sequence[Limit]) -> bool:
 
 
 def open_bounds(hunt: NetworkHunt, hooks: NetworkHooks) -> Iterator[str]:
-    """Yield the library's bounds that the user has not stated, and that a parameter can raise."""
+    """Yield the names of the library's bounds that the user has not set and a parameter can
+    raise.
+    """
     function = hunt.factory.function
     plain = function_of(function)
     is_library = plain is not None and hooks.hides_file(plain.__code__.co_filename)

@@ -1,4 +1,7 @@
-"""State the `RunFacts` of a network's run, of either path."""
+"""Summarize a finished random run as `RunFacts`, from which the report's warnings are made.
+
+The facts say, for example, which properties the run could not judge, and which goals it missed.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ from .runs import PASSING, FastRun, Shortfall
 from .slow_path import SearchedRun
 from .system import GraphSystem
 
-NEEDS = {  # what a run must do to judge a property
+NEEDS = {  # for each kind of property, what a run must do to judge it
     PropertyKind.QUIESCENT: "becomes quiescent",
     PropertyKind.TERMINATION: "becomes quiescent",
     PropertyKind.EVENTUALLY_ALWAYS: "settles",

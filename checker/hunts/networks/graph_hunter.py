@@ -1,4 +1,9 @@
-"""`GraphHunter`: chooses the path for each seed, and turns a failing run into a `GraphFinding`."""
+"""Make the random run for each seed on a user's network, and shrink and confirm any failure.
+
+Most seeds get a usual run. Some get a *burst*, which repeats one move until a buffer in the user's
+code is full. A network of programs is compiled and sampled instead (`search_graph`), and a few
+small graphs get both.
+"""
 
 from __future__ import annotations
 
@@ -56,13 +61,16 @@ GraphRun: TypeAlias = FastRun | SearchedRun
 T = TypeVar("T")
 
 SHRUNK_PER_KIND = 2  # fewer than for a scenario, since each takes seconds
-SMALLEST_NODES = range(3, 7)  # the smallest graphs: up to the hunt's least size, within these
-SEARCHED_SHARE = 1 / 16  # of those; a search costs as much as a hundred runs
-# Caches keep the closures and classes of each graph alive. To refill them costs about one run.
+# Graphs count as smallest up to the least size of `--nodes`, clamped to this range.
+SMALLEST_NODES = range(3, 7)
+# The fraction of the smallest graphs that also get a search, which costs as much as 100 runs.
+SEARCHED_SHARE = 1 / 16
+# The runs between two clearings of the caches, which keep each graph's closures and classes alive.
+# Refilling the caches costs about one run.
 RUNS_PER_RELEASE = 64
-BURST_SIZES = 2  # a run with bursts draws from so many of the hunt's lowest sizes
-TRIALS = 24  # of `why_no_crowd`; they are made only after a failure
-AUDIT_INTERVAL = 8  # seeds; an audit repeats every call of a handler
+BURST_SIZES = 2  # a run with bursts uses one of this many smallest graph sizes
+TRIALS = 24  # the runs that `why_no_crowd` tries; it is called only after a failure
+AUDIT_INTERVAL = 8  # the seeds between two audits, which replay all handler calls to test purity
 
 
 class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
@@ -79,7 +87,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         has_programs = self.fast.launcher.obstacle is not None
         self.is_timed = system.learned.has_common_clock or has_programs
         least = min(max(self.hunt.nodes[0], SMALLEST_NODES[0]), SMALLEST_NODES[-1])
-        # A clock starves no timer.
+        # Timed models get no extra search: it looks for starved timers, and a clock starves none.
         self.smallest = range(least + 1 if system.network.latency is None else 0)
         self.gauge = Gauge(system.limits)
         self.long_bursts = None
@@ -89,10 +97,10 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         self.runs = 0
         self.set_warnings: dict[
             frozenset[int], list[CodedWarning]
-        ] = {}  # by how much code was scanned
+        ] = {}  # cached by the amount of code that was scanned
 
     def guarded(self) -> AbstractContextManager[None]:
-        """Each run and each search verifies the guards by itself."""
+        """Only make the model's imports available. Each run verifies the purity checks itself."""
         return self.system.imports()
 
     def guards(self) -> Iterator[Guards]:
@@ -103,7 +111,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         return bool(self.system.network.harmless) or super().declares_harmless()
 
     def abridged(self, run: GraphRun) -> GraphRun:
-        """Only a trace needs the steps, of which a large map has hundreds of thousands."""
+        """Drop the steps unless a trace may need them. A large run has hundreds of thousands."""
         may_be_traced = run.failures or (run.is_out_of_steps and run.unchecked)
         return run if may_be_traced or isinstance(run, SearchedRun) else replace(run, steps=())
 
@@ -134,7 +142,9 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
             return long or self.launched(partial(self.any_run, sizes, seed))
 
     def launched(self, work: Callable[[Launcher], T]) -> T:
-        """Do it on live nodes, and if that is in doubt, again under the guards."""
+        """Return `work(launcher)`. If it raises NeedsGuards, repeat it with all purity checks
+        on.
+        """
         try:
             return work(self.fast.launcher)
         except NeedsGuards as doubt:
@@ -158,19 +168,21 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         return latest
 
     def any_run(self, sizes: range, seed: int, launcher: Launcher) -> GraphRun:
-        """Make bursts if it is the seed's turn. If they cannot be judged, make a usual run."""
+        """Return a run with bursts if it is the seed's turn and they finish, or else a usual
+        run.
+        """
         settings = self.system.bursts
         if settings is None or not is_bursty(seed, settings.period):
             return self.one_run(sizes, seed, launcher)
         rng = Random(f"bursts {seed}")
         burst = settings.draw(seed, rng)
-        gauge = deepcopy(self.gauge)  # a run that is given up has tested no limit
+        gauge = deepcopy(self.gauge)  # a discarded run must not count as coverage
         run = self.burst_run(burst, rng, launcher, gauge)
         note = ""
         if run is None or run.failures:
             for name in burst.bounds.keys() & settings.crowds:
                 note = self.why_no_crowd(settings, name)
-        # A limit of steps that suits the usual runs must not leave the hunt unfinished.
+        # Discard a burst that ran out of steps, since the step limit was chosen for usual runs.
         if run and not note and (run.failures or not (run.is_out_of_steps or run.rest_timed_out)):
             self.gauge = gauge
             return run
@@ -182,7 +194,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
     def burst_run(
         self, burst: Burst, rng: Random, launcher: Launcher, gauge: Gauge
     ) -> FastRun | None:
-        """Return None if the model refuses the wider bounds, which its user has not asked for."""
+        """Return a run with the burst, or None if the model refuses the bounds that it raises."""
         hunt = self.hunt.widened(burst.bounds)
         with suppress(*((ModelError, UsageError) if burst.bounds else ())):
             graph, network, refusals = hunt.draw_network(hunt.nodes[:BURST_SIZES], rng)
@@ -203,7 +215,11 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         return None
 
     def why_no_crowd(self, settings: BurstSettings, name: str) -> str:
-        """A model for one subscriber fails with two, so no limit is why it fails with many."""
+        """Return a note if the model fails with the bound `name` just one above its default, or "".
+
+        A model written for one subscriber fails with two. Its failure with many is then no
+        overflow.
+        """
         size = settings.crowds[name] + 1
         burst = settings.crowd(name, size)
 
@@ -241,7 +257,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
             driver.settle()
         run = driver.record()
 
-        if exchange := long_exchange(run):  # now that its length is known, try again
+        if exchange := long_exchange(run):  # run again, with moves during that exchange
             running = launcher.start(self.hunt.network(graph), graph, rng)
             with running.guarding():
                 running.report_to(self.gauge)
@@ -254,7 +270,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         return with_search(self.hunt, run, seed) if is_searched and not run.failures else run
 
     def why_always_guarded(self) -> str | None:
-        """Return why no run can use live nodes, if the source alone shows that."""
+        """Return why every run must call handlers on copies, if the source alone shows a reason."""
         launcher = self.fast.launcher
         if launcher.obstacle is not None:
             return None
@@ -277,16 +293,16 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         return replace(shrunk, burst_bounds=run.burst_bounds)
 
     def trace_unfinished(self, run: FastRun) -> Trace | None:
-        """Return how a run that does not end begins, unless its graph is too large to compile.
+        """Return a trace of the start of an endless run, or None if its graph is too large.
 
-        Moves that come once the network can no longer rest would only lengthen the trace.
+        If possible, the trace omits the moves after the run has already become endless.
         """
         if len(run.graph) > SMALL:
             return None
         ends = [0, *(end for end, step in enumerate(run.steps, 1) if step.is_move)]
         fast = self.fast.like(run)
         shorter = (fast.follow(run.graph, run.steps[:end], None) for end in ends[:-1])
-        if run.timing is None:  # on a clock, each would take seconds
+        if run.timing is None:  # each timed candidate would take seconds
             run = next((each for each in shorter if each.is_out_of_steps), run)
         return trace_of_beginning(self.hunt.system(run.graph), run, self.hunt.strategy)
 
@@ -319,7 +335,10 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
 
 
 def require_compilable(network: Network, run: FastRun) -> None:
-    """A trace needs the compiled model, which has steps for each link that a move may change."""
+    """Raise ModelError if the failing run's network is too large to compile for a trace.
+
+    The compiled model has steps for every link that a move may change.
+    """
     if len(run.graph) <= MAX_NODES:
         return
     moves: list[Any] = [*network.may]

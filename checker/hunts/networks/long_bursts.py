@@ -1,9 +1,11 @@
-"""Choose, run and shrink the long bursts of a network.
+"""Find overflows of large queues in a user's network, by repeating a move about a thousand times.
 
-Of all the moves of a model, perhaps only one fills a queue, and only while one peer is away. So a
-*survey* first tries many `Recipe`s with a few repeats each, and keeps those that make different
-attributes grow. The survey depends only on the period in which a seed lies, so every process makes
-the same one. A failing burst is shrunk by running its recipe again with fewer repeats.
+Such a repetition is a *long burst*, and its `Recipe` lists the moves. Perhaps only one move fills a
+queue, and only while one peer is away. So a *survey* first *probes* many recipes with a few repeats
+each, and keeps the recipes that make different attributes grow.
+
+Seeds are divided into consecutive blocks, called *laps*. The survey depends only on the lap, so
+every process gets the same result. A failing burst is shrunk by rerunning it with fewer repeats.
 """
 
 from __future__ import annotations
@@ -32,11 +34,11 @@ from .scheduler.fast_hunter import FastHunter, driver_for
 from .scheduler.long_bursts import LongBurstMaker
 from .scheduler.plans import UNIFORM
 
-PROBE_REPEATS = 2  # before each of a probe's two looks at the nodes
-MAX_PROBES = 32  # of each pattern
-MAX_SEQUEL = 12  # moves after a burst
-MAX_BURSTS = 3 * len(SEEDS)  # in a period; a seed then makes several, until one fails
-CALM = replace(UNIFORM, timers=0)  # without a clock, timers fire only at the end
+PROBE_REPEATS = 2  # the repeats before each of a probe's two measurements of the nodes
+MAX_PROBES = 32  # the most recipes probed for each pattern, such as "steady" or "away"
+MAX_SEQUEL = 12  # the most moves of other kinds after a burst
+MAX_BURSTS = 3 * len(SEEDS)  # the most bursts per lap; a seed runs several, until one fails
+CALM = replace(UNIFORM, timers=0)  # in an untimed run, timers fire only at the end
 
 
 class Probe(NamedTuple):
@@ -53,13 +55,15 @@ class LongBurstHunter:
     def __init__(
         self, fast: FastHunter, settings: BurstSettings, launched: Callable[..., Any]
     ) -> None:
-        """`launched` is that method of `GraphHunter`."""
+        """`launched(work)` calls `work` with a `Launcher`, and retries with purity checks if
+        needed.
+        """
         self.fast = fast
         self.limits = settings.limits
         self.bounds = settings.long_bounds()
         self.hunt = fast.hunt.widened(self.bounds)
         self.launched = launched
-        self.surveys: dict[int, list[Recipe]] = {}  # only that of the latest period is kept
+        self.surveys: dict[int, list[Recipe]] = {}  # by lap; only the latest is kept
 
     def recipes(self, seed: int) -> list[Recipe]:
         """Return the recipes of a seed's long bursts. Most seeds have none."""
@@ -76,14 +80,14 @@ class LongBurstHunter:
 
     @contextmanager
     def maker(self, lap: int, launcher: Launcher) -> Iterator[LongBurstMaker]:
-        """Start the smallest network that has a link. Each period has one graph and schedule."""
+        """Yield a maker on the smallest network with a link. `lap` seeds its graph and schedule."""
         rng = Random(f"long bursts {lap}")
         sizes = self.hunt.nodes
         sizes = sizes[1:2] if sizes[0] == 1 < len(sizes) else sizes[:1]
         try:
             graph, network, _ = self.hunt.draw_network(sizes, rng)
         except (ModelError, UsageError) as error:
-            if self.bounds:  # which the user has not asked for
+            if self.bounds:  # the bounds that we raised may be the cause
                 raise RefusedError from error
             raise
         if why_not_fast(network) is not None or len(graph) > MAX_BURST_NODES:
@@ -91,7 +95,7 @@ class LongBurstHunter:
         running = launcher.start(network, graph, rng)
         with running.guarding():
             limits = self.fast.limits(running)
-            if not limits.is_stated:  # the burst may take half of them
+            if not limits.is_stated:  # allow enough steps; the burst may take half
                 steps = STEPS_PER_REPEAT * LENGTH * max(2, len(running.layout.nodes))
                 limits = limits._replace(steps=max(limits.steps, steps))
             yield LongBurstMaker(driver_for(running, CALM, rng, limits))
@@ -119,7 +123,8 @@ class LongBurstHunter:
         probe("steady", (Recipe((key,)) for key in inputs))
         if not layout.policy.is_fifo and layout.clock is None:
             probes += [Probe("late", p.recipe._replace(delays_first=True), p.grown) for p in probes]
-        # Events differ only in their brokers and topics, and the first have the usual topic.
+        # Keep only two publishing moves. They differ only in broker and topic, and the first use
+        # the usual topic.
         inputs[:] = [key for key in inputs if key not in events[2:]]
         pairs = [*permutations(inputs, 2)]
         pairs = [(a, b) for a, b in pairs if a not in events or b not in events]
@@ -142,7 +147,8 @@ class LongBurstHunter:
     def growth_under(
         self, recipe: Recipe, launcher: Launcher
     ) -> tuple[frozenset[str] | None, list[Key]]:
-        """Return what a few repeats make grow, and the actions that the nodes then offer.
+        """Return the attributes that a few repeats make grow, and the actions that nodes then
+        offer.
 
         The set of attributes is None if the move cannot be repeated.
         """
@@ -165,7 +171,7 @@ class LongBurstHunter:
     def run(
         self, recipe: Recipe, launcher: Launcher, gauge: Gauge, length: int | None = None
     ) -> FastRun:
-        """Make a burst of this `length`, or else one that goes on while something grows."""
+        """Run a burst of `length` repeats. By default, repeat for as long as an attribute grows."""
         with self.maker(recipe.lap, launcher) as maker:
             running = maker.running
             running.report_to(gauge)
@@ -188,7 +194,10 @@ class LongBurstHunter:
         )
 
     def shrink(self, run: FastRun) -> FastRun:
-        """Return the shortest burst that fails alike. Without a `threshold`, it is a short one."""
+        """Return the shortest burst that fails in the same way.
+
+        Its `threshold` is None if the burst is short enough for the usual shrinkers.
+        """
         failure = run.failures[0]
         assert run.long_burst is not None
         recipe, length = run.long_burst
@@ -218,9 +227,10 @@ class LongBurstHunter:
 def most_telling(probes: Sequence[Probe], events: Sequence[Key], has_limit: bool) -> list[Recipe]:
     """Return the recipes that deserve a long burst, the simplest first.
 
-    Each attribute gets one in each pattern that makes it grow. A recipe without a pattern is more
-    complex, and counts only if it shows a further attribute. Spare seeds go to other moves with the
-    same effects. If nothing grows, but the code shows a limit, each pattern gets one burst.
+    For each pattern, recipes are chosen to cover every attribute that grows. A recipe without a
+    pattern is more complex, so it is chosen only if it grows a new attribute. Spare seeds go to
+    other moves with the same effects. If nothing grows but the code has a large limit, each pattern
+    gets one burst.
     """
     steady = {(p.recipe.repeated, p.grown) for p in probes if p.pattern == "steady"}
     covered: dict[str, set[str]] = {"": set()}  # by pattern; "" has the attributes of all
@@ -244,6 +254,9 @@ def most_telling(probes: Sequence[Probe], events: Sequence[Key], has_limit: bool
 
 
 def sequel_of(recipe: Recipe, moves: Sequence[Key], rng: Random) -> tuple[Key, ...]:
-    """Return the moves after a burst. Any of them may bring an old message back."""
+    """Return the moves to make after a burst: all others, shuffled, then the repeated moves.
+
+    Any of these moves may bring an old message back.
+    """
     others = [key for key in moves if key not in recipe.repeated]
     return *rng.sample(others, len(others)), *recipe.repeated

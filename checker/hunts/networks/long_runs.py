@@ -1,27 +1,30 @@
-"""Which seeds go on for long if the timers never stop.
+"""Choose which random runs are made extra long, for protocols whose timers never stop.
 
-Most bugs show within a few rounds of timers, but a lease expires or a counter wraps much later. A
-run costs as much as it has rounds, so the longer runs are the rarer. A hunt's seeds are
-consecutive, so choosing by their remainder gives even a short hunt its share. Which
-remainders they are does not matter, as long as each kind comes early.
+Most bugs show within a few *rounds*, in each of which every timer fires. But a lease expires or a
+counter wraps much later. Rounds cost time, so longer runs are rarer. Seeds are consecutive, so
+choosing by remainder gives even a short series some long runs. The exact remainders do not matter,
+as long as each kind of run comes early.
 """
 
 USUAL_ROUNDS = 3  # a neighbour usually expires after three silent periods
 MORE_ROUNDS = 40  # a distance vector counts to 16 or 32
 MOST_ROUNDS = 300  # a counter of one byte wraps
-LONGEST_RUN_SIZES = 3  # such a run draws from so many of the hunt's lowest sizes
-FEW_NODES_SIZES = 4  # likewise, the runs of `has_few_nodes`
+LONGEST_RUN_SIZES = 3  # a run of MOST_ROUNDS uses one of this many smallest graph sizes
+FEW_NODES_SIZES = 4  # a seed that `has_few_nodes` uses one of this many smallest sizes
 
 
 def has_few_nodes(seed: int) -> bool:
-    """On a clock, one large run takes seconds, so each 64 seeds begin mostly with small ones."""
+    """Return whether a timed seed gets a small graph, as most early seeds in every 64 do.
+
+    A large timed run takes seconds.
+    """
     return seed % 64 < 32 and seed % 16 != 9
 
 
 def waits_in_full(seed: int) -> bool:
-    """Return whether a run waits for a flood to end, and for `time_limit`, even at a high cost.
+    """Return whether the run waits for floods of messages to end and for `time_limit` to pass.
 
-    Most bugs need neither wait, so only one seed in four pays. Seed 0 does, for the shortest hunt.
+    Few bugs need these costly waits, so only every fourth seed makes them, beginning with seed 0.
     """
     return seed % 4 == 0
 

@@ -1,4 +1,7 @@
-"""What a measurement of delivery needs of a library whose models it can run."""
+"""Define the interface for measuring the delivery rate of a user's protocol under message loss.
+
+A library such as `pubsub` subclasses `ModelRun` to run a seed's script of moves on its models.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +41,7 @@ class ModelRun(Script):
     @staticmethod
     @abstractmethod
     def notes_on(model: Any, workload: Workload, radio: str) -> Iterable[tuple[str, str]]:
-        """Return labels, each with what to say of the network. Raises UsageError if it is unfit."""
+        """Return (label, text) rows that describe the network. Raises UsageError if it is unfit."""
 
     @abstractmethod
     def start(self, model: Any, launcher: Launcher, radio: str) -> None:

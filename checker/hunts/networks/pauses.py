@@ -1,11 +1,12 @@
-"""Long pauses, in which a network grows old before its next move.
+"""Choose the long pauses of a random run, in which timers keep firing before the next fault.
 
-A source that restarts its sequence number is ignored for as long as it had been up. After three
-beacons, that meets any deadline; after 300, it does not. Timers that back off and entries that
-expire hide from young networks in the same way. So some pauses last 8 to 512 periods.
+Some bugs need an old network. For example, a node that restarts its sequence number is ignored for
+as long as it had been up. That delay is harmless after three beacons, but misses a deadline after
+300. Timers that back off and entries that expire also need time. So some pauses last 8 to 512 timer
+periods.
 
-Each period is measured by the timers that run when it begins. Twelve periods thus take a timer that
-doubles from 0.1 s to seven minutes.
+Each period is measured by the timers that run when it begins. So in twelve periods, a timer that
+doubles grows from 0.1 s to seven minutes.
 """
 
 from __future__ import annotations
@@ -20,16 +21,18 @@ from roamcheck.model.compiler.durations import MICROSECONDS
 from .runs import PASSING, FastRun, GraphStep
 
 FEWEST_PERIODS = 8  # ordinary pauses cover fewer
-MOST_PERIODS = 512  # a number of one byte wraps, with a margin
+MOST_PERIODS = 512  # enough for a one-byte counter to wrap, with a margin
 LONGEST_PAUSE = 30 * 86_400 * MICROSECONDS  # a timer that doubles without a limit would overflow
-STEPS_PER_NODE = 2_500  # for all long pauses of a run: the longest, if a beacon has four hearers
-MOST_STEPS = 100_000  # likewise, since a run is kept in memory
-# Most pauses end once the nodes have stopped changing. This share goes on, since something else may
-# still change: the phases of timers, or a message that circles.
+# A run's steps per node for long pauses: enough for 512 beacons that four neighbours hear.
+STEPS_PER_NODE = 2_500
+MOST_STEPS = 100_000  # the most steps of a run's long pauses, since a run is kept in memory
+# Most pauses end once the nodes have stopped changing. This fraction goes on, since something else
+# may still change: the phases of timers, or a message that circles.
 FULL_PAUSE_SHARE = 1 / 8  # divided by the number of nodes, since that seldom finds anything
-# To recover may take as long as the pause has, as for the source above. This leaves a margin.
+# Recovery may take as long as the pause did, as after a reset sequence number. 2 leaves a margin.
 RECOVERY_FACTOR = 2
-EXCHANGE_STEPS = 10  # for each node; walks cover a shorter exchange well
+# An exchange of messages is long from this many steps per node. Short random pauses cover the rest.
+EXCHANGE_STEPS = 10
 MOST_REPEATED_STEPS = 1_000  # a longer run is not worth making twice
 
 
@@ -38,12 +41,19 @@ def step_allowance(nodes: int) -> int:
 
 
 def aged_share(nodes: int) -> float:
-    """Age costs steps for each node, so large runs get less. Not none: `--graph` has one size."""
+    """Return about what fraction of the runs of this size get a long pause.
+
+    Pauses cost steps for each node, so large graphs get fewer. They still get some, since all runs
+    of `--graph` have one size.
+    """
     return min(max(2 / nodes, 1 / 8), 1 / 2)
 
 
 def is_long(rng: Random, nodes: int, moves: int) -> bool:
-    """A third of the pauses are walks, which do not ask, so the others make up for them."""
+    """Draw whether a pause is long, in a run with this many nodes and moves.
+
+    A third of the pauses are random walks and skip this draw, so the probability is raised.
+    """
     return rng.random() < 3 * aged_share(nodes) / (moves + 2)
 
 
@@ -55,8 +65,9 @@ def heavy_tailed(rng: Random, mean: int) -> int:
 def long_exchange(run: FastRun) -> int:
     """Return the most steps between two moves, if that is many and no timer has fired; else 0.
 
-    Nothing but a run tells how long a download of 40 blocks takes, so blind pauses seldom end at
-    its last block. Like PCT, a second run therefore spreads its moves over the measured length.
+    Only a run reveals how long a download of 40 blocks takes, so a random pause seldom ends at its
+    last block. As in probabilistic concurrency testing (PCT), a second run therefore spreads its
+    moves over the measured length.
     """
     steps = run.steps
     if run.ending not in PASSING or run.rest_timed_out:
@@ -69,12 +80,12 @@ def long_exchange(run: FastRun) -> int:
 
 
 def draw_periods(rng: Random) -> int:
-    """Each doubling is equally likely, since nothing tells the scale of a protocol's numbers."""
+    """Draw a long pause's periods log-uniformly, since the protocol's time scale is unknown."""
     return int(FEWEST_PERIODS * (MOST_PERIODS / FEWEST_PERIODS) ** rng.random())
 
 
 def any_scale(rng: Random, longest: int) -> int:
-    """Return a duration between a thousandth of `longest` and all of it, likewise."""
+    """Draw a duration log-uniformly, between a thousandth of `longest` and `longest`."""
     return int(longest / 1_000 ** rng.random())
 
 

@@ -1,6 +1,8 @@
-"""The record of one run of a user's network: its graph, its steps, and how it fails.
+"""Define the record of one random run of a user's network: its graph, steps and outcome.
 
-A step names its nodes and never an index, so it means the same in a smaller network.
+A *move* is a step of the environment, such as a link failure. A *burst* repeats a move many times
+to fill a buffer. A step refers to nodes by name, never by index, so it keeps its meaning when a
+failing run is shrunk to a smaller network.
 """
 
 from __future__ import annotations
@@ -20,11 +22,11 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning
 from .long_runs import USUAL_ROUNDS
 from .settings import Refusal
 
-MAX_STEPS = 20_000  # of a run, by default: a few seconds, and dozens of floods among 32 nodes
+MAX_STEPS = 20_000  # a run's default limit: a few seconds, or dozens of floods among 32 nodes
 WORD = re.compile(r"\w+")
 NAME_PART = re.compile(r"[^\W_]+")
 
-# The actions, and the nodes that their steps name.
+# The environment's actions. Each comment says what a step's `nodes` and `detail` hold.
 MOVES = frozenset({
     "up", "down",  # LinkUp and LinkDown: who, the other end
     "walk",  # who, leaves, joins
@@ -42,7 +44,7 @@ MOVES = frozenset({
 })  # fmt: skip
 ON_REST = "on rest"
 ONE_WAY = "one way"
-CRASH_IN_HANDLER = "crash in "  # before another action: a crash cuts its handler short
+CRASH_IN_HANDLER = "crash in "  # a prefix for an action whose handler a crash interrupts
 MESSAGE_FAULTS = ("lose", "repeat")
 # The others, which are the network's own work:
 #
@@ -64,7 +66,7 @@ class GraphStep(NamedTuple):
     action: str
     nodes: tuple[str, ...] = ()
     detail: str = ""
-    choices: tuple[int, ...] = ()  # where the step branches; those that are missing are random
+    choices: tuple[int, ...] = ()  # its nondeterministic choices; any missing are drawn at random
     time: int = 0  # in microseconds, on a clock
 
     @property
@@ -88,7 +90,9 @@ class GraphStep(NamedTuple):
         return GraphStep(self.action, nodes, detail, self.choices, self.time)
 
     def places(self, graph: Graph) -> list[str]:
-        """Return its nodes in the graph. One outside it, such as "n03-disk", counts as n03."""
+        """Return the graph's nodes that the step names. A helper such as "n03-disk" counts as
+        n03.
+        """
         parts = ([name] if name in graph else NAME_PART.findall(name) for name in self.nodes)
         return [part for each in parts for part in each if part in graph]
 
@@ -100,7 +104,7 @@ Move = tuple[str, tuple[str, ...], str]  # a `GraphStep` without its choices and
 
 
 class Recipe(NamedTuple):
-    """All that decides a long burst, apart from its length."""
+    """The moves and options that determine a long burst, apart from its length."""
 
     repeated: tuple[Move, ...]  # the moves of one repeat; a peer that they take away then returns
     setup: tuple[Move, ...] = ()  # before the burst; a peer that they take away returns after it
@@ -108,7 +112,7 @@ class Recipe(NamedTuple):
     is_hurried: bool = False  # whether nothing is delivered between the repeats
     delays_first: bool = False  # whether the first message, or its duplicate, arrives last
     roams: bool = False  # whether a subscriber returns to another broker
-    lap: int = 0  # the number of the seed's period, which draws the graph and the schedule
+    lap: int = 0  # the number of the seed's block of seeds; it determines the graph and schedule
 
 
 class LongBurst(NamedTuple):
@@ -134,7 +138,7 @@ INCOMPLETE = frozenset({Ending.STEP_LIMIT, Ending.CONSTRAINT, Ending.UNFAIR_CYCL
 
 
 class Shortfall:
-    """What leaves a pass nearly empty if all runs lack it, however few they are."""
+    """Warnings that a pass left much untested. One supporting run is enough, if none refutes it."""
 
     NO_STEP = CodedWarning(
         Code.IDLE_NETWORK,
@@ -165,18 +169,18 @@ class Shortfall:
 
 @dataclass(frozen=True, kw_only=True)
 class Exercise:
-    """What one run has done."""
+    """One run's counts of moves, faults and handler calls, and its evidence for warnings."""
 
     moves: Mapping[str, int]
     faults: Mapping[str, int]
     budgets: Mapping[str, float]  # of the faults that its network declares
     handlers: Mapping[str, int]
     warnings: tuple[CodedWarning, ...]
-    supported: frozenset[CodedWarning]  # warnings that something never happens
-    refuted: frozenset[CodedWarning]  # likewise
-    hops: Mapping[CodedWarning, bool]  # see `hop_claims`
+    supported: frozenset[CodedWarning]  # "X never happens" warnings that this run agrees with
+    refuted: frozenset[CodedWarning]  # "X never happens" warnings that this run disproves
+    hops: Mapping[CodedWarning, bool]  # whether it refutes each "no next hop was seen" warning
     size: RunSize
-    far_limits: Sequence[Limit]  # in all runs of this process so far
+    far_limits: Sequence[Limit]  # the code limits that no run of this process has come near
     notes: tuple[str, ...] = ()
     # By attribute, the length of a long burst at whose end it still grew.
     still_growing: Mapping[str, int] = field(default_factory=dict)
@@ -184,43 +188,43 @@ class Exercise:
 
 @dataclass(frozen=True, kw_only=True)
 class Timing:
-    """The times of a run on the clock, in microseconds; see `scheduler/timed_ending.py`."""
+    """The times of a timed run, in microseconds. See `scheduler/timed_ending.py` for the terms."""
 
     calm_start: int
     end: int
-    held: int  # for so long before the end, no property was false
+    held: int  # how long all properties had held when the run ended
     round: int
     span: int
     periods: frozenset[int]  # of all timers
-    respites: Mapping[str, int]  # by property, the longest that it has held before a lapse
+    respites: Mapping[str, int]  # by property, the longest time it held before turning false
     unawaited: int  # the longest timer, if the run has ended too soon for it; else 0
 
 
 @dataclass(frozen=True)
 class FastRun(HuntRun):
-    """An execution. If a handler has raised an exception, its step is the last."""
+    """One random or scripted run. If a handler has raised, that step is the last."""
 
     graph: Graph
     steps: Sequence[GraphStep]
-    loop: int | None = None  # of a lasso: `steps[loop:]` repeat forever
+    loop: int | None = None  # if the run ends in a cycle, `steps[loop:]` repeat forever
     ending: Ending = Ending.REST
-    rest_timed_out: bool = False  # in its wait for `on_rest` after its last move
-    false_in_cycle: tuple[str, ...] = ()  # of `when_quiescent`, in the cycle in which it ends
-    relapsing: tuple[str, ...] = ()  # of `eventually_always`, false within its last good rounds
-    unchecked: tuple[str, ...] = ()  # the properties that need the end which it lacks
+    rest_timed_out: bool = False  # whether the final wait for `on_rest` ran out of steps
+    false_in_cycle: tuple[str, ...] = ()  # the `when_quiescent` properties false in the final cycle
+    relapsing: tuple[str, ...] = ()  # the `eventually_always` properties still false near the end
+    unchecked: tuple[str, ...] = ()  # the properties left undecided because it was cut short
     judged: frozenset[str] = frozenset()  # the properties that it could have shown to be false
-    rounds: int = USUAL_ROUNDS  # as `rounds_of`, if its end has depended on that
+    rounds: int = USUAL_ROUNDS  # the rounds of timers for which properties had to hold
     reached: frozenset[str] = frozenset()  # the properties of `sometimes` that held
     thinned: frozenset[str] = frozenset()  # the properties that were not called after every step
     start_choices: tuple[int, ...] = ()  # as `GraphStep.choices`, for the calls of `start`
-    guarded_because: str | None = None  # why its handlers have not run on live nodes
+    guarded_because: str | None = None  # why its handlers ran on copies, if they did
     longest_pause: int = 0  # before a move: in microseconds on a clock, or else in rounds of timers
     pause_was_truncated: bool = False  # whether `--steps` has cut a long pause short
     waits: Mapping[CodedWarning, bool] = field(
         default_factory=dict
     )  # whether it avoids each `Shortfall`
     clock_seed: int = 0  # see `nodes/clock.py`; 0 if the run has read no clock
-    refusals: tuple[Refusal, ...] = ()  # as in `DrawnNetwork`
+    refusals: tuple[Refusal, ...] = ()  # why the model refused the graphs drawn before this graph
     burst_bounds: Mapping[str, int] | None = None  # if it has bursts, the parameters that it sets
     long_burst: LongBurst | None = None
     timing: Timing | None = None

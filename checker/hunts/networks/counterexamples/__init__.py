@@ -1,6 +1,7 @@
-"""Shrink a failing run, and replay it with `fire`.
+"""Shrink a failing random run, and confirm the failure on the compiled model.
 
-The fast path is a second way to execute a model, so nothing is reported on its word alone. An edit
-is kept only if its run fails alike (`shrinking.py`), and a verdict needs the compiled model to
-follow the result (`translation.py`) and to fail too (`confirmation.py`).
+Random runs use a second, faster implementation of the model, so their failures are never reported
+unconfirmed. `shrinking.py` keeps an edit only if the run still fails in the same way.
+`translation.py` replays the result on the compiled model, and `confirmation.py` checks that the
+replay fails too.
 """

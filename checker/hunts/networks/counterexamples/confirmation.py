@@ -1,4 +1,7 @@
-"""Replay a run of the fast path on the compiled model, with `fire` and under all guards."""
+"""Confirm a failing random run by replaying it on the compiled model, with all purity checks.
+
+The run comes from the *fast path*, which executes a network without compiling it.
+"""
 
 from __future__ import annotations
 
@@ -31,12 +34,12 @@ from roamcheck.nodes.learned import ANY_DELAYS, CLOCK_SEED, READS_CLOCK, Learned
 from .translation import executions
 
 DEADLINE_ADVICE = "to make that a violation, set converges_within=SECONDS"
-KEPT_CALM_STEPS = 100  # of a run that does not end
-TRIED_REPEATS = 8  # each is judged on the whole trace, and the first nearly always fails alike
+KEPT_CALM_STEPS = 100  # the steps after the last move that the trace of an endless run shows
+TRIED_REPEATS = 8  # shorter cycles to try; each is costly, and the first nearly always works
 
 
 def as_hunted(system: NetworkSystem, clock_seed: int = 0) -> NetworkSystem:
-    """Return the system whose model has the steps of the fast path."""
+    """Return the system, configured so that its compiled steps match those of the fast path."""
     network = system.network
     learned = system.learned
     if network.latency is not None:  # a wait skips the idle time, so a trace needs no ticks
@@ -51,7 +54,7 @@ def as_hunted(system: NetworkSystem, clock_seed: int = 0) -> NetworkSystem:
 
 
 def confirm_run(system: NetworkSystem, run: FastRun, strategy: str) -> Result:
-    """Return a verdict for each of the run's failures. `system` is that of its graph."""
+    """Return a verdict for each of the run's failures. `system` is built on the run's graph."""
     builder = as_hunted(system, run.clock_seed).builder()
     return builder.with_model(partial(confirmed, builder, run, strategy))
 
@@ -84,7 +87,7 @@ def confirmed(builder: ModelBuilder, run: FastRun, strategy: str, model: Model) 
 
 
 def verdict_of(builder: ModelBuilder, model: Model, run: FastRun, failure: Failure) -> Verdict:
-    """Return the first way in which the model follows the run and fails. Raises ReplayMismatch."""
+    """Replay the run, and return the verdict that confirms `failure`. Raises ReplayMismatch."""
     system = builder.system
     assert isinstance(system, NetworkSystem)
     if failure.is_suspected:
@@ -108,9 +111,9 @@ def verdict_of(builder: ModelBuilder, model: Model, run: FastRun, failure: Failu
 
 
 def at_first_repeat(trace: Trace, failure: Failure) -> Trace | None:
-    """Return a shorter lasso that ends when a state of the cycle first recurs, if that fails too.
+    """Return the trace with a shorter final cycle that still fails, or None.
 
-    A run compares few of its states, so it may go round many times before it notices.
+    A run compares only a few of its states, so it may repeat a cycle many times before noticing.
     """
     if trace.loop_start is None:
         return None
@@ -123,7 +126,8 @@ def at_first_repeat(trace: Trace, failure: Failure) -> Trace | None:
         if states[number] in cycle:
             visits.setdefault(states[number], []).append(number)
     lassos = sorted((end, first) for first, *later in visits.values() for end in later)
-    # Independent exchanges make most short cycles unfair. A cycle with all the steps seldom is.
+    # Most short cycles are unfair, as they omit some independent exchange of messages. So also try
+    # the cycles that contain every step of the original cycle.
     indices = [step.index for step in trace.steps]
     needed = {*indices[trace.loop_start :]}
     complete = ((end, loop) for end, loop in lassos if needed.issubset(indices[loop:end]))
@@ -140,7 +144,10 @@ def beginning(system: NetworkSystem, model: Model, run: FastRun, length: int) ->
 
 
 def lasting_lapse(system: NetworkSystem, model: Model, run: FastRun, name: str) -> Suspected:
-    """Return a suspected run up to a state, well into its calm phase, in which it is false."""
+    """Return a `Suspected` verdict for the property `name`, which never settled in a timed run.
+
+    Its path ends well after the last disturbance, in a state where the property is false.
+    """
     timing = run.timing
     assert timing is not None
     shown = timing.calm_start + timing.span + timing.respites[name]

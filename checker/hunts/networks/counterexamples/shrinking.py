@@ -1,12 +1,13 @@
-"""Shrink a failure of a user's network: first its nodes, then its moves, links and steps.
+"""Shrink a failing random run of a user's network: first its nodes, then moves, links and steps.
 
-An edit deletes or contracts nodes, or drops links, moves or steps. Every candidate is executed, so
-an edit need not be valid: steps that are not enabled are skipped. Edits end in a local minimum, and
-small runs are cheap, so the shrinker also hunts anew on fewer nodes.
+An *edit* deletes or merges nodes, or drops links, steps or *moves* (actions of the environment,
+such as a link failure). Every candidate is executed, and disabled steps are skipped, so an edit
+need not be valid. Edits end in a local minimum, so the shrinker also *hunts*: it tries new random
+runs on fewer nodes.
 
-A model may rely on what all drawn graphs have in common. So a candidate is connected, has one of
-the hunt's `shrunk_sizes`, and numbers its nodes from n00 in their former order. On a user's
-topology, it is a part of that instead; see `checker/graphs/topology.py`.
+A model may rely on what all generated graphs have in common. So a candidate graph is connected, has
+one of the `shrunk_sizes`, and numbers its nodes from n00 in their former order. If the user gave a
+graph, a candidate is a subgraph of it instead (`checker/graphs/topology.py`).
 
 The budgets count steps, not seconds, so the result is the same on every machine.
 """
@@ -33,17 +34,18 @@ from roamcheck.checker.support.winding_up import shrinking
 EDIT_BUDGET = 100_000  # only a failure that needs a large network uses it up
 HUNT_BUDGET = 20_000  # for each hunt on fewer nodes
 SHORT_HUNT_BUDGET = 4_000  # for a hunt that is less likely to succeed
-RUNS_PER_PAIR = 25  # of nodes, in such a hunt; the runs of a tiny network soon repeat themselves
+RUNS_PER_PAIR = 25  # a hunt's most runs per pair of nodes; a tiny network's runs soon repeat
 FINAL_BUDGET = 10_000  # for dropping steps
-NODE_COST = 8  # steps, for building a node and for trying its moves that are not enabled
-SMALL = 8  # nodes. A hunt among these costs less than a few edits of a large run.
-QUICKLY_COMPILED = 32  # nodes. With more, it is quicker to go on shrinking than to confirm a run.
-MOST_DISCOUNT = 8  # on the steps of a failure that needs a long pause, or it would get few tries
-SCHEDULES = 12  # new ones for each small candidate, once nothing else helps
+NODE_COST = 8  # the steps charged per node, for building it and trying its disabled moves
+SMALL = 8  # up to this many nodes, a hunt costs less than a few edits of a large run
+QUICKLY_COMPILED = 32  # above this many nodes, shrinking on is quicker than confirming the run
+# A run with a long pause is charged as little as an eighth of its steps, or it would get few tries.
+MOST_DISCOUNT = 8
+SCHEDULES = 12  # the new random schedules for each small candidate, once nothing else helps
 
 
 class Runner(Protocol):
-    """Makes runs. That on a graph which the model's function refuses has no failure."""
+    """Makes runs. If the model's function refuses a graph, the run has no failures."""
 
     hunt: NetworkHunt
 
@@ -65,13 +67,13 @@ class Script(NamedTuple):
 
 def run_size(run: FastRun) -> tuple[int, ...]:
     """Return what shrinking minimizes, the most important first."""
-    # On a clock, a trace also has the waits between its instants.
+    # A timed trace also has a wait between any two distinct times.
     instants = len({step.time for step in run.steps}) if run.timing else 0
     return len(run.graph), len(run.moves), len(links_of(run.graph)), run.length + instants
 
 
 def without_members(step: GraphStep, deleted: set[str]) -> GraphStep:
-    """A partition names whole groups, and still makes sense when they are smaller."""
+    """Remove the `deleted` nodes from a partition step. Return any other step unchanged."""
     if step.action not in ("split", "block"):
         return step
     return step._replace(nodes=tuple(name for name in step.nodes if name not in deleted))
@@ -89,13 +91,15 @@ class Shrinker:
         self.fewest_nodes = fewest_nodes
         self.failure = run.failure
         self.original = self.best = run
-        self.enough_nodes = 0  # edits stop at so few
+        self.enough_nodes = 0  # edits stop once `best` has at most this many nodes
         self.budget = EDIT_BUDGET
         self.seeds = count()
         self.discount = 1
 
     def result(self) -> FastRun:
-        """Return a small run whose leading failure is alike. After a stop, the best so far."""
+        """Return a small run with the same kind of failure. If interrupted, return the best so
+        far.
+        """
         with shrinking(is_too_large=lambda: len(self.best.graph) > QUICKLY_COMPILED):
             self.minimize()
         return self.best
@@ -113,7 +117,7 @@ class Shrinker:
         self.apply([fewer_steps])
 
     def shorten_pauses(self) -> None:
-        """This bisects, so it needs no budget."""
+        """Shorten the long pauses before moves. Bisection is cheap, so no budget applies."""
         for script in shorter_pauses(self):
             if self.is_small_enough():
                 break
@@ -128,7 +132,9 @@ class Shrinker:
         return BURST_COST * steps if self.has_burst() else steps
 
     def has_burst(self) -> bool:
-        """Return whether `best` is long for its repeated moves, and not for its many nodes."""
+        """Return whether `best` has few nodes and a *burst*: one kind of move repeated many
+        times.
+        """
         kinds = ((move.action, move.detail) for move in self.best.moves)
         return len(self.best.graph) <= SMALL and bool(repeated(kinds))
 
@@ -140,22 +146,27 @@ class Shrinker:
         return distinct_blocks(positions, kind_of) if self.has_burst() else blocks(positions)
 
     def importance(self) -> dict[str, int]:
-        """The failure most likely depends on the nodes of the last steps."""
+        """Rank each node by its last step, since the failure most likely depends on late steps."""
         return {name: k for k, step in enumerate(self.best.steps) for name in step.nodes}
 
     @property
     def steps(self) -> Sequence[GraphStep]:
-        """Those of `best` without its cycle, which the end of a run adds again."""
+        """The steps of `best` without its final cycle, which running to the end adds again."""
         return self.best.steps[: self.best.loop]
 
     def edit_network(self) -> None:
-        """Keep the schedule while that helps. If an edit loses a race, another may win it."""
+        """Apply the network edits under the old schedule, then under new schedules, until none
+        helps.
+
+        An edit can change the outcome of a race, and a new schedule may restore the failure.
+        """
         while True:
             self.apply(NETWORK_EDITS)
             before = self.best
             schedules = self.schedules if len(before.graph) <= SMALL and not self.has_burst() else 1
             for edit in NETWORK_EDITS:
-                # A cut of a burst mostly passes because it stays below the limit, in any schedule.
+                # A shortened burst mostly passes because it no longer fills a buffer. New schedules
+                # would not change that.
                 if edit is not drop_moves or not self.has_burst():
                     self.try_edit(edit, schedules)
             if run_size(self.best)[:-1] == run_size(before)[:-1]:
@@ -180,7 +191,9 @@ class Shrinker:
                         break
 
     def runs_of(self, script: Script, schedules: int) -> Iterator[FastRun]:
-        """Yield the script's moves under new `schedules`, or without any, the script itself."""
+        """Yield runs of the script's moves under `schedules` new schedules. With 0, replay it as
+        is.
+        """
         # An edit can make a run endless.
         max_steps = 2 * self.best.length + 100
         if not schedules:
@@ -193,7 +206,10 @@ class Shrinker:
             yield self.runner.improvise(script.graph, script.steps, next(self.seeds), max_steps)
 
     def hunt_below(self) -> bool:
-        """Hunt on one node fewer. Then try two, since a failure may need an odd or even number."""
+        """Try new runs with one node fewer, then two fewer, and return whether a run was adopted.
+
+        A failure may need an odd or an even number of nodes.
+        """
         smaller = range(self.fewest_nodes, len(self.best.graph))
         return self.hunt(smaller[-1:], HUNT_BUDGET) or self.hunt(smaller[-2:-1], SHORT_HUNT_BUDGET)
 
@@ -211,7 +227,7 @@ class Shrinker:
         return False
 
     def adopt(self, run: FastRun) -> bool:
-        """Make the run the best if it fails alike, and is smaller."""
+        """Make `run` the best if it is smaller and fails in the same way. Return whether it did."""
         check_interrupt()
         run = run.led_by(self.failure.property)
         if not self.is_alike(run) or run_size(run) >= run_size(self.best):
@@ -221,7 +237,10 @@ class Shrinker:
         return True
 
     def is_alike(self, run: FastRun) -> bool:
-        """A suspicion may become a violation, but not the reverse."""
+        """Return whether `run` has the same kind of failure as `best`.
+
+        A proven violation may replace a merely suspected failure, but not the reverse.
+        """
         failure = run.failure
         if failure is None or failure.kind() != self.failure.kind():
             return False
@@ -267,7 +286,7 @@ def drop_links(shrinker: Shrinker) -> Iterator[Script]:
 
 
 def drop_moves(shrinker: Shrinker) -> Iterator[Script]:
-    """Drop some moves, or start with the links that they would leave."""
+    """Yield scripts without some moves. Also try applying their link changes to the first graph."""
     for block in shrinker.cuts(shrinker.move_positions):
         run = shrinker.best
         script = shrinker.without(block)
@@ -298,14 +317,17 @@ def opened_link(move: GraphStep, graph: Graph) -> Link | None:
 
 
 def shorter_pauses(shrinker: Shrinker) -> Iterator[Script]:
-    """Cut whole periods from the end of each long pause, so that its move keeps its phase."""
+    """Yield scripts with a shorter pause before a move, found by bisection.
+
+    Only whole timer periods are cut, so the move keeps its phase relative to the timer.
+    """
     for number in range(len(shrinker.best.moves)):
         too_few = 0  # periods
         while number < len(pauses := [*periods_before_moves(shrinker.steps)]):
             firings = pauses[number]
             if len(firings) <= (too_few + 1 if too_few else FEWEST_PERIODS):
                 break
-            kept = (too_few + len(firings)) // 2 if too_few else 1  # most failures need no age
+            kept = (too_few + len(firings)) // 2 if too_few else 1  # most failures need no pause
             run = shrinker.best
             steps = shrinker.steps
             first = firings[kept - 1]

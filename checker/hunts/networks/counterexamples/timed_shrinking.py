@@ -1,9 +1,14 @@
-"""Shrink a failure on the clock, where one run can cost as much as a hundred without timers.
+"""Shrink a failing run with simulated time, which can cost as much as a hundred untimed runs.
 
-Three things keep that short. Few nodes are tried first. A candidate passes once it has held for
-longer than the failing run ever did. And it fails once it is still false after one span, although
-its deadline may be far later. That can mistake a slow run for a failing one, so the result is
-verified under the real limits, and shrunk again with more patience if need be.
+Three shortcuts save time:
+
+* Graphs of few nodes are tried first.
+* A candidate passes once its property has held for longer than it ever did in the failing run.
+* A candidate fails if its property is still false after one *span* (eight or more rounds of
+  timers), even if the deadline is far later.
+
+The last shortcut can mistake a slow run for a failing run. So the result is verified under the real
+limits, and shrunk again with longer waits if that fails.
 """
 
 from __future__ import annotations
@@ -24,13 +29,13 @@ from roamcheck.model.compiler.durations import MICROSECONDS
 from .shrinking import NETWORK_EDITS, Script, Shrinker, drop_moves
 
 FEW_NODES = 6  # most failures need no more, and such runs are cheap
-QUICK_SPANS = (1, 4)  # the second is for a protocol that the first has mistaken for failing
-MERGERS = 24  # the candidates of `around_moves`
-NEW_SCHEDULES = 3  # fewer than without a clock, since each costs more
+QUICK_SPANS = (1, 4)  # the spans to wait; 4 is tried if 1 has mistaken a slow run for a failure
+MERGERS = 24  # the number of candidates that `around_moves` tries
+NEW_SCHEDULES = 3  # fewer than for untimed runs, since each schedule costs more
 # In steps, as `cost` counts them.
 SMALL_BUDGET = 20_000
 LARGE_BUDGET = 100_000
-MOST_COST = 1_000  # of a run on many nodes, or a few of those would leave the failure large
+MOST_COST = 1_000  # the most that a large run is charged, or a few would use up the budget
 
 
 class TimedShrinker(Shrinker):
@@ -52,7 +57,7 @@ class TimedShrinker(Shrinker):
         best = super().result()
         if not self.quick_spans:
             return best
-        # A stop has come while the candidates got only a short time to converge.
+        # Shrinking was interrupted while it used shortened waits, so `best` is unverified.
         self.failure = self.original.failures[0]
         return self.verified() or self.original
 
@@ -71,9 +76,11 @@ class TimedShrinker(Shrinker):
         self.reduce(None)
 
     def close_sooner(self) -> None:
-        """Let a lasso turn punctual soon after its last move: drawn delays repeat no state.
+        """Make a run that ends in a cycle reach that cycle sooner after its last move.
 
-        The failure may need the first few of them. Their number doubles, so this needs no budget.
+        Random delays keep states from repeating, so they are replaced by fixed delays. The failure
+        may need the first few random delays. The number kept doubles with each try, so no budget
+        applies.
         """
         run = self.best
         if run.loop is None or self.is_small_enough():
@@ -103,7 +110,7 @@ class TimedShrinker(Shrinker):
 
     def reduce(self, spans: int | None) -> None:
         self.use(spans)
-        if self.best.length > MOST_COST:  # each candidate would repeat its idle end
+        if self.best.length > MOST_COST:  # or each candidate would repeat the long tail
             self.close_sooner()
         self.budget = SMALL_BUDGET
         self.try_edit(around_moves)
@@ -129,7 +136,8 @@ class TimedShrinker(Shrinker):
         self.shorten_pauses()
         self.budget = SMALL_BUDGET // 4
         self.apply([sooner])
-        # A budget buys five edits of a run of 4,000 steps, but hundreds once it has only 70.
+        # Try again if the run is now much shorter. The budget covers five edits of a run of 4,000
+        # steps, but hundreds at 70 steps.
         if was_cut_short and 2 * self.best.length < length:
             self.edit_small()
 
@@ -138,13 +146,19 @@ class TimedShrinker(Shrinker):
         return min(cost, MOST_COST) if self.enough_nodes else cost
 
     def importance(self) -> dict[str, int]:
-        """Every node takes steps to the end, so only the moves tell them apart."""
+        """Rank each node by its last move, since timers keep all nodes stepping to the end.
+
+        The node with the lowest name ranks highest.
+        """
         ranks = {name: k for k, move in enumerate(self.best.moves) for name in move.nodes}
         return ranks | {min(self.best.graph): len(self.best.steps)}
 
 
 def around_moves(shrinker: Shrinker) -> Iterator[Script]:
-    """Keep the nodes of a move or two, some neighbours, and one whose name may give it a role."""
+    """Yield scripts on tiny graphs around the nodes of a few random moves.
+
+    Each also keeps some neighbours, and the lowest or highest name, which may be a root.
+    """
     run = shrinker.best
     graph = run.graph
     moves = run.moves
@@ -168,7 +182,10 @@ def around_moves(shrinker: Shrinker) -> Iterator[Script]:
 
 
 def sooner(shrinker: Shrinker) -> Iterator[Script]:
-    """Let all events be punctual, or cut out the time before a move: all, or whole periods."""
+    """Yield scripts that take less time: with only the moves, then with less time before a move.
+
+    Most cuts remove all the time since the previous move, or whole timer periods.
+    """
     yield Script(shrinker.best.graph, shrinker.best.moves)
     number = 0
     while number < len(positions := shrinker.move_positions()):

@@ -1,8 +1,9 @@
-"""Follow a run with `fire` on the compiled model.
+"""Translate a failing random run into steps of the compiled model, so that it can be replayed.
 
-A step of a run may stand for several compiled steps: one for each outcome, message or equal move.
-So the run is executed again, and the compiled steps whose states look most alike are tried first.
-That only orders the search. Whoever gets an execution lets `fire` show the violation.
+One step of the run may match several compiled steps: one for each outcome, message or equal move.
+So a depth-first search chooses among them. The original run is executed again alongside, and the
+compiled step whose state looks most like the original's is tried first. That only orders the
+search: the caller still checks the violation on the compiled model.
 """
 
 from __future__ import annotations
@@ -45,21 +46,23 @@ from roamcheck.nodes.learned import RebuildWith
 from roamcheck.nodes.snapshot import is_snapshot, unpack
 
 Label = tuple[str, ...]  # an action, and the values of the arguments that say where it happens
-Look = dict[str, str]  # by label, the text of each slot that is not empty
+Look = dict[str, str]  # a state, as the text of each non-empty slot by the slot's label
 # The compiled steps for one step of a run, beginning with any waits, and the state after them.
 Way = tuple[tuple[int, ...], State]
-# Only the step for connection 0 finds out that the model needs steps for further ones.
+# Arguments that labels omit, so that all their values are tried. "connection" is among them since
+# only the step for connection 0 reveals that the model needs further connections.
 VARIANT_ARGUMENTS = ("way", "which", "move", "message", "connection")
-DETOURS = 500  # the steps that are tried beyond one for each step of the run
-CYCLES = 3  # the bits of timer resets may need a cycle to settle, and two to repeat
+DETOURS = 500  # how many states the search may visit beyond one for each step of the run
+# The most copies of a cycle. The flags for timer resets may need one to settle, and two to repeat.
+CYCLES = 3
 
 
 def executions(
     system: NetworkSystem, model: Model, run: FastRun
 ) -> Iterator[tuple[Execution, int | None]]:
-    """Yield the ways in which the model follows a run, each with the steps before its loop.
+    """Yield each compiled execution that matches the run, with the start of its cycle or None.
 
-    Raises ReplayMismatch if there is none.
+    Raises ReplayMismatch if no execution matches.
     """
     if [step.action for step in model.steps] == ["start"]:  # a node has raised in `start`
         yield Execution((0,)), None
@@ -91,7 +94,7 @@ def execution_of(path: Sequence[Way]) -> Execution:
 
 
 class Looks(dict[int, Look]):
-    """The state after so many steps of a run, which is repeated only as far as it is asked for."""
+    """Maps n to the run's state after n steps. The run is executed again lazily, up to step n."""
 
     def __init__(self, system: NetworkSystem, run: FastRun, steps: Sequence[GraphStep]) -> None:
         launcher = Launcher(system).like(run)
@@ -102,7 +105,7 @@ class Looks(dict[int, Look]):
         self.texts = Texts()
 
     def __missing__(self, done: int) -> Look:
-        if done < self.done:  # only a detour has a choice here
+        if done < self.done:  # the search has backtracked, and the run cannot be rewound
             return {}
         running = self.running
         with running.guarding():
@@ -114,10 +117,10 @@ class Looks(dict[int, Look]):
 
 
 class Texts:
-    """Gives equal values of a slot the same text, whether their nodes are live or frozen."""
+    """Turns slot values into comparable text, which is the same for a node and its snapshot."""
 
     def __init__(self) -> None:
-        self.known: dict[int, tuple[object, str]] = {}  # the value keeps its address in use
+        self.known: dict[int, tuple[object, str]] = {}  # keeping the value reserves its id
 
     def of(self, value: Any) -> str:
         if id(value) not in self.known:
@@ -193,7 +196,7 @@ class Follower:
             raise ReplayMismatch(f"step {furthest + 1}, {text}, cannot fire", furthest)
 
     def wait(self, state: State, left: int) -> Way | None:
-        """Let so many microseconds pass, unless a deadline comes first."""
+        """Return the ticks that let `left` microseconds pass, or None if a deadline comes first."""
         indices = []
         while left:
             deadline = next_wait(state)

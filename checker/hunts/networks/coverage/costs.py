@@ -1,7 +1,8 @@
-"""Count the messages of a model's `Workload` on graphs of several sizes.
+"""Measure how many messages a protocol sends per operation, on graphs of several sizes.
 
-The runs of a hunt would not do. Their moves overlap, their schedules differ between models, and
-they end at a failure, which would make the worst protocol the cheapest.
+The operations, such as hand-overs, come from the model's `Workload` and run one at a time. Random
+test runs would not do: their moves overlap, and their schedules differ between models. They also
+end at a failure, which would make the worst protocol look cheapest.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from roamcheck.model.compiler.layout import LANE
 from roamcheck.model.rubric import Call, Workload, rubric_of
 from roamcheck.nodes.errors import ModelError, RoamcheckError
 
-GRAPHS_PER_SIZE = 5  # the cost depends on the shape, so one would mislead
+GRAPHS_PER_SIZE = 5  # the cost depends on the shape, so a single graph would mislead
 
 
 def measure_costs(hunt: NetworkHunt) -> dict[str, Any] | None:
@@ -54,7 +55,7 @@ def measure_costs(hunt: NetworkHunt) -> dict[str, Any] | None:
                     means.append(mean_messages(launcher, workload, graph, rng))
             if means:
                 cost.setdefault("messages", []).append([size, round(fmean(means), 2)])
-    except RoamcheckError as error:  # the verdicts stand all the same
+    except RoamcheckError as error:  # a failed measurement must not affect the verdicts
         return {"error": str(error)}
     return cost or None
 

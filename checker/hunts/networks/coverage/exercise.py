@@ -1,6 +1,8 @@
-"""What a run has exercised, and the warnings of `check` that follow from that.
+"""Count the moves, faults and handlers of one random run, and collect its evidence for warnings.
 
-Graphs differ from run to run, so these warnings name classes and kinds of move instead of nodes.
+A warning such as "LinkDown never happens" depends on all runs. So each run reports *claims*, which
+are such warnings, each with whether this run refutes it. Graphs differ from run to run, so the
+warnings name classes and kinds of move instead of nodes.
 """
 
 from __future__ import annotations
@@ -47,7 +49,7 @@ from roamcheck.nodes.learned import NOTHING_LEARNED
 from roamcheck.nodes.snapshot import node_class
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
-# By action, the name that the model has for it.
+# For each action of a run, the name by which the user declares it.
 MOVE_NAMES = {action: make.__name__ for action, make in MOVE_MAKERS.items()} | {
     "inject": "Inject",
     "block": "Partition",
@@ -79,7 +81,7 @@ def exercise_of(
     for action, count in actions.items():
         if name := FAULT_NAMES.get("fail" if action.startswith(CRASH_IN_HANDLER) else action):
             faults[name] += count
-    # A crash may also cut a `start`, or two handlers in one step. Each has its restart.
+    # Count restarts too: a crash in `start`, or a second crash in one step, has no step of its own.
     faults |= Counter(crashes=actions["recover"] + actions[CRASH_IN_HANDLER + "recover"])
     moving = {
         each for each in actions if each.removeprefix(CRASH_IN_HANDLER) in ("call", *MOVE_NAMES)
@@ -138,7 +140,10 @@ def relapse_warning(name: str) -> CodedWarning:
 def activity_claims(
     running: RunningNetwork, run: FastRun, topology: Topology | None
 ) -> Iterator[Claim]:
-    """A real map has offline nodes. If the root is among them, nothing is tested."""
+    """Yield the claims that no step happens, and that the largest component gets no message.
+
+    A real topology has isolated nodes. If the protocol's root is isolated, nothing is tested.
+    """
     layout = running.layout
     receivers = {name for name, event in layout.handler_calls.counts if event == "receive"}
     # Synchronous messages need no step, and a constraint that allows none has its own warning.
@@ -153,7 +158,7 @@ def move_name(key: Key) -> str:
 
 
 def count_moves(network: Network, run: FastRun) -> int:
-    """Count the moves and faults, without the steps that a library does not call moves."""
+    """Count the run's moves and faults, except those that a library such as `pubsub` hides."""
     hooks = NetworkHooks.of(network)
     keys = ((step.action, step.nodes, step.detail) for step in run.moves)
     return sum(
@@ -163,7 +168,7 @@ def count_moves(network: Network, run: FastRun) -> int:
 
 
 def move_claims(running: RunningNetwork, taken: list[Key]) -> Iterator[Claim]:
-    """A run says nothing against a move that it has not tried."""
+    """Yield a claim "this move never happens" for each move that the run has tried."""
     actions = running.actions
     hooks = NetworkHooks.of(running.layout.net)
 
@@ -188,7 +193,8 @@ def move_claims(running: RunningNetwork, taken: list[Key]) -> Iterator[Claim]:
             yield never_happens(key), is_excused(key)
     for key in taken:
         yield never_happens(key), True
-        # Few runs draw both a crash and its restart, but the first has enabled the second.
+        # A move such as a crash enables its opposite, the restart. Count both, as few runs draw
+        # both.
         if key[0] in UNDONE_BY and running.layout.net.at_most > 1:
             undoing = UNDONE_BY[key[0]], key[1], ""
             if undoing[0] in actions.bare or undoing in actions.optional:

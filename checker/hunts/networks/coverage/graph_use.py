@@ -1,8 +1,9 @@
-"""Observe what a model's function does with its `graph`.
+"""Detect whether the user's function that builds a network ignores its `graph` argument.
 
-To compare two of its networks is not enough: with the same nodes and links, one may still hold the
-graph in a controller's table or in a property. So the function gets a stand-in that supports no
-operation. If it builds its usual network and does not keep the stand-in, it has ignored it.
+Comparing two built networks is not enough. Even with the same nodes and links, a network may hold
+the graph in a controller's table or in a property. So the function gets a stand-in that supports no
+operation. If the function still builds its usual network, and keeps no reference to the stand-in,
+it ignores the argument.
 """
 
 from __future__ import annotations
@@ -45,7 +46,9 @@ class UnusableNumber(Unusable):
 
 
 def built_graph(network: Network) -> Graph:
-    """Malformed links are left to the compiler, which words the error."""
+    """Return the network's initial graph. Malformed links are skipped; the compiler reports
+    them.
+    """
     graph: nx.Graph[str] = nx.empty_graph(map(str, network.initial_nodes()[0]))
     for link in network.initial_links():
         if isinstance(link, tuple | list | set | frozenset) and len(ends := {*map(str, link)}) == 2:
@@ -64,7 +67,7 @@ def visible_graph(system: NetworkSystem) -> Graph:
 
 
 def built_links(system: System, given: Graph) -> str:
-    """Describe the links that ran. A function may build others than those that it is `given`."""
+    """Describe the network's actual links, which may differ from the `given` graph."""
     assert isinstance(system, NetworkSystem)
     built = visible_graph(system)
     if system.network.links is not None or built == given:
@@ -76,7 +79,7 @@ def built_links(system: System, given: Graph) -> str:
 
 
 def ignores(hunt: NetworkHunt, sample: NetworkSystem, place: Callable[[object], object]) -> bool:
-    """`place` makes the function's argument from the stand-in."""
+    """Return whether the function ignores a stand-in, passed as `graph=place(stand_in)`."""
     stand_in = Unusable()
     kept = weakref.ref(stand_in)
     try:
@@ -91,9 +94,9 @@ def ignores(hunt: NetworkHunt, sample: NetworkSystem, place: Callable[[object], 
 
 
 def param_warnings(hunt: NetworkHunt, samples: Sequence[NetworkSystem]) -> tuple[CodedWarning, ...]:
-    """Return those of the samples, and one for each number that the graph displaces.
+    """Return the samples' warnings, plus one for each integer parameter that a graph overrides.
 
-    In `graph = graph or line(size)`, a size counts only without a graph.
+    For example, in `graph = graph or line(size)`, `size` has no effect once a graph is given.
     """
     warnings = [*dict.fromkeys(each for sample in samples for each in sample.param_warnings)]
     factory = hunt.factory
@@ -121,7 +124,7 @@ def reads_number(hunt: NetworkHunt, params: Mapping[str, object], name: str) -> 
         with model_errors(factory.file or factory.function), output_hidden():
             arguments = arguments_of(factory.name, factory.function, params)
             values = {key: each.value for key, each in arguments.items()}
-            _network = factory.function(**values | {name: stand_in})  # it must outlive the test
+            _network = factory.function(**values | {name: stand_in})  # kept for `kept()`
     except RoamcheckError:
         return True
     del stand_in
@@ -129,7 +132,11 @@ def reads_number(hunt: NetworkHunt, params: Mapping[str, object], name: str) -> 
 
 
 def fitted(hunt: NetworkHunt, sample: NetworkSystem) -> NetworkHunt:
-    """Return a hunt that reports only graphs which the function builds. Raises UsageError."""
+    """Return the settings `hunt`, adapted to how the function uses its graph. Raises UsageError.
+
+    If the function ignores the graph, its own network becomes the fixed topology. Otherwise, the
+    nodes of a given graph that the code names are marked as required.
+    """
     given = hunt.topology
     if ignores(hunt, sample, lambda stand_in: stand_in):
         own = Topology(built_graph(sample.network), is_fixed=True)
@@ -147,10 +154,14 @@ def fitted(hunt: NetworkHunt, sample: NetworkSystem) -> NetworkHunt:
 
 
 def graph_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> Iterator[CodedWarning]:
-    """`hunt` is `fitted`, and `largest` is its system for a graph of its greatest size."""
+    """Yield warnings about the graph, and about how the model's function uses it.
+
+    `hunt` comes from `fitted`, and `largest` is its system for a graph of the greatest size.
+    """
     topology = hunt.topology
     built = largest.network.initial_nodes()[0].keys()
-    # To leave out a map's islands is what the guide advises. The heading states it.
+    # Omitting all but the largest component needs no warning: the guide advises it, and the report
+    # states it.
     omits_only_islands = topology is not None and topology.largest_group <= built
     if len(built) < (size := len(hunt.sample(hunt.nodes[-1]))) and not omits_only_islands:
         yield CodedWarning(

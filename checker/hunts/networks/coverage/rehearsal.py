@@ -1,11 +1,12 @@
-"""Find the warnings of `check` that the source or a few guarded calls give away.
+"""Find mistakes in the user's code that random runs would miss, by a few closely watched steps.
 
-A hunt runs handlers and properties as plain Python, so it would not notice a node that changes a
-shared argument, or a property that reads the nodes which were passed to `Network`. So one small
-network first takes a few steps under all the guards of a check, whose review then looks at it. The
-seeds are fixed, so every process finds the same.
+Random runs (a *hunt*) call handlers and properties as plain Python. So they would not notice a node
+that changes a shared argument, or a property that reads the objects passed to `Network` instead of
+the current state. In a *rehearsal*, one small network first takes a few steps under the *guards*,
+the purity checks of an exhaustive search. The seeds are fixed, so every process finds the same
+warnings.
 
-So few steps cannot show that something never happens. `exercise.py` asks all runs about that.
+A few steps cannot show that something never happens. `exercise.py` gathers that from all runs.
 """
 
 from __future__ import annotations
@@ -44,15 +45,16 @@ from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.set_order import AgreeingOrders
 from roamcheck.nodes.warning_codes import CodedWarning
 
-NODES = 3  # if the hunt allows it; with two, a property of two named nodes would cover all
-PART_NODES = 16  # of a large topology; under the guards, each node takes milliseconds to start
-RUNS = 2  # every hunt pays for them, however short it is
-STEPS = 60  # of each, with its long pauses; a guarded step costs as much as dozens of others
+NODES = 3  # the preferred size; with two nodes, a property of two named nodes would cover all
+# The size rehearsed of a large topology; a guarded node takes milliseconds to start.
+PART_NODES = 16
+RUNS = 2  # few, since even the shortest hunt makes these runs
+STEPS = 60  # per run, including long pauses; a guarded step costs as much as dozens of plain steps
 EAGER = replace(UNIFORM, eagerness=1, pace=1)
 
 
 def rehearsal_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> list[CodedWarning]:
-    """`largest` is the system for a graph of the hunt's greatest size."""
+    """Return the rehearsal's warnings. `largest` is the system for a graph of the greatest size."""
     if has_flawless_part(hunt, largest):
         return []
     graph = hunt.sample(min(max(NODES, hunt.nodes[0]), hunt.nodes[-1]))
@@ -65,7 +67,10 @@ def rehearsal_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> list[CodedW
 
 
 def has_flawless_part(hunt: NetworkHunt, largest: NetworkSystem) -> bool:
-    """The model need not work on a part of its topology, so only the whole may cause a warning."""
+    """Return whether a small part of a huge topology rehearses without any warning.
+
+    The model need not work on a part, so only a rehearsal of the whole may report warnings.
+    """
     if hunt.topology is None or hunt.topology.is_fixed or hunt.nodes[0] <= MAX_NODES:
         return False
     part = hunt.sample(PART_NODES)
@@ -117,7 +122,7 @@ def rehearse(hunt: NetworkHunt, largest: NetworkSystem, graph: Graph) -> Iterato
 
 
 class UndrawnScope(Scope):
-    """Keeps the iterations that the watch of a live node does not see, such as `pop`."""
+    """Warns only of set iterations that random runs cannot reorder, such as `pop`."""
 
     @override
     def warning_for(self, use: SetUse) -> CodedWarning | None:
@@ -127,7 +132,10 @@ class UndrawnScope(Scope):
 
 
 def undrawn_library_sets(code: ModelCode) -> list[CodedWarning]:
-    """Warn of what `why_guarded` could not know: a library is read only once it has run."""
+    """Return warnings about library code that iterates over sets in an order that no run varies.
+
+    `why_guarded` cannot find these, since a library is analysed only after it has run.
+    """
     if code.classes is None or code.is_cleared or code.guarded_because:
         return []
     return code.set_warnings(

@@ -1,4 +1,7 @@
-"""Add up what runs have exercised, so that the sum does not depend on their order."""
+"""Add up the moves, faults and handler calls of all random runs, for the report.
+
+The totals do not depend on the order of the runs.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ def truncated_pause_note(runs: str) -> str:
 
 @dataclass
 class RunCoverage:
-    """What all runs of the fast path have done."""
+    """The totals of the runs so far."""
 
     is_timed: bool
     moves: Counter[str] = field(default_factory=Counter)
@@ -31,9 +34,10 @@ class RunCoverage:
     handlers: Counter[str] = field(default_factory=Counter)
     largest: RunSize = field(default_factory=RunSize)
     notes: set[str] = field(default_factory=set)
-    still_growing: Counter[str] = field(default_factory=Counter)  # as in `Exercise`
-    longest_pause: int = 0  # as in `FastRun`
-    young_runs: int = 0  # in which a long pause was truncated; the name is released
+    # By attribute, the repeats of a move after which it still grew.
+    still_growing: Counter[str] = field(default_factory=Counter)
+    longest_pause: int = 0  # in microseconds if `is_timed`, or else in rounds of timers
+    young_runs: int = 0  # runs with a truncated long pause; the name is a published JSON key
 
     def add(self, exercise: Exercise, pause: int, pause_was_truncated: bool) -> None:
         self.moves.update(exercise.moves)

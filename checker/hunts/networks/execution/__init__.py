@@ -1,5 +1,5 @@
-"""Take a step as `fire` would, without compiling the model.
+"""Execute the steps of a random run directly, without compiling the whole model first.
 
-`launcher.py` starts a `RunningNetwork`, which takes the steps that it is given. No rule of the
-model is stated here: `actions.py` finds the compiler's own action for each step.
+`launcher.py` starts a `RunningNetwork`, which takes the steps that it is given. The semantics are
+not duplicated here: `actions.py` looks up the compiler's own implementation of each step.
 """

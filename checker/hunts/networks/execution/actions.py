@@ -1,4 +1,8 @@
-"""Find the compiler's actions for a step of a run, when the run first asks for it."""
+"""Look up the code that executes each step of a random run, such as a delivery or a crash.
+
+A step is named by a `Key`, such as `("deliver", ("a", "b"), "")`. Its *actions* are the compiler's
+implementations of that step, and are built on first use.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +41,7 @@ from roamcheck.model.network import (
 from roamcheck.model.support.text import stable_str
 from roamcheck.nodes.recording import BY_BUDGET, BY_MOVE
 
-# A `GraphStep` without its choices. It is a plain tuple, since a network may list thousands.
+# A step as (action name, nodes, detail). It is a plain tuple, since a network may list thousands.
 Key = tuple[str, tuple[str, ...], str]
 MOVE_MAKERS: dict[str, Any] = {
     "up": LinkUp,
@@ -50,7 +54,7 @@ SERVING_ACTIONS = {"back": "return", HALF_OPEN: "notice", "wish": "relink", "ope
 
 
 def key_of(move: Any) -> Key:
-    """Return the step of an entry of `moves` or `may`."""
+    """Return the key of a move that the network lists in `moves` or `may`."""
     if isinstance(move, partial):
         return "call", bound_texts(move), function_action(move)
     if isinstance(move, Walk):
@@ -65,17 +69,17 @@ def key_of(move: Any) -> Key:
         return "crash" if isinstance(move, Crash) else "restart", (move.who,), ""
     if isinstance(move, Partition | Heal):
         return "heal" if isinstance(move, Heal) else "block", (), ""
-    flatten_moves([move])  # it refuses what is no move
+    flatten_moves([move])  # raises if `move` is not a valid move
     return "call", (), function_action(move)
 
 
 def shape_of(move: Any) -> object:
-    """Return what function moves share if they differ only in the values of their arguments."""
+    """Return a value that is equal for moves which call one function with different arguments."""
     return (id(move.func), len(move.args), *move.keywords) if type(move) is partial else id(move)
 
 
 def key_serving(slot: tuple[str, ...]) -> Key:
-    """Return the step that does the work in a pending slot, or in an entry of `pending_work`."""
+    """Return the key of the step that handles an entry of `pending_work`, such as a channel."""
     if len(slot) == 2:
         return "deliver", slot, ""
     detail = slot[1] if len(slot) == 4 else ""
@@ -87,7 +91,7 @@ def is_connected(state: SparseState, u: str, v: str) -> bool:
 
 
 class Actions(dict[Key, list[SparseAction]]):
-    """By step, the actions that it may stand for; none if the network has no such step."""
+    """Maps a step's key to its actions. The list is empty if the network has no such step."""
 
     def __init__(self, layout: SparseLayout) -> None:
         self.layout = layout
@@ -98,7 +102,7 @@ class Actions(dict[Key, list[SparseAction]]):
         }
         self.blocks: dict[Partition, int] = {}
         self.once = [*map(self.numbered_key, layout.moves)]  # the entries of `moves`, by index
-        self.optional: dict[Key, list[Any]] = {}  # those of `may` that are written out
+        self.optional: dict[Key, list[Any]] = {}  # the explicit entries of `may`, by key
         bare = []
         for move in net.may:
             if is_bare(move):
@@ -114,7 +118,9 @@ class Actions(dict[Key, list[SparseAction]]):
             require_node(name, layout.nodes, "a move")
 
     def numbered_key(self, move: Any) -> Key:
-        """The groups of a Partition differ from graph to graph, but its position does not."""
+        """Return a move's key. A Partition is keyed by its position, as its groups vary by
+        graph.
+        """
         if isinstance(move, Partition):
             return "block", (), str(self.blocks.setdefault(move, len(self.blocks)))
         return key_of(move)
@@ -133,7 +139,10 @@ class Actions(dict[Key, list[SparseAction]]):
         return {action: limit for action, limit in budgets.items() if limit}
 
     def pending_work(self, state: SparseState) -> list[Any]:
-        """Return the pending slots, and (action, detail, u, v) for work that is not one slot's."""
+        """Return the names of the slots with pending work, such as non-empty channels.
+
+        Work that belongs to no single slot is listed as (action, detail, u, v).
+        """
         slots = state.pending()
         if self.layout.lanes == 1:
             return [*slots, *self.settles] if self.settles else slots
@@ -144,7 +153,7 @@ class Actions(dict[Key, list[SparseAction]]):
                 continue
             for ended in state[slot]:
                 actions = ("read", "end") if ended.messages else ("end",)
-                if ended.number >= 0:  # otherwise its node has yet to learn of it
+                if ended.number >= 0:  # otherwise the node has not learned of the connection
                     work += [(action, str(ended.number), *slot[1:]) for action in actions]
         if state[STATUS] and state[STATUS][1]:
             blocked = (name[1:] for name in state if has_tag(name, "blocked"))
@@ -222,13 +231,13 @@ class Actions(dict[Key, list[SparseAction]]):
         return self.moves(key)
 
     def callable_nodes(self, key: Key) -> list[str]:
-        """Return the nodes whose handlers a step may call. Each costs a crash one more trial."""
+        """Return the nodes whose handlers a step may call, and in which a crash must be tried."""
         layout = self.layout
         if key[0].removeprefix(CRASH_IN_HANDLER) in (
             "call",
             "settle",
             "relink",
-        ):  # their keys do not tell
+        ):  # these keys do not name all the nodes involved
             return [*layout.nodes]
         return sorted({name for end in key[1] for name in layout.synchronous_closure(end)})
 
@@ -257,7 +266,9 @@ class Actions(dict[Key, list[SparseAction]]):
             yield from self.move_actions(move, layout.optional_move_cost())
 
     def is_refused(self, call: Key, state: SparseState) -> bool:
-        """Ask a function of `may` alone, which costs far less than to build its step."""
+        """Return whether a move's function declines `call`. Asking is cheaper than building a
+        step.
+        """
         layout = self.layout
         for move in self.optional[call]:
             slot = self.input_slot(move)

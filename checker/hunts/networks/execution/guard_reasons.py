@@ -1,4 +1,9 @@
-"""Say why a model's handlers cannot run on live nodes, with the line that its user could change."""
+"""Decide whether random runs must call handlers in the slow, guarded way, and tell the user why.
+
+Handlers normally change ordinary node objects in place. If that may be unsound, as when the order
+of a set matters, they run on copies under the *guards* (purity checks). The reason names the line
+that the user could change.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +34,10 @@ CAUSES: dict[str, str] = {
 def why_guarded(
     network: Network, guards: NetworkGuards, classes: ClassNodes | None, is_cleared: bool
 ) -> str | None:
-    """With `is_cleared`, the class nodes are known to need no watch."""
+    """Return why the handlers need the guards, or None.
+
+    `is_cleared` means that the node classes are already known to be deterministic.
+    """
     if network.harmless:
         return f"the model declares {min(network.harmless)} harmless"
     nodes = [node for each in network.initial_nodes() for node in each.values()]
@@ -43,7 +51,7 @@ def why_guarded(
     if is_cleared:
         return None
     initial = [state.restore() for each in classes.initial_states for state in each.values()]
-    # A watch sees the loops of class nodes, but neither `pop` nor a loop in any other code.
+    # `CallWatch` controls set order in the loops of class nodes, but not in `pop` or other code.
     unsettled = None if has_frozen else ()
     scan = classes.guards.shared.scan
     unseen = set_warnings(
@@ -53,13 +61,19 @@ def why_guarded(
 
 
 def causes(places: holes.Places, unreadable: holes.Unreadable) -> Iterator[CodedWarning]:
-    """Word holes without their consequence and advice, which need not hold under the guards."""
+    """Describe the places where set order escapes the checker, without consequence or advice.
+
+    The usual consequence and advice may not apply under the guards.
+    """
     worded = {kind.reworded(CAUSES[kind]): at for kind, at in places.items() if at}
     return holes.describe(worded, unreadable)
 
 
 def class_change(classes: ClassNodes) -> str | None:
-    """Reading `__class__` does not count: the `==` of every dataclass does that."""
+    """Return the location of code that may assign `__class__`, or None.
+
+    Reading `__class__` does not count, since the `==` of every dataclass reads it.
+    """
     for code, _ in classes.guards.shared.scan.code.values():
         if "__class__" in (*assigned_attributes(code), *code.co_consts):
             return location(code, None)

@@ -1,8 +1,12 @@
-"""Start runs of a user's network on the fast path, or say why it cannot take that.
+"""Build the nodes for a random run of a user's network, and choose how its handlers are called.
 
-Code that the guards can read through runs on *live* objects, as plain Python. So does a class node
-that iterates over a set or calls a library, but under a watch (`watching.py`). Any other handler is
-called as in a check: on a copy, under the guards, and in every order of its sets.
+There are three ways, from fastest to slowest:
+
+* Code that static analysis proves deterministic runs on *live* objects, which it changes in place.
+* A node class that iterates over a set or calls a library also runs live, but each call is watched
+  (`watching.py`).
+* Any other handler runs as in an exhaustive check: on a copy, in every order of its sets, and under
+  the *guards* (purity checks).
 """
 
 from __future__ import annotations
@@ -71,12 +75,12 @@ from .running_network import RunningNetwork
 from .watching import CallWatch, NeedsGuards, audit
 
 OWN_COPIES = Learned(properties_change_arguments=True)  # so that no run asks for a rebuild
-MAX_NAMESAKES = 64  # so many runs share the cost of a new `ModelCode`
-MAX_KINDS_OF_CODE = 16  # that a launcher remembers; a function may define new classes in each call
+MAX_NAMESAKES = 64  # a `ModelCode` is replaced after more redefinitions of one class than this
+MAX_KINDS_OF_CODE = 16  # the most cached `ModelCode`s; each call of a model may define new classes
 
 
 def why_not_fast(network: Network) -> str | None:
-    """Return why the nodes need an executor of their own. Raises ModelError."""
+    """Return why this module cannot run the nodes, such as programs, or None. Raises ModelError."""
     validate_keywords(with_few_moves(network))
     return network_runtime(network).why_not_handlers_alone()
 
@@ -104,23 +108,26 @@ def with_few_moves(network: Network) -> Network:
 
 
 def has_plain_arguments(move: partial[Any]) -> bool:
-    """Any other argument may hold code or mutable data, which the guards must see."""
+    """Return whether all arguments are str or int.
+
+    Any other value may hold code or mutable data, which the guards must see.
+    """
     return {str, int}.issuperset(map(type, (*move.args, *move.keywords.values())))
 
 
 class UnwatchedClasses(ClassNodes):
     def argument_guard(self, blueprint: Blueprint) -> None:
-        """It only warns, and does so for the arguments of one network: see `rehearsal.py`."""
+        """Skip the warnings about shared constructor arguments. `rehearsal.py` gives them once."""
 
 
 class UnlinkedCompiler(NetworkCompiler):
     def linkable_pairs(self, nodes: Iterable[str]) -> list[tuple[str, str]]:
-        """Each run lays out its own links. 3,000 nodes would have nine million pairs."""
+        """Return no pairs, since each run builds its own links. 3,000 nodes have nine million."""
         return []
 
 
 class ModelCode:
-    """What the guards know of the classes and functions that networks of any size share."""
+    """The analysis and the guards of a model's code, shared by its networks of all sizes."""
 
     def __init__(
         self,
@@ -129,7 +136,7 @@ class ModelCode:
         class_nodes: type[ClassNodes] = UnwatchedClasses,
     ) -> None:
         self.network = network
-        # Its builder knows the nodes and the code, but compiles no links.
+        # A reduced network, whose builder sees all the nodes and code, but compiles no links.
         sample = replace(with_few_moves(network), links=(), losses=0, duplicates=0, disconnects=0)
         sample = replace(sample, latency=None, converges_within=None, partitions=0)
         system = replace(system, network=sample, learned=OWN_COPIES, merges_dicts=False)
@@ -179,9 +186,12 @@ class ModelCode:
         self.builder.guards.texts.clear()
 
     def is_worn(self) -> bool:
-        """Class nodes never forget a class, and a model may define its messages for each graph."""
+        """Return whether this object should be replaced, because it holds too many old classes.
+
+        `ClassNodes` keeps every class, and a model may redefine its messages for each graph.
+        """
         if self.classes is None or any(each.trial.causes for each in self.guards()):
-            return False  # new guards would lose the trial
+            return False  # new guards would forget the suspicious calls seen so far
         return self.classes.references.most_namesakes() > MAX_NAMESAKES
 
     def guards(self) -> Iterator[Guards]:
@@ -190,7 +200,9 @@ class ModelCode:
             yield self.classes.guards
 
     def set_warnings(self, **options: Any) -> list[CodedWarning]:
-        """Return those that the source gives. `options` are those of the function of this name."""
+        """Return the source's warnings about set order. `options` go to the global
+        `set_warnings`.
+        """
         if (classes := self.classes) is None:
             return [*set_warnings(self.builder.system.network, **options)]
         initial = dict.fromkeys(s for states in classes.initial_states for s in states.values())
@@ -199,7 +211,7 @@ class ModelCode:
         return [*set_warnings(classes.network, nodes, classes.guards.shared.scan, **options)]
 
     def warn_of_samples(self) -> None:
-        """Leave a warning for each built set that a run has met, if no seed draws some orders."""
+        """Record a warning for each newly met set of which the runs can try only some orders."""
         steps = self.builder.guards.steps
         places = steps.sampled_sets | steps.unsettled_sets
         executed: Collection[int] = ()
@@ -219,7 +231,8 @@ class ModelCode:
         states = network.initial_nodes()
         chosen = states[scripts.choose(states) if len(states) > 1 else 0]
         validate_nodes(chosen)
-        # The others matter only for their classes, which decide the slots.
+        # The initial states that were not chosen matter only for their classes, which decide the
+        # slots.
         by_classes = {tuple(map(kind_of, nodes.values())): nodes for nodes in states}
         del by_classes[tuple(map(kind_of, chosen.values()))]
         states = [chosen, *by_classes.values()]
@@ -263,7 +276,7 @@ class ModelCode:
         return PropertyReads(self.compiler, func, parameters, function_label(func))
 
     def peers(self, network: Network) -> Mapping[str, Collection[str]]:
-        """Return the nodes to which each can ever be linked. To send elsewhere is a mistake."""
+        """Return each node's possible neighbours. Sending to any other node is a mistake."""
         names = network.initial_nodes()[0].keys()
         opens_any = any(move is LinkUp or move is Walk for move in network.may)
         if self.may_dial or opens_any or any(function_moves(self.builder.system.network)):
@@ -275,9 +288,9 @@ class ModelCode:
 
 
 class Launcher:
-    """Starts the runs of one hunt. `system` is the model on any graph. Raises ModelError."""
+    """Starts the runs of one model. `system` is that model on any graph. Raises ModelError."""
 
-    latest_code: ModelCode  # that of the run which was started last
+    latest_code: ModelCode  # the code of the most recently started run
 
     def __init__(
         self, system: NetworkSystem, class_nodes: type[ClassNodes] = UnwatchedClasses
@@ -291,13 +304,15 @@ class Launcher:
         self.clock_seed = 0  # for all runs; with 0, each draws its own
 
     def like(self, run: FastRun) -> Launcher:
-        """Return a launcher whose runs have the clocks of this one, and read its choices alike."""
+        """Return a launcher with the clock seed and guards of `run`, so that its steps replay."""
         launcher = self.with_guards(run.guarded_because)
         launcher.clock_seed = run.clock_seed
         return launcher
 
     def with_guards(self, reason: str | None) -> Launcher:
-        """Return a launcher whose runs use no live nodes, if there is a reason."""
+        """Return a copy whose runs use the guards instead of live nodes, unless `reason` is
+        None.
+        """
         launcher = copy(self)
         launcher.guarded_because = reason
         return launcher
@@ -305,7 +320,8 @@ class Launcher:
     @contextmanager
     def guarding(self, code: ModelCode | None = None) -> Iterator[None]:
         """Isolate the model's code, and then verify that it has changed nothing outside itself."""
-        # The guards do not recognize a redirected clock, so no move or frozen node may name one.
+        # Keep the clocks redirected only if no move or frozen node uses a clock, since the guards
+        # would not recognize the replacement.
         keeps_clocks = code is not None and code.has_clock and code.trusts_moves
         with self.system.imports(), redirections().held() if keeps_clocks else nullcontext():
             try:
@@ -350,7 +366,10 @@ class Launcher:
     def start(
         self, network: Network, graph: Graph, rng: Random, choices: tuple[int, ...] = ()
     ) -> RunningNetwork:
-        """Build the nodes of a network that has no obstacle, and call `start` with `choices`."""
+        """Build the nodes, call their `start` with `choices`, and return the running network.
+
+        The network must pass `why_not_fast`.
+        """
         with self.guarding():
             code = self.code_of(network)
             self.latest_code = code
@@ -359,7 +378,7 @@ class Launcher:
             next(scripts.runs(choices))
             guarded_because = code.guarded_because or self.guarded_because
             seed = self.clock_seed
-            if code.has_clock and not seed:  # a copy draws it, in case the run reads no clock
+            if code.has_clock and not seed:  # leave `rng` as is, in case no clock is read
                 seed = draw_seed(copy(rng))
             layout = code.layout(network, scripts, is_live=guarded_because is None, clock_seed=seed)
             monitors = RunMonitors(layout, [*self.properties(layout, code)])
@@ -385,12 +404,12 @@ class Launcher:
 
 
 def only_samples(places: Places, unreadable: Unreadable) -> Iterator[CodedWarning]:
-    """Give each place its own warning, so that the texts do not depend on the order of seeds."""
+    """Yield one warning per place, so that the texts do not depend on the order of seeds."""
     return (sample_warning([place]) for place in places.get(SOME_ORDERS, ()))
 
 
 def code_key(function: Any) -> object:
-    """Return what the closures of one definition share."""
+    """Return a key that is equal for all closures made from one function definition."""
     function = getattr(function, "func", function)  # a `functools.partial`
     if parts := acyclic_parts(function):
         return acyclic, code_key(parts[0])

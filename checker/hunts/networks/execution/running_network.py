@@ -1,4 +1,8 @@
-"""`RunningNetwork`: the state of one run, which takes the steps that the scheduler asks for."""
+"""Hold the current state of one random run, and apply the steps that the scheduler chooses.
+
+A step is named by a `Key` of (action, nodes, detail). After each step, the monitors check the
+properties. A step that would exceed the model's `constraint` or `capacity` is *cut off*: not taken.
+"""
 
 from __future__ import annotations
 
@@ -43,16 +47,17 @@ from roamcheck.nodes.values.identity import identity
 from .actions import Actions, Key
 
 LOCAL_ACTIONS = frozenset({"deliver", "timeout", "act"})  # they change no link, and crash no node
-# By action, the method that lists what a node offers for it.
+# For each action, the node's method that lists the timers or actions to choose from.
 QUERIES = {"timeout": "timers", "early": "timers", "act": "actions"}
-CRASH_STEPS = 8  # only a handler that sends can be cut, so a crash waits for one
-WHOLE_STARTS = 3  # for each run in which a crash cuts a `start`
-# No crash falls within these: most call no handler, and the others are crashes themselves.
+# The steps for which a `PendingCrash` waits, since it can interrupt only a handler that sends.
+CRASH_STEPS = 8
+WHOLE_STARTS = 3  # the runs with no crash in `start`, for each run with such a crash
+# A crash never interrupts these actions: most call no handler, and the rest are crashes themselves.
 UNCUT_ACTIONS = frozenset({"fail", "crash", "split", "mend", "block", "heal", RENEW, ON_REST})
 
 
 class PendingCrash(NamedTuple):
-    """A crash that is to fall within one of the next steps of these nodes; of any, if none."""
+    """A crash that will interrupt a coming handler of one of `nodes` (of any node, if empty)."""
 
     nodes: tuple[str, ...] = ()
     choices: tuple[int, ...] = ()
@@ -62,12 +67,12 @@ class PendingCrash(NamedTuple):
 class RunningNetwork:
     """A run in progress. Once it `has_ended`, no step is enabled.
 
-    Whoever takes its steps does so within `guarding()`.
+    Steps must be taken within `guarding()`.
     """
 
-    guarded_because: str | None = None  # as in `FastRun`
+    guarded_because: str | None = None  # why the handlers run on copies, if they do
     gauge: Gauge | None = None
-    # It is told of each step: what has changed, and what of that a property can see.
+    # Called after each step with the changed parts, and with the subset that a property can see.
     listener: Callable[[set[Part], set[Part]], None] | None = None
 
     def __init__(
@@ -91,7 +96,7 @@ class RunningNetwork:
         self.needs_old_state = self.is_bounded or bool(monitors.step_watch.properties)
 
         self.state = self.transitions.state_before_start()
-        self.version = 0  # of `state`, which a step may change in place
+        self.version = 0  # counts the changes of `state`, which may happen in place
         self.start_choices: tuple[int, ...] = ()
         self.steps: list[GraphStep] = []
         self.pending_crash: PendingCrash | None = None
@@ -99,14 +104,14 @@ class RunningNetwork:
         self.cut_offs = CutOffs()
         # Whether the constraint has stopped a step in this state, which is then not a final one.
         self.is_cut_off = False
-        self.last_cut_off = -1  # the steps before it last did so
+        self.last_cut_off = -1  # the number of steps taken before the latest cut-off
 
     @property
     def has_ended(self) -> bool:
         return self.judgement.ending is not None
 
     def start(self) -> None:
-        """Call `start` on all nodes, as the layout's current script chooses."""
+        """Call `start` on all nodes. `layout.scripts` makes any nondeterministic choices."""
         layout = self.layout
         outcome = None
         try:
@@ -137,9 +142,10 @@ class RunningNetwork:
                 if cut:
                     return cut[0]
             if (layout.observers or self.synchronous) and layout.tried((False, True))[0]:
-                # Only these can see the order. A choice for each node would take cubic time.
+                # Only observers and synchronous receivers can see the order of starts. Shuffle
+                # once, since a choice for each node would take cubic time.
                 Random(bytes(layout.tried(range(16))[0] for _ in range(4))).shuffle(names)
-            for order in names, names[::-1]:  # a synchronous receiver may defer in one of them
+            for order in names, names[::-1]:  # a synchronous receiver may defer in one order
                 for branch in layout.begin_step(self.state).start(order):
                     return branch.outcome()
         except RebuildWith as request:
@@ -155,7 +161,10 @@ class RunningNetwork:
         return step.action == WAIT or self.attempt(step[:3], step.choices)
 
     def attempt(self, key: Key, choices: tuple[int, ...] = ()) -> bool:
-        """As `take`. If one outcome is disabled or leaves the constraint, the others are tried."""
+        """Try to take the step `key`, and return whether it was enabled.
+
+        If one outcome is disabled or violates the constraint, the other outcomes are tried.
+        """
         actions = self.actions[key]
         if self.judgement.ending or not actions:
             return False
@@ -216,7 +225,7 @@ class RunningNetwork:
 
     def attempt_dying(self, key: Key, crash: PendingCrash) -> bool:
         is_spared = key[0] in UNCUT_ACTIONS or key[0].startswith(CRASH_IN_HANDLER)
-        if key[0] == "lose":  # on a clock, its twin could take a message that is not yet due
+        if key[0] == "lose":  # in a timed run, the crashing step could lose a message too early
             is_spared = self.layout.clock is not None or not self.layout.policy.reports_losses
         if is_spared or (crash.nodes and set(crash.nodes).isdisjoint(key[1])):
             return False
@@ -233,7 +242,9 @@ class RunningNetwork:
         return all(value_form(after[name]) == value_form(before[name]) for name in touched[::-1])
 
     def cuts_off(self, after: SparseState, changed: Collection[Part]) -> bool:
-        """Return whether the latest step leaves the bounds, and note that for its handlers."""
+        """Return whether `after` exceeds the bounds, and record the step's handlers in
+        `cut_offs`.
+        """
         calls = self.cut_offs.calls("", self.layout.handler_calls.of_step or ())
         self.cut_offs.made.update(calls)
         if self.is_out_of_bounds(after, changed):
@@ -258,7 +269,9 @@ class RunningNetwork:
             self.listener(changed, visible)
 
     def report_to(self, gauge: Gauge) -> None:
-        """Show the gauge all nodes, and from now on each that changes."""
+        """Let `gauge` measure how near the nodes come to their code's limits, now and after
+        steps.
+        """
         if len(gauge.near) < len(gauge.limits) and not self.has_ended:
             self.gauge = gauge
             self.measure(gauge, self.layout.nodes)
@@ -279,9 +292,9 @@ class RunningNetwork:
         return self.actions.pending_work(self.state)
 
     def due_moves(self) -> list[Key]:
-        """Return the moves that fairness requires, once they are enabled.
+        """Return the moves that must eventually happen: listed moves, restarts and healing.
 
-        A move of a list is not due before the move that it follows has been made.
+        A listed move is not due until its predecessor has been made.
         """
         left = self.state[BUDGET].moves
         unmade = {*left}
@@ -296,7 +309,7 @@ class RunningNetwork:
         """Return a node's timers for "timeout", or its actions for "act", in a fixed order."""
         try:
             return sorted(self.layout.listed(QUERIES[action], self.state[name]), key=stable_str)
-        except HandlerError as error:  # in the model, the step that asks for them raises it
+        except HandlerError as error:  # blame a step, as the compiled model would
             if not self.has_ended:
                 self.steps.append(
                     GraphStep(
@@ -308,7 +321,7 @@ class RunningNetwork:
 
     def triggers(self, key: Key) -> list[Any]:
         """Return the timers or actions that a step names."""
-        if key[0] == "timeout" and self.layout.clock is not None:  # the agenda knows that it runs
+        if key[0] == "timeout" and self.layout.clock is not None:  # only running timers are due
             return [key[2]]
         return [each for each in self.offered(key[0], key[1][0]) if stable_str(each) == key[2]]
 
@@ -324,7 +337,7 @@ class RunningNetwork:
         return self.cut_offs.subject("receive", [payload(item)])
 
     def moves_left(self) -> float:
-        """Return how many optional moves `concurrent_moves` allows before the next rest."""
+        """Return how many more moves `concurrent_moves` allows until the network is next idle."""
         return getattr(self.state[BUDGET], "concurrent_moves", ALL)
 
     def wants_renewal(self) -> bool:
@@ -332,7 +345,7 @@ class RunningNetwork:
         return is_spent and bool(self.state[BUDGET].at_most)
 
     def renew(self) -> None:
-        """Note that nothing is pending."""
+        """Reset the budget of `concurrent_moves`. Call this when nothing is pending."""
         if self.wants_renewal():
             self.attempt((RENEW, (), ""))
 
@@ -348,7 +361,7 @@ class RunningNetwork:
         self.judgement.end(reason)
 
     def end_at_rest(self) -> None:
-        """End in a state in which nothing has to happen, unless the constraint has stopped it."""
+        """End the run in a quiescent state. Judge it only if no step was cut off there."""
         if not self.is_cut_off and not self.has_ended:
             self.monitors.judge_final(self.state, len(self.steps))
         self.end(Ending.CONSTRAINT if self.is_cut_off else Ending.REST)
@@ -365,7 +378,7 @@ class RunningNetwork:
     # ---- comparing states ------------------------------------------------------------------------
 
     def slots(self) -> Iterable[tuple[Any, Any]]:
-        """Return the names and values of the slots, with counters in place of a clock's tags."""
+        """Return each slot's name and value, with time stamps converted to countdowns."""
         if (clock := self.layout.clock) is None:
             return self.state.items()
         return [(name, clock.with_counters(name, value)) for name, value in self.state.items()]

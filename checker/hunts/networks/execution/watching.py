@@ -1,12 +1,13 @@
-"""Run handlers on live nodes although their source does not clear them, and watch each call.
+"""Call handlers that may not be deterministic quickly, while watching each call for impurity.
 
-One use of `ipaddress`, or an `open` that never runs, keeps the scan from vouching for a class. A
-check then restores, runs twice and freezes the node for each call. Here it runs once, under the
-same profile hook, and the run's script picks the order of each set. What a check finds by running a
-call twice, `audit` finds by giving a new node the same inputs.
+One use of `ipaddress`, or an `open` that never runs, keeps static analysis from proving a class
+pure. An exhaustive check then uses the *guards*: it copies the node, and runs each call twice.
+Random runs instead call the handler once on the *live* (uncopied) node, under the same profile
+hook, and draw the order of each set. `audit` later detects nondeterminism by giving a new node the
+same inputs.
 
-Where that is not enough, the seed starts again under the guards. That is decided for each seed by
-itself, since its run must not depend on which seeds the same process has taken before.
+If watching is not enough, the run starts again under the guards. That is decided anew for each
+seed, since a run must not depend on the process's earlier seeds.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ class NeedsGuards(RoamcheckError):
 
 
 class DrawnOrders(BuiltOrders):
-    """The orders of all sets during one call of a live node."""
+    """Chooses the iteration order of every set during one handler call."""
 
     def __init__(self, effects: LiveCall) -> None:
         super().__init__(partial(member_key, references=effects.references), choices=())
@@ -49,7 +50,9 @@ class DrawnOrders(BuiltOrders):
         if usage is Usage.SENDING and not observes_sends(effects.definition, type(effects.node)):
             return sorted(members, key=self.sort_key)
         ordered = super().ordered(source, members, usage, frame)
-        # A check assumes less of a stored set than of a built one, and they look alike here.
+        # Give up if the order was only assumed not to matter. That is safe for a newly built set
+        # but not for a stored set, and the two look alike here. Also give up if this event may not
+        # choose orders.
         if self.has_assumed or effects.event not in MAY_ORDER:
             self.doubt = self.doubt or f"a set is iterated at {place_of(frame)}"
         return ordered
@@ -60,7 +63,7 @@ class DrawnOrders(BuiltOrders):
     def iterate(
         self, source: Any, members: list[Any], caller: FrameType, is_loop: bool
     ) -> Iterator[Any]:
-        """Answer for a set that came in a message, as `SetOrders.iterate` does in a check."""
+        """Iterate over a set that came in a message, in the order chosen for this run."""
         ordered = None
         if is_loop:
             ordered = self.arrange(source, caller)
@@ -69,16 +72,17 @@ class DrawnOrders(BuiltOrders):
         return plain_iterator(source) if ordered is None else iter(ordered)
 
     def on_derived(self, result: Any, source: Any) -> None:
-        """A set is known by its content here, so its origin does not matter."""
+        """Do nothing: sets are identified by their content here, not by their origin."""
 
 
 class CallWatch:
-    """Serves as `Guards.live_call`."""
+    """Wraps and watches each handler call on a live node. It is installed as `Guards.live_call`."""
 
     def __init__(self, guards: Guards, is_hooked: bool) -> None:
         self.guards = guards
         self.is_hooked = is_hooked
-        self.doubt: str | None = None  # kept, since a step turns any exception into a failure
+        # Why the guards are needed; stored, as steps catch exceptions.
+        self.doubt: str | None = None
         self.unsettled: set[str] = set()  # where a set had orders that no seed draws
 
     def __call__(self, effects: LiveCall, run: Callable[[], Any], call: object) -> Any:
@@ -94,7 +98,8 @@ class CallWatch:
         finally:
             ORDERS.reset(outer)
             for place, usage, size in orders.loops:
-                # Where a fold or a broadcast depends on the order, the rotations show it.
+                # Large sets get only rotated orders. Those suffice for a fold or a broadcast, but
+                # not for an unknown use.
                 if size > MAX_PERMUTED and usage is Usage.UNKNOWN:
                     self.unsettled.add(place)
             if orders.doubt is not None:

@@ -1,5 +1,5 @@
-"""Judge the properties of a run; begin with `run_monitors.py`.
+"""Check the user's properties during a random run. Begin reading at `run_monitors.py`.
 
-A monitor changes no node (`lending.py`), and draws nothing from the seed's generator. It may miss a
-brief violation in a large network (`invariants.py`), but the result then says so.
+Checking never affects the run: it changes no node (`lending.py`), and draws no random number. In a
+large network it may miss a brief violation (`invariants.py`), and the result then says so.
 """

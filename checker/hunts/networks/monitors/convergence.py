@@ -1,4 +1,7 @@
-"""`Lapses`: when the properties of `eventually_always` were false, in a run on the clock."""
+"""Track when the `eventually_always` properties were false in a timed run, to judge convergence.
+
+A *lapse* is a time in which a property is false. A *position* is a number of steps.
+"""
 
 from __future__ import annotations
 
@@ -11,22 +14,23 @@ from .properties import Part, WatchedProperty
 
 
 class Lapses:
-    """When the properties were false, since the calm phase began."""
+    """The lapses since the latest disturbance, such as a move or a fault."""
 
     def __init__(self, properties: Sequence[WatchedProperty]) -> None:
         self.properties = properties
         self.is_costly = any(prop.is_costly for prop in properties)
         self.current: dict[str, Failure] = {}
-        self.unseen: set[Part] = set()  # what has changed since they were called
-        self.called_at = 0  # in steps, as is every position
+        self.unseen: set[Part] = set()  # what has changed since the properties were called
+        self.called_at = 0  # the position at which they were last called
         self.restart(0, 0)
 
     def restart(self, time: int, position: int) -> None:
         self.calm_time = self.good_time = time  # all have held since `good_time`
         self.calm_position = self.good_position = position
-        self.times: dict[str, int] = {}  # the last at which each was false
-        self.latest: dict[str, tuple[int, Failure]] = {}  # with its position
-        self.respites: dict[str, int] = {}  # the longest that each has held before a lapse
+        self.times: dict[str, int] = {}  # by property, the last time at which it was false
+        # Each property's last failure, with its position.
+        self.latest: dict[str, tuple[int, Failure]] = {}
+        self.respites: dict[str, int] = {}  # by property, the longest time it held before a lapse
 
     def update(self, state: SparseState, time: int, position: int) -> None:
         for prop in self.properties:

@@ -1,9 +1,10 @@
-"""Decide when `always` and `sometimes` are called.
+"""Decide after which steps of a random run the invariants and goals are evaluated.
 
-Most are called after every step. But one that takes `net` or a pair of nodes costs as much as the
-network is large. In a large network it is *thinned*: called once in as many steps as there are
-nodes, and whenever the scheduler asks to `catch_up`. That is at rest, before a move, before much
-time passes, and at the end. `acyclic` is costly too, but `loops.py` tells when to call it.
+Most are called after every step. But a property that takes the whole `net`, or a pair of nodes,
+gets slower as the network grows. In a large network of N nodes, it is *thinned*: called every N
+steps, and whenever the scheduler calls `catch_up`. That happens when the network is quiescent,
+before a move, before much time passes, and at the end. `acyclic` is costly too, but `loops.py`
+detects when it may have failed.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ class Invariants:
             judgement.watch(self.exact, state, changed)
         if self.thinned:
             self.unseen |= changed
-            if judgement.ending:  # they may have failed in the same step
+            if judgement.ending:  # a thinned property may have failed in the same step
                 judgement.watch(self.thinned, state)
             for watch in self.loop_watches:
                 if not judgement.ending and watch.suspects(state, changed):

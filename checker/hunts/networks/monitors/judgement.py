@@ -1,4 +1,4 @@
-"""`Judgement`: what a run has shown of its properties, and why it has ended."""
+"""Record the outcome of one random run: which properties failed, and why the run ended."""
 
 from __future__ import annotations
 
@@ -20,23 +20,24 @@ class Judgement:
     def __init__(self) -> None:
         self.ending: Ending | None = None  # None while the run goes on
         self.failures: list[Failure] = []
-        self.exception: HandlerError | None = None  # that has ended the run
-        self.judged: set[RunProperty] = set()  # those that had a chance to fail
-        # These are as in `FastRun`.
+        self.exception: HandlerError | None = None  # the error that ended the run, if any
+        self.judged: set[RunProperty] = set()  # the properties that had a chance to fail
+        # The start of the run's final cycle, the goals reached, and the `when_quiescent` properties
+        # that were false in that cycle.
         self.loop: int | None = None
         self.reached: set[str] = set()
         self.false_in_cycle: set[str] = set()
 
     def end(self, reason: Ending) -> None:
-        """The first reason stands, unless a property has failed."""
+        """End the run. An earlier reason is kept, but any failure makes the ending VIOLATION."""
         self.ending = Ending.VIOLATION if self.failures else self.ending or reason
 
     def accept_as_held(self) -> None:
-        """Revise the ending of a run that has met a bound only after it had held for long."""
+        """Count the run as passed: its properties had held for long before it hit a bound."""
         self.ending = Ending.HELD
 
     def fail(self, *failures: Failure) -> None:
-        """End the run, if there are any."""
+        """Record the `failures`, if there are any, and end the run as a violation."""
         if failures:
             self.failures += failures
             self.ending = Ending.VIOLATION
@@ -65,10 +66,10 @@ class Judgement:
 
 
 def generalized(failure: Failure) -> Failure:
-    """Keep only the property, or the type of an exception.
+    """Return the failure with its message reduced to the property's name or the exception's type.
 
-    A user's message names nodes and values, so each run would otherwise fail in a kind of its own.
-    The trace gets the message from `fire`.
+    A user's message names nodes and values, so no two failures would otherwise count as one kind.
+    The trace gets the full message when it is replayed.
     """
     name, conjunct = failure.kind()
     kind = conjunct.partition(":")[0] if name == NO_EXCEPTION else name

@@ -1,10 +1,10 @@
-"""Show live nodes to properties, so that no property can change a run.
+"""Pass the nodes of a random run to the user's properties, without letting those change the run.
 
-A check gives a property copies. To copy each node for each call would cost more than the run, so a
-hunt lends the nodes themselves. But even `node.table[key]` writes, if the table is a `defaultdict`.
-So the fields that a property can reach are compared after every call. A node that has changed is
-built again from its inputs, and that property gets copies for the rest of the run. Neither draws a
-random number, so the seed's run is the one that copies would have given from the start.
+Copying each node for each call would cost more than the run. So a property is *lent* the *live*
+nodes, the very objects that handlers change. But even `node.table[key]` writes, if the table is a
+`defaultdict`. So the fields that a property can reach are compared after every call. A changed node
+is rebuilt by replaying its inputs, and that property gets copies from then on. The repair draws no
+random number, so the run is the same as with copies from the start.
 
 The same comparison tells when a step has changed nothing that the properties read.
 """
@@ -44,7 +44,7 @@ def is_record(value: Any) -> bool:
 
 class QuickWire(Wire):
     def record(self, noun: str, original: Any, packed: Any) -> None:
-        """No copy is compared with its original, since a failure's confirmation uses copies too."""
+        """Skip comparing copies with originals, since the replay of a failure uses copies too."""
 
     def pack(self, message: Any, noun: str = "message") -> Any:
         if (
@@ -57,16 +57,17 @@ class QuickWire(Wire):
 
     def for_handler(self, message: Any, sets: Mapping[type, type] = CHOICE_SETS) -> Any:
         if is_record(message) and id(message) not in self.references.constants:
-            # It cannot change, but `is` would tell a shared message from one that has travelled.
+            # The record is immutable. Copy it anyway, or `is` would reveal that it is shared.
             return tuple.__new__(type(message), tuple.__iter__(message))
-        # The source does not show which messages hold a set. And a plain set tells no listener of
-        # `pop` or `dict.fromkeys`, nor from Python 3.13 of `list`. A view reports every use.
+        # Always wrap sets in views that report every use, since the source does not show which
+        # messages hold a set. A plain set would hide `pop`, `dict.fromkeys` and, from Python 3.13,
+        # `list`.
         return super().for_handler(message, CHOICE_SETS)
 
 
 class LentObjects(LiveObjects):
     wire_class = QuickWire
-    borrower: Borrower | None = None  # of the property that is being called
+    borrower: Borrower | None = None  # belongs to the property that is being called
 
     @cached_property
     def lost_writes(self) -> set[CodedWarning]:
@@ -80,7 +81,7 @@ class LentObjects(LiveObjects):
 
 
 def copy_of(state: LiveState) -> Any:
-    """Return the node as a check would show it, in an object that the run does not use."""
+    """Return a copy of the node that a property may change without affecting the run."""
     node = state.restore()
     references = state.live.definition.references
     frozen = freeze(node, references, lenient=True)
@@ -113,7 +114,7 @@ def fields_fingerprint(values: tuple[Any, ...], state: LiveState) -> tuple[Hasha
 
 
 class ReadFields(dict[type, Getter | None]):
-    """By class, what collects the fields that some properties read. None: they may read any."""
+    """Maps a node class to a getter for the fields that properties read, or None if unknown."""
 
     def __init__(self, analyses: Iterable[PropertyReads]) -> None:
         self.analyses = [*analyses]
@@ -125,7 +126,7 @@ class ReadFields(dict[type, Getter | None]):
         return getter
 
     def mutable_fingerprint(self, state: LiveState) -> tuple[Hashable, bool] | None:
-        """As `fingerprint`, but None if none of the fields can change in place."""
+        """Return a fingerprint of the read fields, or None if no such field can change in place."""
         if (getter := self[state.kind]) is None:
             return self.fingerprint(state)
         values = getter(state.restore())
@@ -139,18 +140,18 @@ class ReadFields(dict[type, Getter | None]):
 
 
 class Borrower:
-    """Lends nodes to one function during one run. Each call of it is a `with` block."""
+    """Lends nodes to one property during one run. Wrap each call of the property in `with`."""
 
     def __init__(self, objects: object, analysis: PropertyReads, needs_copies: bool) -> None:
         self.objects = objects if isinstance(objects, LentObjects) else None
         self.fields = ReadFields([analysis])
         self.needs_copies = needs_copies
         self.func = analysis.func
-        self.copied: list[LiveState] = []  # for this call
+        self.copied: list[LiveState] = []  # the nodes copied for the current call
         self.copying_calls = 0
         # By node, the state that was last lent, and its fingerprint if a call could change it.
         self.known: dict[str, tuple[LiveState, Hashable]] = {}
-        self.exposed: list[tuple[LiveState, Hashable]] = []  # those that this call could change
+        self.exposed: list[tuple[LiveState, Hashable]] = []  # the nodes that this call could change
         self.copies: dict[str, Any] = {}  # for a whole call, so that `a is net.nodes["a"]`
 
     def __enter__(self) -> None:
@@ -193,7 +194,7 @@ class Borrower:
         self.copies.clear()
 
     def look_for_write(self, state: LiveState, used: Any) -> None:
-        """Leave a warning unless reads explain how `used` differs from its state."""
+        """Warn that the property wrote to the node `used`, unless mere reads explain the change."""
         fresh = copy_of(state)
         with suppress(Exception):  # the user's code may fail, and the forms then differ
             repeat_reads(fresh, used, seen=set())
@@ -207,19 +208,21 @@ class Borrower:
 
 
 class FieldWatch:
-    """Tells whether a step has changed what some properties read. Most periodic steps have not."""
+    """Tells whether a step changed a field that properties read. Most periodic steps do not."""
 
     def __init__(self, analyses: Iterable[PropertyReads]) -> None:
         self.fields = ReadFields(analyses)
         self.values: dict[str, tuple[Any, ...]] = {}  # by node
-        self.fingerprints: dict[str, Hashable] = {}  # likewise
+        self.fingerprints: dict[str, Hashable] = {}  # by node
 
     def forget(self) -> None:
         self.values.clear()
         self.fingerprints.clear()
 
     def is_unchanged(self, name: str, node: Any) -> bool:
-        """Compare a node with what it was at the previous call."""
+        """Return whether the node's watched fields are the same as at the previous call for
+        `name`.
+        """
         key: Hashable
         if type(node) is not LiveState:
             key = node_identity(node)

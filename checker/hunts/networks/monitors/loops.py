@@ -1,11 +1,11 @@
 """Notice a routing loop in the step that closes it, however large the network is.
 
-A property of `net` reads all nodes, so among 200 it is called only once in 200 steps. Most loops
-are gone by then. But a new loop must pass through a node whose next hop has just changed. So it is
-enough to ask the nodes that a step has changed, and to follow the stored hops from there.
-With destinations, such a node is asked for each, and only the hops that differ are followed.
+The property `acyclic` reads all nodes, so among 200 nodes it is called only once in 200 steps. Most
+loops are gone by then. But a new loop must pass through a node whose next hop has just changed. So
+it is enough to ask the changed nodes for their next hops, and to follow the stored hops from there.
+If routes depend on a destination, each destination is followed separately.
 
-This only says when to call the property, which still gives the verdict.
+This module only says when to call the property, which still gives the verdict.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class LoopWatch:
 
     def __init__(self, prop: WatchedProperty, next_hop: NextHop) -> None:
         self.prop = prop
-        # By node, a row with a column for each destination, or with one if the function takes none.
+        # By node, its next hops: one entry per destination, or a single entry without destinations.
         self.hops: dict[str, list[Hops]] = {}
         self.has_seen_all = True  # false once a node could not be asked
         has_destination = takes_destination(next_hop)
@@ -83,12 +83,15 @@ class LoopWatch:
             try:
                 return self.store({"name": name, "node": node}) is True
             except Exception:
-                # The property will report an error. If it has asked for a clock instead, hops can
-                # change without a step.
+                # Leave it to the property, which will report any error. A request for a clock also
+                # ends up here, and means that hops can change without a step.
                 return False
 
     def any_goes_astray(self) -> bool:
-        """Search each column once. A walk from every entry would take cubic time on a line."""
+        """Return whether any destination's hops form a loop, or lead to an unknown node.
+
+        Each destination is searched once. A walk from every entry would take cubic time on a line.
+        """
         columns = zip(*self.hops.values(), strict=True)
         try:
             return any(find_cycle(dict(zip(self.hops, each, strict=True))) for each in columns)
@@ -110,7 +113,7 @@ class LoopWatch:
 
 
 def loop_watches(properties: Iterable[WatchedProperty]) -> list[LoopWatch]:
-    """A function that needs the guards is only ever called through its property."""
+    """Return a watch for each `acyclic` invariant that can be called without purity checks."""
     return [
         LoopWatch(prop, parts[0])
         for prop in properties

@@ -1,4 +1,8 @@
-"""Call a property again only for the nodes that have changed since its last call."""
+"""Evaluate a user's property in a random run, repeating only calls whose inputs have changed.
+
+A parameter such as `a: Peer` *ranges* over all nodes of that class, and the property is called for
+each choice of nodes. A call *flags* a violation, or a goal that is reached.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +34,7 @@ from roamcheck.nodes.violation import Violation
 from .lending import Borrower
 from .property_orders import deciding_places
 
-# Besides nodes, what a property may read and a step may change. No node has such a name.
+# A part of the state that a property may read: a node's name, or a tuple such as `("links",)`.
 Part = str | tuple[str]
 Chosen = tuple[str, ...]  # a node for each parameter that ranges over a class
 IN_FLIGHT = ("in_flight",)
@@ -49,7 +53,7 @@ class SlotView:
 
 
 class NotedNet(LazyNet):
-    """`net`, which adds what is read to `reads`."""
+    """A property's `net` argument, which records in `reads` the parts that are read."""
 
     __slots__ = ("reads",)
     reads: set[Part]
@@ -60,7 +64,7 @@ class NotedNet(LazyNet):
 
 
 class RunProperty:
-    """A property of a run. `terminates`, which has no function, needs no more than this."""
+    """The base class of a run's properties. `terminates` has no function, and uses it directly."""
 
     def __init__(self, name: str, kind: PropertyKind | None) -> None:
         self.name = name
@@ -71,12 +75,12 @@ class RunProperty:
         return True
 
     def failure(self) -> Failure:
-        """The trace gets its message from `fire`."""
+        """Return a failure with only the property's name. Its replay supplies the message."""
         return Failure(self.name, Violation(self.name))
 
 
 class WatchedProperty(RunProperty):
-    """One function of a running network. A `kind` of None marks the constraint.
+    """A property function that is evaluated during one run. `kind` is None for the constraint.
 
     A goal is *flagged* where it holds, and any other function where it does not.
     """
@@ -101,18 +105,20 @@ class WatchedProperty(RunProperty):
         }
         self.ranged = {name for names in self.ranging.values() for name in names}
         self.has_fitted = not layout.merger
-        self.reads_clock = False  # once it has, it may change although no node does
+        self.reads_clock = False  # if so, its result may change although no node does
         self.takes_net = "net" in analysis.parameters
         self.plain_calls = 0  # counted by `try_other_orders`
         self.named = {p: p for p in analysis.parameters if p not in self.ranging}
         self.is_guarded = not layout.trusts_properties
         self.borrower = Borrower(layout.objects, analysis, needs_copies=self.is_guarded)
         self.plain_call = PropertyCaller(layout, self.func, kind).call
-        self.calls: dict[tuple[str, ...], PropertyCall] = {}  # under the guards, by their nodes
-        # What its calls have read, apart from their ranging nodes. None: perhaps anything.
+        # Calls with purity checks, by chosen nodes.
+        self.calls: dict[tuple[str, ...], PropertyCall] = {}
+        # The parts that its calls have read, apart from the ranging nodes. None means perhaps any
+        # part.
         self.reads: set[Part] | None = None
-        self.reading: set[Part] | None = None  # likewise, during `results`
-        self.witness: set[Part] | None = None  # likewise, for the latest call that was flagged
+        self.reading: set[Part] | None = None  # the parts read by the `results` in progress
+        self.witness: set[Part] | None = None  # the parts that the latest flagged call depends on
 
     @property
     def is_costly(self) -> bool:
@@ -124,7 +130,10 @@ class WatchedProperty(RunProperty):
         return self.has_fitted and not all(map(has_repeats, product(*self.ranging.values())))
 
     def flag(self, state: SparseState, changed: Collection[Part] | None = None) -> Failure | None:
-        """Return how the function is flagged, given what has `changed` since it last was not."""
+        """Return a Failure if the function is flagged in `state`, and otherwise None.
+
+        `changed` has the parts that changed since the last unflagged call. None means all parts.
+        """
         reads = self.reads
         if (
             changed
@@ -143,7 +152,10 @@ class WatchedProperty(RunProperty):
     def results(
         self, state: SparseState, changed: Collection[Part] | None
     ) -> Iterator[tuple[Chosen, bool | str]]:
-        """Yield those that may have changed since the last call that was read to its end."""
+        """Yield (chosen nodes, result) for each call that `changed` may affect.
+
+        All calls are repeated if the previous iterator was not exhausted.
+        """
         reads = self.reads
         if changed is None or reads is None or not reads.isdisjoint(changed):
             reads = {*self.named}
@@ -176,12 +188,12 @@ class WatchedProperty(RunProperty):
                 return self.evaluate(state, chosen, None)
 
         self.plain_calls += 1
-        if self.plain_calls.bit_count() == 1:  # ever more rarely, since it takes several calls
+        if self.plain_calls.bit_count() == 1:  # at powers of two, since it takes several calls
             for place in sorted(deciding_places(call, holds)):
                 self.layout.guards.properties.warn(sample_warning([place]))
 
     def fits(self, state: SparseState, chosen: Chosen) -> bool:
-        """Nodes that change their class also count as what they were at first."""
+        """Return whether the chosen nodes have the annotated classes, now or at the start."""
         for nodes in map(self.layout.nodes.get, chosen), (state[name].node for name in chosen):
             if all(map(issubclass, map(node_class, nodes), self.classes.values())):
                 self.has_fitted = True

@@ -1,8 +1,8 @@
-"""Notice a property whose verdict depends on the order of a set such as `net.links`.
+"""Warn if a property's verdict in a random run depends on the order of a set such as `net.links`.
 
-A check tries up to 120 orders for each call, and warns if there are more. A triangle's links have
-720, so nearly every hunt would warn. It repeats some calls in a few orders instead, and warns only
-if their verdicts differ.
+An exhaustive check tries up to 120 orders for each call, and warns if there are more. The six
+directed links of a triangle have 720, so nearly every random run would warn. This module instead
+repeats some calls in a few orders, and warns only if their verdicts differ.
 """
 
 from __future__ import annotations
@@ -17,11 +17,14 @@ from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.values.identity import identity
 from roamcheck.nodes.values.sets import ORDERS, SetOrders, place_of, set_usage
 
-MAX_ROTATED = 12  # the links of four nodes; a larger set makes calls dear, and is only reversed
+MAX_ROTATED = 12  # the directed links of four nodes; a larger set is costly, so is only reversed
 
 
 class SampledOrders:
-    """Gives each view its `sampled_order` of this number, at a fraction of a `Schedule`'s cost."""
+    """Makes a property iterate over each set in the order `sampled_order(size, number)`.
+
+    This is much cheaper than a `Schedule`.
+    """
 
     def __init__(self, number: int) -> None:
         self.number = number
@@ -37,14 +40,14 @@ class SampledOrders:
             return iter(members)
         self.places.add(place_of(caller))
         content = frozenset(map(id, members))
-        if content not in self.orders:  # the entry keeps these addresses in use
+        if content not in self.orders:  # the entry keeps the members alive, and their ids valid
             members.sort(key=identity)
             ranks = sampled_order(len(members), self.number)
             self.orders[content] = [members[rank] for rank in ranks]
         return iter(self.orders[content])
 
     def on_derived(self, result: Any, source: Any) -> None:
-        """A set is known by its members here, so its origin does not matter."""
+        """Do nothing: sets are identified by their members here, not by their origin."""
 
     def verdict(self, call: Callable[[], bool | str]) -> bool | None:
         """Return whether the property holds in these orders, or None if it raises."""

@@ -1,4 +1,8 @@
-"""Follow the `leads_to` properties, and say whether a run still owes them a response."""
+"""Track the `leads_to` properties of a random run: has every trigger had its response?
+
+A *position* is the number of steps so far. The *calm phase* is the run after its last move or
+fault.
+"""
 
 from __future__ import annotations
 
@@ -12,15 +16,16 @@ from .temporal import Obligations
 
 
 class Responses:
-    """A *position* is the number of steps so far. The *calm phase* follows the last move."""
+    """The `leads_to` properties of one run, and whether they let the run end."""
 
     def __init__(self, properties: Sequence[Obligations], is_large: bool) -> None:
         self.properties = properties
-        # To miss a response would raise a false alarm, so the costly ones begin late instead.
+        # Skipping steps could miss a response and raise a false alarm. So in a large network,
+        # costly properties are instead followed only in the calm phase.
         self.postponed = [prop for prop in properties if is_large and prop.is_costly]
         self.followed = [prop for prop in properties if prop not in self.postponed]
         self.calm_from = 0
-        self.first_end = 0  # the position at which the run would have ended, but for these
+        self.first_end = 0  # where the run would have ended if no response were awaited
 
     def observe(
         self, state: SparseState, changed: Collection[Part] | None, position: int, time: int
@@ -44,9 +49,10 @@ class Responses:
         return not self.awaits_response(position)
 
     def awaits_response(self, position: int) -> bool:
-        """Triggers may come for ever, so only those count that came before the run could end.
+        """Return whether an old trigger still awaits its response.
 
-        If a bound ends it sooner, those of the first half of the calm phase have had their time.
+        Triggers may keep coming, so a trigger counts only if it came before `first_end`, or in the
+        first half of the calm phase. The second rule serves runs that a bound ends early.
         """
         middle = (self.calm_from + position) // 2
         return bool(self.properties and self.unanswered(max(self.first_end, middle)))

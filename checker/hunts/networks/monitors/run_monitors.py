@@ -1,6 +1,7 @@
-"""`RunMonitors`: sorts the properties of a run by when they are judged, and shows them each step.
+"""Group the properties of a random run by when they are checked, and check them after each step.
 
-Those that need a rest or an end are only listed here. The scheduler calls them when it gets there.
+Properties of quiescent states or of the run's end are only listed here. The scheduler has them
+checked when the run gets there.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from .properties import Part, RunProperty, WatchedProperty
 from .responses import Responses
 from .temporal import Obligations, StepProperty, StepWatch
 
-MAX_EXACT_NODES = 8  # up to here, a property of all nodes costs about as much as a step
+MAX_EXACT_NODES = 8  # up to this size, a property of all nodes costs about as much as a step
 
 
 class RunMonitors:
@@ -98,7 +99,7 @@ class RunMonitors:
         ]
 
     def watch_cycle(self, states: Iterable[SparseState]) -> None:
-        """Note what `when_quiescent` would say in the states of a cycle, which never rests."""
+        """Record which `when_quiescent` properties are false in the states of an endless cycle."""
         false_names = self.judgement.false_in_cycle
         stride = len(self.layout.nodes) if self.is_large else 1
         for count, state in enumerate(states):
@@ -109,7 +110,7 @@ class RunMonitors:
                 false_names.update(prop.name for prop in left if is_false(prop, state))
 
     def unchecked_names(self) -> tuple[str, ...]:
-        """Return the properties that need an end, if the run has lacked one."""
+        """Return the properties that went unchecked because the run was cut short."""
         if self.judgement.ending not in INCOMPLETE:
             return ()
         of_end = *self.lasting, *self.responses.properties, *self.termination
@@ -128,5 +129,5 @@ def is_false(prop: WatchedProperty, state: SparseState) -> bool:
         return prop.flag(state) is not None
     except (RebuildModel, MemoryError):
         raise
-    except Exception:  # it was written for a network at rest
+    except Exception:  # the property may assume a quiescent network
         return True

@@ -1,4 +1,8 @@
-"""The properties that need more than the current state: `leads_to` and `every_step`."""
+"""Check the properties that depend on earlier states of a random run.
+
+`leads_to` requires a response after each trigger. `every_step` compares a node before and after a
+step.
+"""
 
 from __future__ import annotations
 
@@ -32,8 +36,8 @@ class Obligations(RunProperty):
         self.sides = trigger, response
         self.ranging = trigger.ranging | response.ranging
         self.is_costly = trigger.takes_net or response.takes_net or len(self.ranging) > 1
-        self.truths: list[dict[Chosen, bool]] = [{}, {}]  # for each side
-        self.open: dict[Pair, tuple[int, int]] = {}  # with their position and time, oldest first
+        self.truths: list[dict[Chosen, bool]] = [{}, {}]  # for the trigger, and for the response
+        self.open: dict[Pair, tuple[int, int]] = {}  # unanswered, oldest first: (step count, time)
         self.is_triggered = False
 
     @property
@@ -42,7 +46,7 @@ class Obligations(RunProperty):
 
     @cached_property
     def pairs(self) -> list[dict[Chosen, list[Pair]]]:
-        """For each side, the pairs in which a choice of its nodes takes part."""
+        """For the trigger and for the response, maps a choice of nodes to its `Pair`s."""
         pairs: list[dict[Chosen, list[Pair]]] = [{}, {}]
         for names in product(*self.ranging.values()):
             if not has_repeats(names):
@@ -108,12 +112,14 @@ class StepProperty(RunProperty):
 
 
 class StepWatch:
-    """Calls the step properties. A handler changes a live node in place, so it keeps a copy."""
+    """Calls the `every_step` properties. It keeps old snapshots, as handlers change nodes in
+    place.
+    """
 
     def __init__(self, layout: SparseLayout, properties: Iterable[StepProperty]) -> None:
         self.layout = layout
         self.properties = [*properties]
-        self.copies: dict[str, tuple[LiveState, Any]] = {}  # the latest of each node, frozen
+        self.copies: dict[str, tuple[LiveState, Any]] = {}  # each node's latest snapshot
 
     def frozen(self, node: LiveState) -> Any:
         known = self.copies.get(node.name)
@@ -145,7 +151,7 @@ class StepWatch:
 def former_node(state: LiveState, frozen: Any) -> Any:
     if frozen.is_thawable:
         return thaw(frozen.form, state.live.definition.references)
-    # A twin builds a second object from all inputs, and leaves the first.
+    # The snapshot cannot be restored, so build a second node by replaying all its inputs.
     twin = copy(state)
     twin.live = copy(state.live)
     twin.spoil()

@@ -1,13 +1,14 @@
-"""Choose each step of a run, and decide when the run is over. Every enabled step has a chance.
+"""Choose each step of a random run, and decide when the run is over.
 
-`driver.py` states that rule. It decides when a move or fault comes, and of which kind;
-`proposals.py` and `interference.py` decide where. The rest depends on the model's `latency`:
+Every enabled step has a chance, as `driver.py` explains. That file decides when a move or fault
+comes, and of which kind. `proposals.py` and `interference.py` decide where it strikes. The other
+files depend on whether the model has a `latency`:
 
-                                without one            with one
+                                without latency        with latency
     pauses between the moves    untimed_driver.py      timed_driver.py
     the network's own steps     rounds.py              event_loop.py, agenda.py, schedules.py
     time between two steps                             timeline.py
     the rule that ends a run    untimed_ending.py      timed_ending.py
 
-All choices come from the seed's one generator. So one more draw changes the run of every seed.
+All choices come from one random generator. So adding a draw changes the run of every seed.
 """

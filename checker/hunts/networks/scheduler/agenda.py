@@ -1,7 +1,9 @@
-"""The events that lie ahead: each timer, each queued item, and the work that has no time limit.
+"""Keep the future events of a run with simulated time, in a heap ordered by time.
 
-A step does not say what it has cancelled. So an event stays on the heap, and is dropped when it
-comes up and its tag is no longer in the state.
+An event is a timer, a queued message, or *unbounded* work, for which the model sets no time limit
+(such as noticing a failed link). Each timer and message has a *tag*, a unique number that is also
+stored in the state. A step does not report what it cancels. So an event stays on the heap, and is
+dropped at the top if its tag has left the state.
 """
 
 from __future__ import annotations
@@ -20,11 +22,13 @@ from roamcheck.model.compiler.faults.time import is_timed_queue
 
 from .schedules import Punctual
 
-# The time, the rank, a serial number, the step with its choices, and what it serves. It is a plain
-# tuple, since a run makes two for each step.
+# An event is (time, rank for ties, serial number, step, choices, time window). It is a plain tuple,
+# since a run makes two for each step.
 Event = tuple[int, float, int, Key, tuple[int, ...], TimeWindow]
 PUNCTUAL = Punctual()
-INSTANT_EVENTS = 100  # for each node; after so many at one time, delays of 0 would stop the clock
+# After this many events per node at one instant, delays are no longer drawn at random, since delays
+# of 0 could stop the clock.
+INSTANT_EVENTS = 100
 
 
 def queue_of(key: Key, slot: Any, state: SparseState) -> Any:
@@ -49,13 +53,14 @@ class Agenda:
         self.schedule = PUNCTUAL
         self.heap: list[Event] = []
         self.serials = count()
-        self.next_tag = 1  # the first that has no event yet
-        self.held: dict[str, list[Event]] = {}  # those that were due but disabled, by their node
+        self.next_tag = 1  # the first tag that has no event yet
+        self.held: dict[str, list[Event]] = {}  # by node, the events that were due but disabled
         self.unbounded: dict[Key, TimeWindow] = {}  # the work for which the model sets no time
-        self.dormant: list[Event] = []  # such work, if it was disabled in this state
+        self.dormant: list[Event] = []  # the unbounded events that are disabled in this state
         self.moved: set[tuple[Key, int]] = set()  # the tags that were found in another TCP queue
         self.last: dict[Any, tuple[int, float]] = {}  # the latest moment on each FIFO queue
-        self.instant_end = INSTANT_EVENTS * len(self.layout.nodes)  # a tag
+        # Events from this tag on get fixed delays, until the clock advances.
+        self.instant_end = INSTANT_EVENTS * len(self.layout.nodes)
 
     def first(self, state: SparseState) -> Event | None:
         windows = self.clock.windows
@@ -122,7 +127,9 @@ class Agenda:
             self.dormant.append(event)
 
     def wake(self) -> None:
-        """Any step may enable the dormant work, since a receiver may have deferred it."""
+        """Reschedule the `dormant` events now. Any step may enable work that a receiver
+        deferred.
+        """
         for event in self.dormant:
             self.unbounded[event[3]] = event[-1]
             heappush(self.heap, (self.layout.now, *event[1:]))
@@ -142,7 +149,9 @@ class Agenda:
                 heappush(self.heap, (self.layout.now, *event[1:]))
 
     def review(self, state: SparseState, work: Iterable[Any]) -> None:
-        """Take note of a step that may have changed any slot."""
+        """Update the agenda after a step that may have changed anything. `work` is all pending
+        work.
+        """
         layout = self.layout
         self.release([*self.held])
         known = self.unbounded
@@ -159,7 +168,11 @@ class Agenda:
                     self.add(key, self.unbounded[key])
 
     def find_moved(self, state: SparseState, slot: Any) -> None:
-        """A message keeps its tag when its connection ends, and a dial passes its tag on."""
+        """Schedule the items that have moved into this TCP queue with an existing tag.
+
+        A message keeps its tag when its connection ends, and a connection request passes its tag
+        on.
+        """
         key = key_serving(slot)
         for item in queue_of(key, slot, state):
             window = self.clock.windows[item.latest]
@@ -168,5 +181,5 @@ class Agenda:
                 self.add(key, replace(window, slot=slot))
 
     def end_of_held(self) -> int:
-        """Return the time until which a held item still counts down."""
+        """Return the latest deadline among the `held` events, or 0."""
         return max((event[-1].latest for each in self.held.values() for event in each), default=0)

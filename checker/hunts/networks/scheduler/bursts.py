@@ -1,6 +1,8 @@
-"""Make the moves of a run with bursts; `hunts/bursts.py` has the idea.
+"""Repeat one kind of move in a random run until a buffer or counter in the user's code is full.
 
-The usual driver takes each step, so the model's budgets and guards hold as in any run.
+Such a repetition is a *burst*. Each move has a role: a *break* takes a peer or a link away, a
+*mend* brings it back, and an *input* gives the protocol work. The usual `Driver` takes each step,
+so the model's budgets and conditions hold as in any run.
 """
 
 from __future__ import annotations
@@ -17,15 +19,15 @@ from roamcheck.checker.hunts.networks.runs import CRASH_IN_HANDLER, MESSAGE_FAUL
 from .driver import Driver
 
 Kind = tuple[str, str]  # an action, and its function or message
-# By action, as `NetworkHooks.move_role`. Any other move is an "input".
+# The role of each built-in action. Any other action is an "input".
 ROLES = {
     **dict.fromkeys(("down", "walk", "crash", "block", "fail", "cut", "split"), "break"),
     **dict.fromkeys(("up", "restart", "heal"), "mend"),
     **dict.fromkeys((*MESSAGE_FAULTS, "early", CRASH_IN_HANDLER), "fault"),
 }
 UNDONE_BY = {"down": "up", "crash": "restart"}
-PROPOSALS = 4  # for a move that `may` does not write out
-STEPS_PER_REPEAT = 100  # on average; beacons or an endless exchange would take all steps
+PROPOSALS = 4  # the tries at drawing nodes for a move that `may` lists without nodes
+STEPS_PER_REPEAT = 100  # the average allowance, or an endless exchange would take all steps
 
 
 class Pattern(Enum):
@@ -51,8 +53,9 @@ class BurstMaker:
         self.inputs = self.kinds("input", "event", "filter")
         self.breaks = self.kinds("break")
         self.mends = [kind for kind in self.kinds("mend") if self.keys[kind]]
-        self.undoing: list[Key] = []  # chance would seldom propose just these
-        # A limit is mostly one node's, so most runs keep to the first place of each kind of move.
+        self.undoing: list[Key] = []  # the moves that undo the breaks; seldom drawn by chance
+        # The first move made of each kind. Most runs stick to it, since a buffer belongs to one
+        # node.
         self.favourites: dict[Kind, Key] = {}
         self.is_focused = self.rng.random() < 0.8
 
@@ -65,7 +68,7 @@ class BurstMaker:
         ]
 
     def disturb(self, pattern: Pattern) -> None:
-        """Take the place of `Driver.disturb`."""
+        """Make the run's moves: one burst in `pattern`, and sometimes a second burst."""
         self.mend()
         if self.keys:
             self.burst(pattern)
@@ -84,11 +87,12 @@ class BurstMaker:
             self.repeat_break(self.length)
         else:
             self.repeat_input(pattern, self.length)
-        for _ in range(rng.choice((0, 0, 0, 1, 2, 3))):  # these race with what is now full
+        for _ in range(rng.choice((0, 0, 0, 1, 2, 3))):  # further moves race with the full buffer
             self.make(rng.choice([*self.keys]))
             self.driver.walk(self.driver.draw_walk())
         self.mend()
-        # Does it still work, and does a peer catch up? But a further input can also hide a loss.
+        # Make further moves, to test that the protocol still works and that peers catch up. Skip
+        # this in some runs, since a further input can hide a loss.
         if pattern in (Pattern.CYCLE, Pattern.CROWD) or rng.random() < 0.5:
             for kinds in rng.sample([self.breaks, self.kinds("event") or self.inputs], 2):
                 if kinds and self.insist(rng.choice(kinds)):
@@ -98,7 +102,7 @@ class BurstMaker:
     def repeat_input(self, pattern: Pattern, length: int) -> None:
         rng = self.rng
         inputs = rng.choice([self.inputs, self.kinds("event") or self.inputs]) or [*self.keys]
-        # A table of distinct messages fills only if they take turns.
+        # Sometimes alternate all inputs, since a table of distinct messages fills only then.
         repeated = rng.sample(inputs, rng.choice((1, 1, 1, len(inputs))))
         others = [kind for kind in self.inputs if kind not in repeated]
         obstacles = self.breaks or others  # nothing tells which function takes a peer away
@@ -111,11 +115,11 @@ class BurstMaker:
                 break
             if pattern is not Pattern.HURRIED:
                 self.driver.advance(0)
-        if pattern is Pattern.AWAY and not self.breaks:  # or which brings it back
+        if pattern is Pattern.AWAY and not self.breaks:  # any other input may bring the peer back
             any(map(self.insist, rng.sample(others, len(others))))
 
     def enable(self, kind: Kind, others: Sequence[Kind]) -> bool:
-        """Make the move after another that undoes it, as `unsubscribe` does for `subscribe`."""
+        """Retry the move `kind` after each of `others`, which may undo it as `unsubscribe` does."""
         shuffled = self.rng.sample(others, len(others))
         return any(self.insist(other) and self.insist(kind) for other in shuffled)
 
@@ -123,7 +127,7 @@ class BurstMaker:
         rng = self.rng
         has_input = bool(self.inputs) and rng.random() < 0.4
         companion = rng.choice(self.inputs) if has_input else None
-        for kind in rng.sample(self.breaks, len(self.breaks)):  # one may have a small budget
+        for kind in rng.sample(self.breaks, len(self.breaks)):  # a kind may have a small budget
             while length and self.insist(kind):
                 length -= 1
                 self.driver.advance(0)
@@ -132,7 +136,7 @@ class BurstMaker:
                 self.mend()
 
     def use_all_filters(self) -> None:
-        """Take as many as the bounds allow, and then publish an event on each topic."""
+        """Subscribe to as many filters as the bounds allow, then publish an event on each topic."""
         for kind in self.kinds("filter"):
             while self.insist(kind):
                 pass
@@ -144,7 +148,7 @@ class BurstMaker:
                 self.driver.advance(0)
 
     def mend(self) -> None:
-        """Let every peer come or return, and the network rest."""
+        """Make mending moves until no peer is away, and let the network become idle."""
         for _ in range(2 * len(self.driver.names)):
             if not self.mend_one():
                 self.calm()
@@ -160,7 +164,7 @@ class BurstMaker:
         return is_due or any(map(self.make, self.mends))
 
     def insist(self, kind: Kind) -> bool:
-        """Make a move, if need be after a rest."""
+        """Try a move of this kind, and if it fails, try again once the network is idle."""
         if len(self.running.steps) >= self.end:
             return False
         if self.make(kind):

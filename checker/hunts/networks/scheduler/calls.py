@@ -1,7 +1,8 @@
-"""Draw the function moves of `may`: first the function, and then its arguments.
+"""Choose a call of one of the user's move functions (from `Network.may`), for a random run.
 
-Among 32 nodes, a function of two nodes has a thousand moves, and one of none has a single move. To
-draw from all moves alike would starve the second. Most arguments are refused, so several are tried.
+The function is drawn first, and then its arguments. Among 32 nodes, a function of two nodes has a
+thousand possible calls, and a function without arguments has one. Drawing uniformly from all calls
+would starve the latter. Functions refuse most arguments, so several are tried.
 """
 
 from __future__ import annotations
@@ -13,11 +14,11 @@ from random import Random
 from roamcheck.checker.hunts.networks.execution.actions import Key
 from roamcheck.checker.hunts.networks.execution.running_network import RunningNetwork
 
-AIMED_TRIES = 4  # each try calls the function, so they are few
-OTHER_TRIES = 8  # if these fail too, `last_resort` tries more
-WEIGHTS = (1, 1, 1, 0.2, 4)  # of a function, in one run
-# Of the calls in a model with `settles`, those that try their function's latest arguments. Only a
-# client that returns to the same broker races with what that has yet to settle.
+AIMED_TRIES = 4  # tries with the target node; few, since each calls the function
+OTHER_TRIES = 8  # tries with any arguments; `last_resort` tries more
+WEIGHTS = (1, 1, 1, 0.2, 4)  # each run draws one of these weights for each function
+# In a model with `settles` (delayed clean-up steps), the fraction of calls that reuse the latest
+# arguments. Only a client that returns to the same broker races with that broker's clean-up.
 REPEATED_SHARE = 0.4
 
 
@@ -32,7 +33,7 @@ class FunctionMoves:
         self.weights = [rng.choice(WEIGHTS) for _ in self.by_name]
         self.plain: set[str] = set()  # the functions whose next call prefers `usual` arguments
         self.latest: dict[str, Key] = {}  # by function
-        self.refused: dict[str, int] = {}  # by function, the last `version` in which it was
+        self.refused: dict[str, int] = {}  # by function, the state version that last refused it
 
     def note(self, call: Key) -> None:
         self.plain.discard(call[2])
@@ -53,10 +54,10 @@ class FunctionMoves:
         return None
 
     def candidates(self, name: str) -> Iterator[list[Key]]:
-        """Yield a function's moves, the preferred ones first.
+        """Yield lists of a function's moves, the preferred list first.
 
-        The *usual* ones differ from the first listed only in their nodes. A `plain` function gets
-        no others until the functions listed before it have been called.
+        The *usual* moves differ from the first listed move only in their nodes. A function in
+        `plain` gets only usual moves while an earlier function is still in `plain`.
         """
         keys = self.by_name[name]
         if name in self.plain:

@@ -1,20 +1,28 @@
-"""Play the environment and the scheduler of a run: its moves, its faults and the order of steps.
+"""Drive one random run: choose its moves, its faults and the order of the network's steps.
 
-**Whatever `check` can do within the declared budgets has a chance in a run.** A heuristic may weigh
-the steps, but may not exclude one. An execution alternates pauses and moves, so two things suffice:
+A *move* is an action of the environment, such as a link failure. A run alternates moves with
+*pauses*, in which the network works. Each *budget*, such as `crashes=2`, gives the run *turns* for
+moves. *Rest* is what `on_rest` waits for: nothing is pending, and only background timers run.
+
+**Whatever an exhaustive check can do within the budgets has a chance in a run.** A heuristic may
+weigh the steps, but may not exclude any. Two rules suffice:
 
 * Any pause may be a random *walk*: any number of the network's own steps, each drawn from all that
   are enabled, after any delay. There is a pause before each move, each recovery, and the end.
-* Any enabled move may follow, since each budget has turns of its own and a recovery needs none.
+* Any enabled move may follow, since each budget has its own turns and a recovery needs no turn.
 
-Most exceptions are those of size. A run has a limit of steps, and one pause gets a part of it. A
-delay has two digits (`schedules.py`). In a network of over 45 nodes, one side of a partition is
-small (`proposals.py`). Besides, no crash cuts a handler that `on_rest` calls, or that a loss calls
-on a clock. The rule is about finite executions: the endless part of a run follows one fair
-schedule. `tests/support/histories.py` compares the drawn histories with those of `fire`.
+There are exceptions:
+
+* A run has a limit of steps, and one pause gets only a part of it.
+* A delay has two significant digits (`schedules.py`).
+* With over 45 nodes, one side of a partition is small (`proposals.py`).
+* No crash interrupts a handler that `on_rest` calls, or that a loss calls in a timed run.
+* The endless part of a run follows one fair schedule.
+
+`tests/support/histories.py` compares the drawn histories with those of the compiled model.
 
 Walks alone would seldom build a routing table before they break it. So most pauses follow the run's
-plan (`plans.py`), which makes some kinds of move rare and exaggerates the rest.
+plan (`plans.py`), which makes some kinds of move rare and others frequent.
 """
 
 from __future__ import annotations
@@ -54,27 +62,29 @@ from .proposals import Proposer
 
 Turns = dict[tuple[str, ...], int]  # what is left of each budget, by the actions that share it
 # A race of several faults needs several short walks in a row, so some runs mostly walk.
-WALKING_SHARE = 0.4  # of the runs, except those of `waits_in_full`
-FREQUENT_WALKS = 0.9  # of their pauses; the rest let the protocol get somewhere first
-WALKING_EAGERNESS = 0.8  # as in `GraphPlan`; most histories spend all budgets
-USUAL_WALKS = 0.1  # of the pauses of other runs
-UNSETTLED_SHARE = 0.4  # of the other pauses, if the model has `settles`
-DUE_SHARE = 0.4  # of the moves at least, while one is due; a node that stays down tests little
+WALKING_SHARE = 0.4  # the fraction of runs that mostly walk, unless they `waits_in_full`
+FREQUENT_WALKS = 0.9  # the fraction of walks in such runs; other pauses make progress
+WALKING_EAGERNESS = 0.8  # the chance that such a run spends all budgets, as most histories do
+USUAL_WALKS = 0.1  # the fraction of pauses that are walks in all other runs
+UNSETTLED_SHARE = 0.4  # the fraction of non-walk pauses that hold back the steps of `settles`
+# The least chance of making a due move, such as a restart: a node that stays down tests little.
+DUE_SHARE = 0.4
 UNLIMITED_MOVES = 20  # the turns of a budget without a limit; a walking run may have more
-RETRIED_TURNS = 2  # in which nothing was enabled; a link cannot return before its loss is noticed
-PROPOSALS = 12  # for each move; most kinds are disabled in most places
+# Extra turns for when no move was enabled. A link cannot return before its failure is noticed.
+RETRIED_TURNS = 2
+PROPOSALS = 12  # the tries for each move, since most moves are disabled at most nodes
 WAIT_DIVISOR = 8  # one wait gets an eighth of the steps, since the network may never rest
 # A model with `on_rest` promises little before its first rest. So most of its runs *warm up*: they
 # rest after their first move, begin with the usual arguments of functions, and spend their budgets.
-REST_SHARES = (0, 0.2, 0.5)  # of a run's later moves, which wait for rest too
-SKIPPED_RESTS = 0.1  # of those that come by chance, since `on_rest` is optional
-EARLIEST_RESTS = 0.3  # of the awaited ones, which leave the background timers no extra turn
-REST_STEPS = 100  # for each node, in one wait for rest
-REST_STEPS_AFTER_TIMEOUT = 10  # likewise, if the last wait was in vain
+REST_SHARES = (0, 0.2, 0.5)  # a run draws the fraction of its later moves that wait for rest
+SKIPPED_RESTS = 0.1  # the fraction of unplanned rests that skip the optional `on_rest`
+EARLIEST_RESTS = 0.3  # the fraction of planned rests that give background timers no extra turn
+REST_STEPS = 100  # the steps per node for one wait for rest
+REST_STEPS_AFTER_TIMEOUT = 10  # the steps per node if the previous wait timed out
 
 
 class Driver(ABC):
-    """Makes one run: `disturb`, or `follow` a script; then `settle`, and `record`."""
+    """Makes one run. Call `disturb` (random moves) or `follow`, then `settle`, then `record`."""
 
     def __init__(
         self, running: RunningNetwork, plan: GraphPlan, rng: Random, limits: Limits
@@ -88,13 +98,13 @@ class Driver(ABC):
         self.steps_per_wait = max(max_steps // WAIT_DIVISOR, 4 * len(self.names))
         self.proposer = Proposer(running, plan.aim, rng)
         self.interference = Interference(rng)
-        self.walk_share = 0.0  # of the pauses
+        self.walk_share = 0.0  # the fraction of pauses that are walks
         self.has_rest_move = running.layout.net.on_rest is not None
         self.is_warming_up = False
         self.rest_timed_out = False  # whether the latest wait for `on_rest` was in vain
         self.had_long_pause = False
         self.pause_was_truncated = False  # whether `--steps` has cut a long pause short
-        self.pause_steps = step_allowance(len(self.names))  # that are left for long pauses
+        self.pause_steps = step_allowance(len(self.names))  # the steps left for long pauses
         if self.limits.is_stated:  # the moves and the end need most of it
             self.pause_steps = max_steps // (2 + RECOVERY_FACTOR)
 
@@ -140,7 +150,7 @@ class Driver(ABC):
         self.stop_faults()
         self.end_fairly()
         running = self.running
-        if running.judgement.failures or running.last_cut_off >= 0:  # those explain any unrest
+        if running.judgement.failures or running.last_cut_off >= 0:  # these explain a timeout
             self.rest_timed_out = False
         self.rest_timed_out = self.rest_timed_out and not self.has_finished_work()
 
@@ -172,7 +182,7 @@ class Driver(ABC):
         )
 
     def stop_faults(self) -> None:
-        """Draw no further faults. One that already waits for its step may still strike."""
+        """Stop drawing faults. A fault that already waits for a message may still strike."""
         self.interference.stop_faults()
 
     def is_over(self) -> bool:
@@ -207,7 +217,7 @@ class Driver(ABC):
             return most
         if self.plan.exchange or rng.random() < self.plan.eagerness:
             return most
-        fewest = min(most, self.plan.waits_in_full)  # its waits come before a move
+        fewest = min(most, self.plan.waits_in_full)  # `waits_in_full` needs at least one move
         return rng.randint(fewest, rng.choice((min(3, most), most)))
 
     def make_due_move(self, turns_left: int) -> bool:
@@ -218,11 +228,11 @@ class Driver(ABC):
         return any(map(self.move, self.rng.sample(due, len(due))))
 
     def make_optional_move(self, turns: Turns) -> bool:
-        """Draw a move of `may` or a fault, and charge it to its own budget.
+        """Make a random move of `may` or a fault, and charge its budget. Return whether one was
+        made.
 
-        This is where a crash is drawn: as "fail" from the budget `crashes`, as CRASH_IN_HANDLER,
-        or as "crash" from `may`. Only one within the first `start` is drawn elsewhere, in
-        `RunningNetwork.starting`.
+        Crashes are drawn here: as "fail" from the budget `crashes`, as CRASH_IN_HANDLER, or as
+        "crash" from `may`. Only a crash in the first `start` is drawn in `RunningNetwork.starting`.
         """
         groups = {action: group for group, left in turns.items() if left for action in group}
         weights = [self.plan.weights[WEIGHED_AS.get(action, action)] for action in groups]
@@ -240,14 +250,14 @@ class Driver(ABC):
         if key[0] == CRASH_IN_HANDLER:
             self.running.pending_crash = PendingCrash(key[1])
             return True
-        self.running.catch_up()  # the move may end a violation that has lasted since a rest
+        self.running.catch_up()  # check invariants now, since the move may end a violation
         is_taken = not self.is_over() and self.running.attempt(key)
         if is_taken:
             self.proposer.note(key)
         return is_taken
 
     def repeat(self, move: GraphStep) -> None:
-        """Make a move of another run. A crash within a handler waits for a step of its node."""
+        """Replay a recorded move. A crash within a handler is held until its node takes a step."""
         if move.action.startswith(CRASH_IN_HANDLER):
             self.running.pending_crash = PendingCrash(move.nodes, move.choices)
             move = move._replace(action=move.action.removeprefix(CRASH_IN_HANDLER))
@@ -259,7 +269,7 @@ class Driver(ABC):
     # ---- pauses ----------------------------------------------------------------------------------
 
     def pause(self, moves: int, rest_share: float) -> None:
-        """Let the network work until the next move, in a run of so many."""
+        """Let the network work until the next move. `moves` is the run's total number of moves."""
         rng = self.rng
         running = self.running
         if self.plan.exchange and rng.random() < 2 / (moves + 1):
@@ -279,7 +289,8 @@ class Driver(ABC):
 
     def planned_pause(self, rest_share: float) -> None:
         rng = self.rng
-        # Whatever its plan, a run has some moves at rest (0), and some almost at once (30).
+        # Whatever its plan, a run makes some moves when idle (pace 0), and some almost at once
+        # (30).
         pace = self.plan.pace if rng.random() < 0.7 else rng.choice((0, 30))
         if not self.has_rest_move:
             self.advance(pace)
@@ -313,7 +324,9 @@ class Driver(ABC):
         return int(self.steps_per_wait ** rng.random())
 
     def maybe_pause_long(self, moves: int) -> None:
-        """Perhaps make a long pause, in a run of so many moves; see `pauses.py`."""
+        """Sometimes let up to hundreds of timer periods pass. `moves` is the run's total of
+        moves.
+        """
         running = self.running
         rng = self.rng
         if not running.timer_nodes or self.is_over() or not is_long(rng, len(self.names), moves):
@@ -322,7 +335,7 @@ class Driver(ABC):
         end = min(start + self.pause_steps, self.max_steps)
         outlasts_changes = rng.random() < FULL_PAUSE_SHARE / len(self.names)
         forms = None
-        compared = 0  # a comparison costs more than a period, so they get rarer
+        compared = 0  # comparing the nodes costs more than a period, so it gets rarer
         for number, is_round in enumerate(islice(self.periods(end), draw_periods(rng)), 1):
             if is_round and number > 2 * compared and not outlasts_changes:
                 former = forms
@@ -337,7 +350,9 @@ class Driver(ABC):
         return False
 
     def count_pause(self, start: int, end: int) -> None:
-        """Account for a long pause, which was allowed the steps between these positions."""
+        """Account for the steps of a long pause, which began at step `start` and had until
+        `end`.
+        """
         running = self.running
         taken = len(running.steps) - start
         self.pause_steps -= taken
@@ -354,7 +369,7 @@ class Driver(ABC):
     # ---- on_rest ---------------------------------------------------------------------------------
 
     def rest(self, choices: tuple[int, ...] = (), waits_long: bool = False) -> None:
-        """Wait for `on_rest`, and make that move. A timer may retry until the next move, though."""
+        """Wait for rest, then call `on_rest`. The wait is bounded, as a timer may retry forever."""
         running = self.running
         steps = (REST_STEPS_AFTER_TIMEOUT if self.rest_timed_out else REST_STEPS) * len(self.names)
         if waits_long:
@@ -368,7 +383,10 @@ class Driver(ABC):
         return self.is_resting() and not any(self.running.awaited_timers())
 
     def move_after_rest(self) -> bool:
-        """The functions may all be waiting for `on_rest`. Return whether any is willing then."""
+        """Wait for rest, then try all move functions. Return whether any accepted a call.
+
+        The functions may all refuse until `on_rest` has run.
+        """
         self.advance(0)
         self.rest()
         if self.is_over() or (key := self.proposer.functions.last_resort()) is None:
@@ -380,7 +398,7 @@ class Driver(ABC):
 
     @abstractmethod
     def walk(self, steps: int) -> None:
-        """Take up to so many of the network's own steps, such that any sequence has a chance."""
+        """Take up to `steps` of the network's own steps, such that any sequence has a chance."""
 
     @abstractmethod
     def advance(self, pace: float) -> None:
@@ -388,17 +406,17 @@ class Driver(ABC):
 
     @abstractmethod
     def advance_unsettled(self) -> None:
-        """Do the pending work, except for the steps of `settles`.
+        """Do the pending work, except for the model's delayed clean-up steps, `settles`.
 
-        A takeover needs a broker that has done all but hear of the old connection's end. Chance
-        seldom leaves out just that.
+        A session takeover needs a broker that has done everything except notice that the old
+        connection has ended. Random walks seldom omit just that step.
         """
 
     @abstractmethod
     def periods(self, end: int) -> Iterator[bool]:
-        """Let one period after another pass, while timers run and the run has under `end` steps.
+        """Let timer periods pass, while timers run and the run has fewer than `end` steps.
 
-        Yields whether every timer has had its turn since it last yielded true.
+        After each period, yield whether every timer has fired since the last true was yielded.
         """
 
     @abstractmethod
@@ -415,8 +433,8 @@ class Driver(ABC):
 
     @abstractmethod
     def follow(self, steps: Sequence[GraphStep]) -> None:
-        """Take those of the steps that are enabled."""
+        """Take the recorded `steps` in order, skipping any that is disabled."""
 
     @abstractmethod
     def improvise(self, steps: Sequence[GraphStep]) -> None:
-        """As `follow`, for the moves among the steps. The rest is scheduled anew."""
+        """Replay only the moves among `steps`, and schedule the network's own steps at random."""

@@ -1,4 +1,8 @@
-"""Serve the events of a run on the clock, in the order of its agenda."""
+"""Advance a random run with simulated time, by firing timers and delivering messages in order.
+
+The `Agenda` holds the future events. A *move* is an action of the environment, such as a link
+failure.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ from .agenda import Agenda, Event
 from .interference import Interference
 from .timeline import Timeline
 
-# The steps in which a node learns of a disconnect, on a link and on TCP, and which end is its peer.
+# The actions by which a node learns of a disconnect (link, TCP), and the peer's index in `nodes`.
 PEER_INDEX = {"notice": 1, "end": 0}
 
 
@@ -27,10 +31,11 @@ class EventLoop:
         self.interference = interference
         self.agenda = Agenda(self.clock)
         self.timeline = Timeline(running, self.agenda)
-        self.move_times = [0]  # beginning with the start
+        self.move_times = [0]  # the time of each move, after a 0 for the start
         self.is_detected = False  # whether the nodes have noticed all moves so far
-        self.late_notices: set[int] = set()  # the serial numbers of those that came second
-        # The position after the latest disturbance or random choice. No cycle can span one.
+        self.late_notices: set[int] = set()  # the serials of notices that `later_notice` has seen
+        # The step count after the latest disturbance or random choice. A cycle cannot begin
+        # earlier.
         self.repeatable_from = 0
         running.listener = self.note_step
         self.agenda.review(running.state, running.pending())
@@ -59,14 +64,15 @@ class EventLoop:
         self.timeline.disturbed = step.time
         if step.is_move:
             self.move_times.append(step.time)
-        # A protocol that keeps closing links by itself would otherwise never be judged.
+        # Once all moves are detected, only a new move restarts the wait for convergence. Otherwise
+        # a protocol that keeps closing links by itself would never be judged.
         if step.is_move or not self.is_detected:
             self.is_detected = False
             self.timeline.lapses.restart(step.time, len(self.running.steps))
             self.repeatable_from = len(self.running.steps)
 
     def running_durations(self, node: str | None = None) -> list[int]:
-        """Return those of the running timers of one node, or of all."""
+        """Return the durations of the running timers of `node`, or of all nodes."""
         tags = (
             tag
             for name in self.running.timer_nodes
@@ -76,7 +82,10 @@ class EventLoop:
         return [duration for tag in tags if (duration := self.clock.windows[tag].duration)]
 
     def run_until(self, time: float, rank: float, max_steps: int) -> None:
-        """Serve the events before this moment. At rest, time passes only if clocks are read."""
+        """Serve the events before (`time`, `rank`), and advance the clock to `time`.
+
+        If no event is left, the clock advances only if the model reads it.
+        """
         running = self.running
         while not self.judgement.ending and len(running.steps) < max_steps:
             event = self.agenda.first(running.state)
@@ -118,7 +127,10 @@ class EventLoop:
             agenda.hold(event)
 
     def later_notice(self, event: Event) -> int | None:
-        """Return until when a node stays unaware of a disconnect that its peer knows of, if so."""
+        """Return the time to which to postpone a node's notice of a disconnect, or None.
+
+        A notice is postponed at most once, and only if the peer already knows.
+        """
         _, _, serial, (action, ends, _), _, window = event
         if any(key[:2] == (action, ends[::-1]) for key in self.agenda.unbounded):
             return None
@@ -155,7 +167,7 @@ class EventLoop:
         return is_ready and self.running.attempt(("lose", channel, ""), (position,))
 
     def rest(self) -> None:
-        """The model is quiescent only once its deferred items have counted down."""
+        """Check `when_quiescent`, after waiting until all deferred messages have counted down."""
         running = self.running
         # A delivery that was tried and deferred has moved the clock, but has left no step.
         if (time := self.agenda.end_of_held()) > (running.steps[-1].time if running.steps else 0):

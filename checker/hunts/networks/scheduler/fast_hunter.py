@@ -1,4 +1,7 @@
-"""`FastHunter`: turns seeds and scripts into runs of a user's network, on the fast path."""
+"""Make single runs of a user's network: at random from a seed, or by replaying given steps.
+
+Shrinking a failure uses both. The runs execute the network directly, without compiling it.
+"""
 
 from __future__ import annotations
 
@@ -28,21 +31,23 @@ from .untimed_driver import UntimedDriver
 
 
 class FastHunter:
-    """Holds what the runs of a hunt share. `sample` is its system for any one graph.
+    """Makes runs with the settings `hunt`. `sample` is the model built on any one graph.
 
     Shrinking tries graphs that no seed would draw, and the model's function may refuse those. The
-    run on such a graph has no steps and no failure.
+    run on a refused graph has no steps and no failure.
     """
 
     def __init__(self, hunt: NetworkHunt, sample: NetworkSystem) -> None:
         self.hunt = hunt
         self.launcher = Launcher(sample)
         self.rounds = USUAL_ROUNDS
-        self.start_choices: tuple[int, ...] = ()  # of the scripts that it follows
+        self.start_choices: tuple[int, ...] = ()  # the choices in `start` that `follow` replays
         self.patience: ShrinkLimits | None = None
 
     def like(self, run: FastRun) -> FastHunter:
-        """Return a hunter whose runs last as long as this one, and read its choices alike."""
+        """Return a hunter with the rounds, bounds and launcher of `run`, so that its steps
+        replay.
+        """
         hunter = self.for_rounds(run.rounds)
         hunter.hunt = self.hunt.widened(run.burst_bounds)
         hunter.start_choices = run.start_choices
@@ -69,14 +74,14 @@ class FastHunter:
         return self.try_run(graph, rng, lambda running: self.random_run(running, seed, rng))
 
     def follow(self, graph: Graph, steps: Sequence[GraphStep], max_steps: int | None) -> FastRun:
-        """Take those of the steps that are enabled, and then end fairly."""
+        """Replay `steps`, skipping any that is disabled, and then end the run fairly."""
         drive = partial(self.scripted_run, lambda d: d.follow(steps), Random(0), max_steps)
         return self.try_run(graph, Random(0), drive, self.start_choices)
 
     def improvise(
         self, graph: Graph, steps: Sequence[GraphStep], seed: int, max_steps: int | None
     ) -> FastRun:
-        """Make the moves among the steps, under a schedule that the seed draws."""
+        """Replay only the environment's moves among `steps`, under a schedule drawn from `seed`."""
         rng = Random(seed)
         drive = partial(self.scripted_run, lambda d: d.improvise(steps), rng, max_steps)
         return self.try_run(graph, rng, drive)
@@ -88,7 +93,7 @@ class FastHunter:
         drive: Callable[[RunningNetwork], FastRun],
         start_choices: tuple[int, ...] = (),
     ) -> FastRun:
-        with suppress(NeedsGuards):  # under them, the choices of its steps would mean other things
+        with suppress(NeedsGuards):  # no retry with guards, under which recorded choices differ
             if (running := self.try_start(graph, rng, start_choices)) is not None:
                 return drive(running)
         return FastRun(graph, ())
@@ -139,7 +144,7 @@ def driven_run(
     rng: Random,
     limits: Limits,
 ) -> FastRun:
-    """Let the network's driver `act`, and then end the run fairly."""
+    """Call `act` on a new driver, end the run fairly, and return its record."""
     with running.guarding():
         driver = driver_for(running, plan, rng, limits)
         act(driver)

@@ -1,12 +1,12 @@
-"""Decide which messages of a run are lost or duplicated when they come due.
+"""Decide which messages of a random run are lost or duplicated when they are due for delivery.
 
-Channels are empty most of the time, so a fault cannot always take a message that is in flight at
-its turn. It may wait for one, in one of three ways:
+Channels are empty most of the time, so a fault often finds no message when it is drawn. It may wait
+for a message in three ways:
 
-* An *armed* channel suffers it at its next message.
+* An *armed* channel applies the fault to its next message.
 * *Noise* may strike any message, even the first on a link that does not exist yet.
 * A *trap* waits for a kind of message that has been rare. Most messages are beacons, which are sent
-  again anyway, so a budget of one loss would seldom reach the request that is sent only once.
+  again anyway. Without traps, a single loss would seldom hit a request that is sent only once.
 """
 
 from __future__ import annotations
@@ -15,22 +15,24 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from random import Random
 
-# That a trap takes a kind which it has never seen. Below 1, so that the reply has a chance too.
+# The chance that a trap strikes a new kind of message. It is below 1, so a reply can be hit too.
 TRAP_CHANCE = 0.5
-NOISY_SHARE = 0.6  # of the runs that only walk. Noise soon spends a small budget, so few others do.
-NOISE_RATES = (0.02, 0.2, 0.5)  # for a late message, and for several faults close together
-TRAPPING_SHARE = 0.5  # of the runs without noise
-TRAPPED_FAULTS = 0.7  # of their faults; a bug may need the loss of a beacon too
+# The chance of noise, before it is scaled by the run's fraction of random walks. Noise soon spends
+# a small budget, so few planned runs have it.
+NOISY_SHARE = 0.6
+NOISE_RATES = (0.02, 0.2, 0.5)  # low rates reach late messages; high rates cluster faults
+TRAPPING_SHARE = 0.5  # the fraction of the runs without noise that set traps
+TRAPPED_FAULTS = 0.7  # the fraction of their faults that are traps; lost beacons matter too
 
 
 class Interference:
     def __init__(self, rng: Random) -> None:
         self.rng = rng
         self.armed: dict[tuple[str, ...], list[str]] = {}  # by channel, the next fault last
-        self.noise: Sequence[str] = ()  # its faults
+        self.noise: Sequence[str] = ()  # the kinds of fault that noise causes
         self.noise_rate = 0.0
         self.traps: list[str] = []
-        self.kinds: Counter[str] | None = None  # of the messages so far, if the run sets traps
+        self.kinds: Counter[str] | None = None  # message counts by kind, if the run sets traps
 
     def draw_style(self, faults: Sequence[str], walk_share: float) -> None:
         """Decide whether a run with these faults has noise, traps or neither."""
@@ -78,5 +80,5 @@ class Interference:
         if not self.traps:
             return False
         rarity = 1 - (kinds[kind] - 1) / max(kinds.values())
-        # The cube spares a second beacon too, such as a hello beside the updates.
+        # Cubing also spares the second most frequent kind, such as hellos beside updates.
         return self.rng.random() < TRAP_CHANCE * rarity**3

@@ -1,4 +1,4 @@
-"""How long a run may take, and how long it must."""
+"""Set the most steps that a random run may take, and how long its properties must hold."""
 
 from __future__ import annotations
 
@@ -8,21 +8,23 @@ from roamcheck.checker.hunts.networks.execution.running_network import RunningNe
 from roamcheck.checker.hunts.networks.long_runs import USUAL_ROUNDS
 from roamcheck.checker.hunts.networks.runs import MAX_STEPS
 
-MAX_TIMED_STEPS = 100_000  # beacons take most of them, and only time can show convergence
-MAX_STEPS_PER_NODE = 5_000  # in a larger network, so that it gets as many periods
+MAX_TIMED_STEPS = 100_000  # high, since beacons use most steps while the run awaits convergence
+MAX_STEPS_PER_NODE = 5_000  # raises the limit for large networks, so they get as many periods
 
 
 class ShrinkLimits(NamedTuple):
-    """What shrinking puts in place of the usual limits, since it knows what to expect."""
+    """Shorter waits for the runs that shrink a known failure, in place of the usual waits."""
 
-    hold: int  # a run passes once its properties have held for so long
-    spans: int | None = None  # it is suspected after so many, even before its deadline
+    hold: int  # a run passes once its properties have held for this many microseconds
+    # A run fails if a property stays false for this many spans (of 8 or more timer rounds), even
+    # before its deadline.
+    spans: int | None = None
 
 
 class Limits(NamedTuple):
     steps: int
-    is_stated: bool = False  # by `--steps`. Otherwise the limit grows with each long pause.
-    rounds: int = USUAL_ROUNDS  # see `rounds_of`
+    is_stated: bool = False  # whether `--steps` set it; if not, long pauses raise the limit
+    rounds: int = USUAL_ROUNDS  # the rounds of timers for which liveness properties must hold
     patience: ShrinkLimits | None = None
 
 
@@ -30,6 +32,6 @@ def default_steps(running: RunningNetwork) -> int:
     if running.layout.clock is None:
         return MAX_STEPS
     steps = max(MAX_TIMED_STEPS, MAX_STEPS_PER_NODE * len(running.layout.nodes))
-    if running.monitors.needs_rest:  # nothing else ends a run that never rests
+    if running.monitors.needs_rest:  # only this limit ends a run that is never quiescent
         steps //= MAX_TIMED_STEPS // MAX_STEPS
     return steps

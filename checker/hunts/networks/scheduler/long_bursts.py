@@ -1,4 +1,8 @@
-"""Make the moves of a long burst: the same few again and again, without races or faults."""
+"""Repeat the same few moves about a thousand times, to overflow a large queue in the user's code.
+
+Such a run is a *long burst*, and a `Recipe` lists its moves. It has no random races or faults. A
+*break* is a move that takes a peer or a link away.
+"""
 
 from __future__ import annotations
 
@@ -24,16 +28,18 @@ from .timed_driver import TimedDriver
 from .untimed_driver import UntimedDriver
 
 NUMBER = re.compile(r"\d+")
-CROSSINGS = 4  # of the network, that a repeat waits on a clock; beacons may always be in flight
+# A timed repeat waits at most this many times a message's trip across the network, since beacons
+# may always be in flight.
+CROSSINGS = 4
 
 
 class LongBurstMaker(BurstMaker):
     def __init__(self, driver: Driver) -> None:
         super().__init__(driver, length=0)
         self.is_focused = True
-        self.roams = False  # as in `Recipe`
+        self.roams = False  # whether a subscriber returns to another broker
         self.delayed: tuple[Any, Any] | None = None  # a channel, and the message that stays in it
-        self.repeats = 0  # that have begun
+        self.repeats = 0  # the number of repeats that have begun
         self.sequel: list[Key] = []  # the moves of `Recipe.sequel` that were made
 
     def follow(self, recipe: Recipe, counts: Iterable[int]) -> None:
@@ -74,10 +80,10 @@ class LongBurstMaker(BurstMaker):
         self.driver.rest_at_end()
 
     def await_backlog(self, driver: TimedDriver) -> None:
-        """Wait while a property is still false, but the nodes make progress.
+        """Let time pass while a property is still false and the nodes keep changing.
 
-        A node that sends one message in each period needs a thousand periods for a burst. The usual
-        end of a run would suspect it long before.
+        A node that sends one message per timer period needs a thousand periods to clear a burst.
+        The usual end of a run would report a suspected violation long before that.
         """
         running = self.running
         lapses = driver.timeline.lapses
@@ -103,7 +109,9 @@ class LongBurstMaker(BurstMaker):
         return (key[0], key[2]) in self.breaks
 
     def play(self, key: Key, is_hurried: bool = False) -> bool:
-        """Make a move, if need be after a rest, and let the network handle it."""
+        """Make a move, retrying once the network is idle. Unless `is_hurried`, deliver what it
+        sends.
+        """
         if not self.make_like(key):
             self.calm()
             if not self.make_like(key):
@@ -113,7 +121,10 @@ class LongBurstMaker(BurstMaker):
         return True
 
     def make_like(self, key: Key) -> bool:
-        """Make the move, or else its successor: an action with other numbers, or another break."""
+        """Make the move or, if it is disabled, a similar move. Return whether any was made.
+
+        A similar move is the same action with other numbers, or another break of the same kind.
+        """
         self.driver.await_renewal()
         if self.make_key(key):
             return True
@@ -131,7 +142,7 @@ class LongBurstMaker(BurstMaker):
         return keys
 
     def deliver(self) -> None:
-        """Handle what is pending. On a clock, let no more time pass than that takes."""
+        """Deliver the pending messages. In a timed run, let no more time pass than that takes."""
         driver = self.driver
         running = self.running
         if isinstance(driver, UntimedDriver):
@@ -173,7 +184,9 @@ class LongBurstMaker(BurstMaker):
             self.driver.rest()
 
     def drain_in_turn(self) -> None:
-        """Empty one channel after another, so that a copy on a detour comes a whole burst late."""
+        """Empty the channels one by one, so that a message on a second path arrives after the
+        burst.
+        """
         running = self.running
         for slot in [] if running.layout.clock else [*running.pending()]:
             while not self.driver.is_over() and running.attempt(key_serving(slot)):

@@ -1,4 +1,7 @@
-"""The assumptions that can be made about links, and their named sets."""
+"""List the assumptions that a model can make about its links, such as whether radio is reliable.
+
+A *world* is a named set of these assumptions, which `--world` selects.
+"""
 
 from collections.abc import Mapping
 from typing import Final

@@ -1,7 +1,8 @@
-"""`Node`: a node written as an ordinary mutable class, and how its handlers are called.
+"""Define `Node`, the base class of protocol nodes that users write as ordinary mutable classes.
 
-A handler changes `self` and calls methods such as `send`. These record their effect in the
-`Effects` of the current call, which the checker, `run` and unit tests each implement.
+A *handler* is a method that reacts to an event, such as `receive`. It changes `self` and calls
+methods such as `send`. Those methods record their effect in the `Effects` object of the current
+call. The checker, `run` and unit tests each implement `Effects`.
 """
 
 from __future__ import annotations
@@ -77,7 +78,7 @@ class Node(Handlers):
     ignore: ClassVar[Collection[str]] = ()
     """The names of attributes, at any depth, that are left out when states are compared."""
     stubs: ClassVar[Mapping[str, Callable[..., Any]]] = {}
-    """Replacements during a check: `f(node, *arguments)` for the function of each dotted name."""
+    """Maps a function's dotted name to its replacement during a check, `f(node, *arguments)`."""
     __runtime__: ClassVar[Runtime] = PLAIN_RUNTIME
 
     if not TYPE_CHECKING:  # type checkers should compare the arguments with those of __init__
@@ -106,7 +107,7 @@ class Node(Handlers):
         return run_init()
 
     def _ignores_ticks(self) -> bool:
-        """Return whether time that passes would change nothing in the node, but for its timers."""
+        """Return whether the passing of time changes nothing in the node except its timers."""
         return True
 
     def _unretrieved_error(self) -> BaseException | None:
@@ -153,7 +154,7 @@ class Node(Handlers):
         """Stop a timer that `set_timer` started. Does nothing if it is not running."""
         effects = handler_effects("cancel_timer", CONSTRUCTION)
         effects.timers.pop(name, None)
-        # A later handler of the same step may set it again, and must not inherit its deadline.
+        # A later handler in this step may set the timer again, and must get a fresh deadline.
         if name in effects.running and not hasattr(type(self), "timers"):
             effects.sends.append(ResetTimer(name))
 
@@ -222,8 +223,8 @@ class Blueprint:
 class Effects(ABC):
     """What one call of a handler does, apart from changing its node.
 
-    `name` is the node's, and `event` is the handler's. `sends` collects (to, message) pairs and
-    requests such as `ResetTimer`. `refusal` is the first misuse that was reported.
+    `name` is the node's name, and `event` is the handler's. `sends` collects (to, message) pairs
+    and requests such as `ResetTimer`. `refusal` describes the first misuse of the API.
     """
 
     observes_send_order = False  # whether the order of sends to different nodes can matter
@@ -247,7 +248,7 @@ class Effects(ABC):
         """Resolve a nondeterministic choice: return an index below `count`."""
 
     def pick_overlap(self) -> int:
-        """Choose whether a program's loop pauses (1), so that an input can overlap, or not (0)."""
+        """Return 1 to pause a program's event loop, so that another input can arrive, or else 0."""
         return self.pick(2)
 
     def select(self, options: Sequence[T]) -> T:
@@ -275,7 +276,7 @@ class Effects(ABC):
             self.sends.append(Send(to, self.pack(message), connection))
 
     def warn(self, warning: CodedWarning) -> None:  # noqa: B027
-        """Note something that may be a mistake. Only a search reports it."""
+        """Record a warning about a possible mistake. Only a search reports it."""
 
     def refuse(self, reason: str) -> NoReturn:
         """Raise ModelError, and keep the reason in case the handler catches the exception."""
@@ -331,7 +332,7 @@ def has_handler(kind: type[Node], event: str) -> bool:
 
 
 def bound_handler(node: Node, event: str) -> Any:
-    """Return the handler that Python would call, or None. Data of the same name is passed over."""
+    """Return the node's handler for `event`, or None. A data attribute of that name is ignored."""
     kind = type(node)
     if not callable(getattr(kind, event, None)):
         return None
@@ -342,7 +343,7 @@ def bound_handler(node: Node, event: str) -> Any:
 
 
 def names_attributes(value: object, stored: Collection[str]) -> bool:
-    """Return whether a value has the form of `durable` or `ignore`, and lists one of `stored`."""
+    """Return whether `value` is a name or a collection of names, of which one is in `stored`."""
     names = [value] if isinstance(value, str) else value
     if not isinstance(names, list | tuple | set | frozenset):
         return False
@@ -350,7 +351,7 @@ def names_attributes(value: object, stored: Collection[str]) -> bool:
 
 
 def note_stored_handlers(effects: Effects, node: Node) -> None:
-    """Warn of a handler that only the instance has: its class decides which events a node gets."""
+    """Warn of a handler that is set on the instance only, since only the class's are called."""
     stored = vars(node)
     for event in sorted(HANDLER_NAMES.intersection(stored)):
         if has_method(type(node), event) or not callable(stored[event]):
@@ -360,7 +361,7 @@ def note_stored_handlers(effects: Effects, node: Node) -> None:
 
 
 def require_plain_method(effects: Effects, result: object) -> None:
-    """Refuse the result of a method whose body has not run."""
+    """Raise ModelError if `result` is a generator or coroutine, whose body has not run."""
     if isinstance(result, SUSPENDED_BODIES):
         # Closing it avoids the warning that it was never awaited.
         if isinstance(result, CoroutineType):
@@ -369,7 +370,10 @@ def require_plain_method(effects: Effects, result: object) -> None:
 
 
 def with_effects(effects: Effects, event: str, function: Callable[..., T], *arguments: Any) -> T:
-    """Call a function, recording in `effects`. A refusal wins over any other result."""
+    """Return `function(*arguments)`, with its sends and timers recorded in `effects`.
+
+    If `effects.refuse` was called, raises ModelError, even if the function caught that error.
+    """
     effects.event = event
     outer, CURRENT.value = CURRENT.value, effects
     try:
@@ -403,7 +407,8 @@ def initialize(
     # A crash loses all attributes and timers. The durable attributes are put back below.
     vars(node).clear()
     vars(node)["name"] = effects.name
-    if isinstance(getattr(kind, "name", None), MemberDescriptorType):  # a slot hides that entry
+    # A slot hides `vars(node)["name"]`.
+    if isinstance(getattr(kind, "name", None), MemberDescriptorType):
         object.__setattr__(node, "name", effects.name)
     effects.timers.clear()
     if kind.__init__ is object.__init__ and (args or kwargs):
@@ -449,7 +454,7 @@ def original(effects: Effects, node: Node, action: Any) -> Any:
     """Return the object in `actions()` of which `action` is a copy.
 
     A mutable action may be a part of the node, such as one of its jobs, which `act` then changes.
-    Equal actions are one step, so which of them is meant is a choice.
+    If several listed actions are equal, picking one is a nondeterministic choice.
     """
     packed = effects.pack(action)
     if not isinstance(packed, Packet):
@@ -481,7 +486,7 @@ def list_query(effects: Effects, node: Node, query: str) -> list[Any]:
 
 
 def is_record(node: Any) -> bool:
-    """Return whether `copy` gives another object with the same fields, for a frozen node."""
+    """Return whether a frozen node is a dataclass or a tuple subclass, which `copy` duplicates."""
     if isinstance(node, tuple):
         return type(node) is not tuple
     return is_dataclass(node) and not isinstance(node, Node)

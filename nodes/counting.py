@@ -1,4 +1,8 @@
-"""`counter`, and the little that every check must know of it. The rest is in `counters/`."""
+"""Define `counter`, with which users mark an ever-growing number such as a sequence number.
+
+A search may replace such numbers by symbolic ones. `counters/` implements that; this file has only
+what every check must import.
+"""
 
 from __future__ import annotations
 
@@ -14,22 +18,23 @@ from .errors import ModelError
 from .support.per_thread import PerThread
 
 COUNTING = PerThread[Any]()  # the `Ledger` of the running search, whose module imports this one
-COUNTER_FIELDS = "__counters__"  # of a class whose body calls `counter`: the family by attribute
-CALLS = count()  # `counter` takes one each time, so that a check can tell whether a model uses it
-# The calls that have returned an int, by file, code and offset. Each has its family.
+# Names a class attribute that maps each field set by `counter` in the class body to its family.
+COUNTER_FIELDS = "__counters__"
+CALLS = count()  # advanced by each call of `counter`, to detect that a model uses it
+# The family (`of=`) of each `counter` call that returned a plain int, by file, code and offset.
 EARLY_CALLS: dict[tuple[str, CodeType, int], str] = {}
 
 
 class Symbolic:
-    """The base of `Number`. A state holds one by its name, as it holds a member of an enum."""
+    """The base class of `Number`. A state stores an instance by name, like an enum member."""
 
     __slots__ = ("_symbol",)
     _symbol: str
 
 
 def watch_calls() -> Callable[[], bool]:
-    """Return a test of whether `counter` has been called since."""
-    before = repr(CALLS)  # `next` would look like a call to every other watch
+    """Return a function that tells whether `counter` has been called since this call."""
+    before = repr(CALLS)  # `next` would advance it, which other watchers would take for a call
     return lambda: repr(CALLS) != before
 
 
@@ -51,14 +56,14 @@ def counter(start: int = 0, of: Hashable = "") -> int:
     next(CALLS)
     frame = sys._getframe(1)
     code = frame.f_code
-    # What a module or a class makes would outlive the check.
+    # A symbolic number made in a module or class body would outlive the check, so those get ints.
     is_in_function = code.co_flags & CO_OPTIMIZED
     if is_in_function and (ledger := COUNTING.value) is not None:
         number: Any = ledger.new_number(str(of), start)
         return number  # type: ignore[no-any-return]
     site = code.co_filename, code, frame.f_lasti
     if EARLY_CALLS.setdefault(site, str(of)) != str(of):
-        EARLY_CALLS[site] = ""  # nothing tells the ints of its families apart
+        EARLY_CALLS[site] = ""  # one call site with several families, whose ints look alike
     if not is_in_function and "__qualname__" in frame.f_locals:
         later = (op for op in get_instructions(code) if op.offset > frame.f_lasti)
         if name := next((op.argval for op in later if op.opname == "STORE_NAME"), None):

@@ -31,7 +31,7 @@ class ReplayMismatch(RoamcheckError):
 
 
 class RoamcheckWarning(UserWarning):
-    """The category under which pytest lists a doubt about a `holds`, such as a vacuous one."""
+    """The pytest warning category for doubts about a passed check, such as a vacuous pass."""
 
 
 class HandlerError(Exception):
@@ -59,11 +59,12 @@ class Interruption(BaseException):
 
 
 def pass_interruption(error: BaseException) -> None:
-    """Raise `error` again if it came from outside the user code in which it was caught.
+    """Re-raise `error` if it interrupted the user's code from outside, as Ctrl-C does.
 
-    Anything else is that code's own failure, even if it is no `Exception`, like `CancelledError`.
+    Any other error is that code's own failure, even if it is no `Exception`, like `CancelledError`.
     """
-    # pytest ends a test with such errors, also from the signal handler of pytest-timeout.
+    # pytest ends a test by raising from `_pytest.outcomes`, as does pytest-timeout's signal
+    # handler.
     is_test_outcome = any(kind.__module__ == "_pytest.outcomes" for kind in type(error).__mro__)
     if is_test_outcome or isinstance(error, KeyboardInterrupt | Interruption):
         raise error

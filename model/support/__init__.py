@@ -1,1 +1,1 @@
-"""Helpers that know no model: stable texts, format markers and former keywords."""
+"""Small utilities for `model/`: reproducible texts, file format versions and deprecated names."""

@@ -1,6 +1,8 @@
-"""Remember which lines have made a network, so that `machine_stamps.py` can read their source.
+"""Record which lines of the user's code were running when a `Network` was created.
 
-A test may pass a finished `Network`, so there is not always a model's function to start from.
+`machine_stamps.py` reads the source of those lines to find timestamps from the real clock. It
+cannot always start from the function that builds the model, since a test may pass a finished
+`Network`.
 """
 
 from __future__ import annotations
@@ -21,15 +23,16 @@ class Maker(NamedTuple):
     code: CodeType
     line: int
     namespace: dict[str, Any]
-    switches: dict[str, object]  # the plain arguments, which may decide its branches
+    switches: dict[str, object]  # the call's bool, int and str arguments, which may decide branches
 
 
-# By a network's first class node, which survives `replace`. Innermost frames come first.
+# The frames that created each network, innermost first. The key is the network's first class node,
+# since a copy made by `replace` has the same node.
 MAKERS = WeakKeyDictionary[Blueprint, dict[tuple[CodeType, int], Maker]]()
 
 
 def note_makers(nodes: object) -> None:
-    """Record the present stack for `Network.nodes`, which has not been validated yet."""
+    """Record the user's frames on the stack. `nodes` is `Network.nodes`, not yet validated."""
     if (blueprint := first_blueprint(nodes)) is None:
         return
     known = MAKERS.setdefault(blueprint, {})

@@ -1,6 +1,6 @@
-"""Names and keywords with which release 0.1 built transition systems by hand.
+"""Keep the names and keywords of release 0.1 working, for models that build their steps by hand.
 
-`roamcheck.app.testing.deprecated_models` converts such a model to today's step interface.
+`roamcheck.app.testing.deprecated_models` converts those models to today's step interface.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ class Effect:
 
 @record(frozen=True, slots=True)
 class SelectedFootprint:
-    """The footprint of a step that was declared with `selector` and `select`."""
+    """The slots that a step reads and writes, if it was declared with `selector` and `select`."""
 
     selector: int
     select: Callable[[Hashable], Any]
@@ -52,11 +52,11 @@ def add_former_names(interface: dict[str, Any]) -> None:
 
 
 def accept_keywords(cls: Any, *hints: str, **renamed: str) -> None:
-    """Let a class accept former names: `renamed` fields, and `hints` that affect only speed.
+    """Patch the constructor of `cls` to accept the keywords of release 0.1.
 
     `renamed` maps each old keyword to its field, and the old name stays readable as a property.
-    Keywords in `hints` are ignored. The pair `selector` and `select` becomes the old keyword
-    `fixed`, a footprint.
+    Keywords in `hints` affected only speed, and are ignored. `selector` and `select` are combined
+    into a `SelectedFootprint`, which is passed as the old keyword `fixed`.
     """
     init = cls.__init__
     former = {"selector", *hints, *renamed}

@@ -1,4 +1,4 @@
-"""A file from a newer release must get a clear error, and not be misread as an older format."""
+"""Detect a file that a newer roamcheck wrote, so that it gets a clear error and is not misread."""
 
 from __future__ import annotations
 

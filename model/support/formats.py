@@ -1,4 +1,4 @@
-"""The version markers of stored formats, and the detection of files from a newer roamcheck.
+"""The markers, such as "roamcheck-trace/4", that give the format and version of each stored file.
 
 Adding a key or a column keeps a format's version. Any other change needs a new version and a
 migration; see docs/reference/compatibility.md.
@@ -32,14 +32,14 @@ LOG_1: Final = "roamcheck-log/1"  # still written for logs that need nothing new
 NETWORK: Final = "roamcheck-network/1"
 SWEEP: Final = "roamcheck-sweep/9"  # added long bursts, and hunts of a model's own network
 SWEEP_8: Final = "roamcheck-sweep/8"  # added bursts, far limits and measurements of delivery
-SWEEP_7: Final = "roamcheck-sweep/7"  # its rows have what strict mode needs
+SWEEP_7: Final = "roamcheck-sweep/7"  # added the columns that strict mode needs
 SWEEP_6: Final = "roamcheck-sweep/6"  # added hunts and scopes of a network, and several networks
 SWEEP_5: Final = "roamcheck-sweep/5"  # added scopes, deviations and hunts of regressions
 SWEEP_4: Final = "roamcheck-sweep/4"  # added hunts
 SWEEP_3: Final = "roamcheck-sweep/3"  # `grid.jsonl` may omit random searches
 SWEEP_2: Final = "roamcheck-sweep/2"  # still written for evaluations
-OUTCOMES: Final = "roamcheck-outcomes/2"  # of the executions in one job of `sweep --deviations`
-OUTCOMES_1: Final = "roamcheck-outcomes/1"  # its records lack some last fields
+OUTCOMES: Final = "roamcheck-outcomes/2"  # the results of one job of `sweep --deviations`
+OUTCOMES_1: Final = "roamcheck-outcomes/1"  # its records lack the last few fields of version 2
 COMPARISON: Final = "roamcheck-comparison/1"
 GRID: Final = "roamcheck-grid/1"
 EVALUATION: Final = "roamcheck-evaluation/1"
@@ -63,5 +63,5 @@ MARKERS: Final = (
 )
 
 SCENARIO_MANIFEST: Final = "scenario.toml"  # the file that names the model in a folder of logs
-VARIANT_COMMENT: Final = "# variant: "  # begins that file if the nodes ran a variant
+VARIANT_COMMENT: Final = "# variant: "  # begins `SCENARIO_MANIFEST` if the nodes ran a variant
 UPGRADE_HINT: Final = "upgrade roamcheck to open it"

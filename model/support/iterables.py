@@ -1,4 +1,4 @@
-"""Read the iterables that users pass to `Network` and `Change` once, so they can be reused."""
+"""Copy the iterators that users pass to `Network` and `Change` into lists that can be reread."""
 
 from __future__ import annotations
 
@@ -14,23 +14,22 @@ from .text import stable_repr
 
 MAX_ITEMS = 100_000
 MAX_DRAINED = 1024
-# By address, the latest last: an iterator and its items.
+# Each consumed iterator with its items, keyed by the iterator's `id`. The latest used comes last.
 _drained: dict[int, tuple[Iterator[object], tuple[object, ...]]] = {}
 
 
 def materialize(value: Any, where: str, depth: int = 1) -> Any:
     """Return `value` with lazy iterables replaced by lists, `depth` levels deep.
 
-    Anything else is returned as it is, and validated when the network is compiled.
-
-    `where` names the argument in errors. Callables are moves or properties, and stay as they are. A
-    set is sorted, unless it is at the last level.
+    Anything else is returned as it is, and validated when the network is compiled. That includes
+    callables, which are moves or properties. A set is sorted if `depth` is above 1. `where` names
+    the argument in errors.
     """
     if not depth or isinstance(value, str | Mapping) or not isinstance(value, Iterable):
         return value
     if callable(value):
         return value
-    if isinstance(value, set | frozenset):  # traces number the items, whatever the hash seed
+    if isinstance(value, set | frozenset):  # traces need the same order under every hash seed
         return (
             value
             if depth == 1
@@ -56,8 +55,8 @@ def drain(iterator: Iterator[object]) -> tuple[object, ...]:
 
 
 def forget_unused_iterators() -> None:
-    """Drop the items of iterators that nobody can pass again, as they keep their model alive."""
-    # The count of an object that only a tuple holds depends on the version of Python.
+    """Drop cached iterators that nothing else refers to, since their items keep a model alive."""
+    # Measure the reference count of an object that only a tuple holds: it varies between Pythons.
     probe = (object(),)
     for address, entry in [*_drained.items()]:
         if sys.getrefcount(entry[0]) == sys.getrefcount(probe[0]):

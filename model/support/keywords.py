@@ -19,9 +19,10 @@ Class = TypeVar("Class", bound=type)
 def renamed_fields(
     former: Mapping[str, str], synonyms: Mapping[str, str] | None = None
 ) -> Callable[[Class], Class]:
-    """Let a dataclass take each key of `former`, as keyword and attribute, for the field it names.
+    """Return a decorator that lets a dataclass accept old field names as keywords and attributes.
 
-    `synonyms` maps what other tools call a field to its name here. They only improve the error.
+    `former` maps each old name to the current one. `synonyms` maps the names that other tools use
+    to our field names, and only improves the error for an unknown keyword.
     """
 
     def translating(cls: type[Any]) -> Callable[..., None]:
@@ -52,7 +53,8 @@ def renamed_fields(
         return translate
 
     def new(subclass: type[Any], *args: object, **keywords: object) -> object:
-        # No hook runs after `@dataclass` has given a subclass its own `__init__`.
+        # `@dataclass` gives a subclass its own `__init__`, and no hook runs after that. So wrap
+        # that `__init__` here, when an instance is created.
         for base in subclass.__mro__:
             code = getattr(vars(base).get("__init__"), "__code__", None)
             if code is not None and is_generated(code) and hasattr(base, next(iter(former))):
@@ -60,7 +62,7 @@ def renamed_fields(
         return object.__new__(subclass)
 
     def rename_fields(subclass: Any) -> None:
-        """Turn each field with a former name into the current one, before `@dataclass` sees it."""
+        """Rename a subclass's fields from former to current names, before `@dataclass` runs."""
         annotations = get_annotations(subclass)
         for word in annotations.keys() & former.keys():
             if former[word] in annotations:
@@ -83,7 +85,7 @@ def renamed_fields(
 
 
 def alias(name: str) -> property:
-    """Return another name for a field. `__post_init__` may set it with `object.__setattr__`."""
+    """Return a property that reads and sets the field `name`, as `__post_init__` may do."""
     return property(attrgetter(name), lambda self, value: object.__setattr__(self, name, value))
 
 
@@ -98,7 +100,7 @@ def being_replaced(caller: FrameType) -> object:
 
 
 def suggestion(word: str, names: list[str], synonyms: Mapping[str, str]) -> str:
-    """Return the field that `word` probably means, or else all of them."""
+    """Return a hint that names the field which `word` probably means, or else lists all fields."""
     from difflib import get_close_matches
 
     if close := get_close_matches(word, [*names, *synonyms], n=1, cutoff=0.75):

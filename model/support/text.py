@@ -1,4 +1,7 @@
-"""Text forms of user values that are the same in every process."""
+"""Turn the user's values into texts that are the same in every process.
+
+A plain `repr` is not, since it may show a memory address or the order of a set.
+"""
 
 from __future__ import annotations
 
@@ -17,10 +20,10 @@ ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+(?=>)")
 
 
 def digest_text(value: Any, format_part: Callable[[Any], str] | None = None) -> str:
-    """Return the text of a value that is hashed for trace digests and used to sort messages.
+    """Return a text for `value`, which is hashed for trace digests and used to sort messages.
 
-    It is the same in every process and must not change, but does not tell all types apart: use
-    `identity` to compare values. `format_part` replaces the recursive call for nested values.
+    The text is the same in every process and must not change. It does not tell all types apart, so
+    use `identity` to compare values. `format_part` replaces the recursive call for nested values.
     """
     if type(value) in SCALARS:
         return repr(value)

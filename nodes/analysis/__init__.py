@@ -1,1 +1,1 @@
-"""What source and bytecode tell about a function without running it, and whose code it is."""
+"""Find out what the user's code does, mostly from its source and bytecode, and who wrote it."""

@@ -1,7 +1,8 @@
-"""An annotation may name a class that its function cannot see.
+"""Evaluate the annotations of a function's parameters, even if they name a class out of scope.
 
-Under `from __future__ import annotations`, that is so for a class that is local to the function
-that builds the network, or imported only for a type checker. Such a class is known by its name.
+Under `from __future__ import annotations`, an annotation is a string. It may name a class that is
+local to another function, or imported only for a type checker. A stand-in then replaces the class,
+and matches any class of that name.
 """
 
 from __future__ import annotations

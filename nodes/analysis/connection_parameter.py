@@ -1,7 +1,8 @@
-"""Find out whether a handler asks for `connection`, and how the value can reach it.
+"""Find out whether a node's event handler has a `connection` parameter, and how to pass it.
 
 A decorator hides the parameter unless it uses `functools.wraps`. The parameter would then keep its
-default, and all connections would look alike. So the search goes on in what the wrapper holds.
+default, and all connections would look alike. So this module also inspects the functions that a
+wrapper holds, such as those in its closure.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ class Passing(Enum):
 def connection_passing(
     function: Any, positional: int, event: str, depth: int = 0
 ) -> Passing | None:
-    """Return how to pass `connection` after this many arguments, or None if it is not wanted."""
+    """Return how to pass `connection` after `positional` arguments, or None if it is unwanted."""
     parameters = signature(function, follow_wrapped=False).parameters if has_code(function) else {}
     if parameter := parameters.get("connection"):
         if parameter.kind is Parameter.POSITIONAL_OR_KEYWORD:
@@ -43,7 +44,7 @@ def connection_passing(
         if (passing := connection_passing(inner, count, event, depth + 1)) is None:
             continue
         is_declared = hasattr(function, "__wrapped__")
-        if names_connection(function) and not is_declared:  # it may supply a database's, say
+        if names_connection(function) and not is_declared:  # it may pass a database connection
             return Passing.BLOCKED if has_default(inner) else None
         if not has_code(function) or (
             passing is Passing.KEYWORD and Parameter.VAR_KEYWORD in kinds
@@ -57,7 +58,7 @@ def connection_passing(
 
 
 def wrapped(function: Any, positional: int, event: str) -> Iterator[tuple[Any, int]]:
-    """Yield the functions to which a wrapper may pass its arguments, with the number of those."""
+    """Yield each function that a wrapper may call, with the number of positional arguments."""
     held: list[Any] = []
     if hasattr(function, "__wrapped__"):
         held = [function.__wrapped__]
@@ -81,7 +82,8 @@ def wrapped(function: Any, positional: int, event: str) -> Iterator[tuple[Any, i
     for value in held:
         is_decorator = hasattr(type(value), "__get__") and not isinstance(value, type)
         if callable(value) and (is_decorator or isinstance(value, MethodType | partial)):
-            # Another function that a wrapper holds, such as a logger, has a name of its own.
+            # If the wrapper holds a function named `event`, skip its other functions, such as a
+            # logger.
             name = getattr(value, "__name__", event)
             if len(held) == 1 or name == event or not any(is_named(v, event) for v in held):
                 yield value, positional

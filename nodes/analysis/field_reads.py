@@ -1,7 +1,11 @@
-"""Find, from its bytecode, which fields of a node a property can read.
+"""Find which fields of a node a function can read, by analyzing the function's bytecode.
 
-The analysis (`node_flow.py`) is conservative. If a node is used as a whole, such as in a comparison
-or by a function that cannot be analyzed, the result is None: all of it may matter.
+The function is usually a *property*: a condition that the user wants checked. It receives nodes, or
+`net`, which holds all nodes.
+
+The analysis (`node_flow.py`) is conservative. The result is None, meaning that any field may
+matter, if a node is used as a whole: compared, say, or passed to a function that cannot be
+analyzed.
 """
 
 from __future__ import annotations
@@ -23,9 +27,9 @@ class NodeReads(NamedTuple):
     """The attributes that a function and its helpers read from nodes and from `net`."""
 
     attributes: frozenset[str]
-    uncalled: frozenset[str]  # those of them that are not called on the spot
+    uncalled: frozenset[str]  # the `attributes` that are read without being called at once
     net_attributes: frozenset[str]
-    compares_nodes: bool  # with `is`
+    compares_nodes: bool  # whether two nodes are compared with `is`
 
 
 def node_reads(function: Any, parameters: Iterable[str]) -> NodeReads | None:
@@ -48,7 +52,7 @@ def node_reads(function: Any, parameters: Iterable[str]) -> NodeReads | None:
 
 
 def fields_behind(reads: NodeReads, kind: Any) -> tuple[str, ...] | None:
-    """Return the attributes read from class `kind`, and all that the methods among them read.
+    """Return `reads.attributes`, plus all that those which are methods of `kind` read in turn.
 
     Returns None if that cannot be determined: the class has an attribute hook or an unknown
     descriptor, a method uses `self` as a whole, or a bound method is used as a value.
@@ -62,7 +66,7 @@ def fields_behind(reads: NodeReads, kind: Any) -> tuple[str, ...] | None:
     # Following a method adds the attributes that it reads, so repeat until none is new.
     while pending := flow.attributes - fields:
         name = min(pending)
-        fields.add(name)  # also a method, which an instance attribute may shadow
+        fields.add(name)  # record methods too, since an instance attribute may shadow one
         member = getattr_static(kind, name, None)
         if is_computed(member):
             try:

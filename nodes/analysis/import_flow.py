@@ -1,9 +1,11 @@
-"""Follow the source of the user's modules, to tell which of their values differ between processes.
+"""Find which values in the user's modules differ between processes, such as `ID = uuid4()`.
 
 Watching the import would be exact, but under pytest it is over before roamcheck is loaded, and a
-second import would repeat its effects. So the statements are interpreted on `Value`s, and none of
-the user's code runs. Both sides of a branch are taken, and the user's functions are entered where
-the import calls them. The real globals tell what the source cannot, such as what a set holds.
+second import would repeat its effects. So the source is interpreted abstractly, and none of the
+user's code runs. A `Value` stands for each object, and a `Source` says why that object varies.
+
+Both sides of a branch are taken, and calls of the user's functions are followed. The module's real
+globals supply what the source cannot show, such as the members of a set.
 """
 
 from __future__ import annotations
@@ -38,26 +40,27 @@ from .origins import DIAGNOSTIC_PACKAGES, Origin, origin_of, short_path, top_lev
 from .syntax_trees import Def, Definition, parse
 
 MAX_DEPTH = 12  # of calls
-MAX_CALLS = 2_000  # that one statement of a module enters; further ones count as a library's
+MAX_CALLS = 2_000  # per top-level statement; further calls are treated like library calls
 Keywords = dict[str | None, Value]
 Comprehension = ast.ListComp | ast.SetComp | ast.GeneratorExp | ast.DictComp
 
 
 class ImportFlow:
-    """Interprets modules. `module` returns one, with its globals as the parts."""
+    """An abstract interpreter of modules. `module` returns a `Value` whose `parts` are globals."""
 
     def __init__(self) -> None:
         self.modules: dict[int, Value] = {}  # by the address of their globals
         self.functions: dict[tuple[int, int, int], Value] = {}  # by `function_key`
         self.cached: dict[ast.AST, Value] = {}  # the results that `functools.cache` has kept
         self.has_sources = False
-        self.seeded: set[str] = set()  # those of `RANDOM_MODULES` that code has seeded
+        self.seeded: set[str] = set()  # the `RANDOM_MODULES` that the code has seeded
         self.stack: list[ast.AST] = []  # the functions that have been entered
-        self.results: list[Value] = []  # what the innermost of them returns
+        self.results: list[Value] = []  # what the innermost entered function returns
         self.calls = 0
-        self.condition: Source | None = None  # decides whether the current statement runs
-        self.loop: Source | None = None  # decides the order of the rounds of an enclosing loop
-        self.growing: set[Value] = set()  # the collections that such a loop adds to
+        # Why the current statement may run in some processes only.
+        self.condition: Source | None = None
+        self.loop: Source | None = None  # why the iteration order of an enclosing loop varies
+        self.growing: set[Value] = set()  # the collections that a loop of varying order adds to
         self.is_certain = True  # whether the current statement is outside all branches
 
     def module(self, namespace: dict[str, Any]) -> Value:
@@ -68,7 +71,7 @@ class ImportFlow:
         module.parts["__name__"] = literal(namespace.get("__name__"))
         file = str(namespace.get("__file__"))
         module.definition = tree = parse("".join(linecache.getlines(file, namespace)))
-        # A real global shows only the last of the values that it has had.
+        # A real global holds only its final value, so consult it after its last assignment.
         last = {name: statement for statement in tree.body for name in assigned(statement)}
         for statement in tree.body:
             self.calls = 0
@@ -85,7 +88,7 @@ class ImportFlow:
         return Source(cause, f"{file}:{getattr(node, 'lineno', 0)}")
 
     def use(self, value: Value) -> None:
-        """React to a value that a statement acts on. That is of no interest during an import."""
+        """Do nothing. A subclass overrides this to see each value that a statement acts on."""
 
     @contextmanager
     def under(self, condition: Source | None, loop: Source | None = None) -> Iterator[None]:
@@ -162,7 +165,7 @@ class ImportFlow:
         return None if value.literal is UNKNOWN else bool(value.literal)
 
     def branch(self, test: Value, blocks: Sequence[Sequence[ast.stmt]], scope: Scope) -> None:
-        """Run each block from the same start, and give each variable any of its final values."""
+        """Run each block from the same variables, and then merge each variable's final values."""
         self.use(test)
         before = {**scope.variables}
         outcomes = []
@@ -259,7 +262,7 @@ class ImportFlow:
         return Value(name=name)
 
     def define(self, definition: Definition, scope: Scope) -> Value:
-        """Return a function, whose parts are its default arguments."""
+        """Return the `Value` for a `def` or lambda. Its `parts` are the default arguments."""
         function = Value()
         function.definition = definition
         function.scope = scope
@@ -379,7 +382,7 @@ class ImportFlow:
         return marked(part, owner.content)
 
     def bind(self, function: Value, owner: Value) -> Value:
-        """Return what a function gives as an attribute of a class or instance."""
+        """Return the result of looking up `function` on `owner`: a method or a property's value."""
         names = decorators(function.definition)
         if "staticmethod" in names or (owner.definition and "classmethod" not in names):
             return function
@@ -401,7 +404,7 @@ class ImportFlow:
     def iterate(
         self, iterable: Value, node: ast.AST, scope: Scope, of_values: bool = False
     ) -> tuple[Value, Source | None]:
-        """Return a member of a collection, and what decides their order."""
+        """Return a `Value` for any member of `iterable`, and why the order varies, if it does."""
         order = iterable.order
         if order is None and iterable.has_several_orders:
             order = self.source(known.SET_ORDER, node, scope)
@@ -438,7 +441,7 @@ class ImportFlow:
 
     def display(self, node: ast.List | ast.Tuple | ast.Set | ast.Dict, scope: Scope) -> Value:
         result = Value(shape_of(node), is_numeric=True)
-        entries: list[tuple[Value | None, Value]] = []  # without a key, one is unpacked
+        entries: list[tuple[Value | None, Value]] = []  # an unpacked entry has the key None
         if isinstance(node, ast.Dict):
             for key_node, each in zip(node.keys, node.values, strict=True):
                 key = self.evaluate(key_node, scope) if key_node else None
@@ -532,7 +535,8 @@ class ImportFlow:
         if name == "len" and arguments:
             if arguments[0] in self.growing:  # its length is a position in the loop
                 return Value(content=self.loop, is_numeric=True)
-            # The content of a collection with known members is which of them it has.
+            # If `member` is set, `content` says why the choice of members varies, and so the
+            # length.
             content = arguments[0].content if arguments[0].member else None
             return Value(content=content, is_numeric=True)
         if name in ("os.getenv", "os.environ.get") and arguments:
@@ -553,7 +557,7 @@ class ImportFlow:
         return result
 
     def is_varying(self, name: str, arguments: list[Value]) -> bool:
-        """Return whether a library's function gives each process another result."""
+        """Return whether a library call's result differs between processes. Also track seeding."""
         module, _, function = name.rpartition(".")
         if module in known.RANDOM_MODULES:
             if function == "seed" and arguments and arguments[0].literal is not None:
@@ -606,7 +610,7 @@ class ImportFlow:
     def order_by(
         self, key: Value | None, iterable: Value, node: ast.AST, scope: Scope
     ) -> Source | None:
-        """Return what decides the order after a sort. Only `len` is taken to leave ties."""
+        """Return why a sorted order may vary, or None. Only `key=len` is assumed to leave ties."""
         if key is None:
             return None
         member, order = self.iterate(iterable, node, scope)
@@ -628,7 +632,7 @@ class ImportFlow:
         node: ast.AST,
         scope: Scope,
     ) -> Value | None:
-        """Return the result of a method of a collection or generator, or None for any other."""
+        """Interpret a method of a collection or random generator. Return None for other methods."""
         is_dict = owner.shape is Shape.DICT
         if owner.is_unseeded and name == "seed":
             owner.is_unseeded = not arguments
@@ -667,7 +671,7 @@ class ImportFlow:
             return self.mutate(owner, name, arguments, keywords, node, scope)
         if name in known.PICKING_METHODS and owner.name not in known.RANDOM_MODULES:
             if owner.shape is Shape.SET:
-                owner.real = UNKNOWN  # which has fewer members by now
+                owner.real = UNKNOWN  # the real set has lost members since this call
             picked = self.combine([self.in_order(owner, node, scope), *arguments])
             return marked(picked, picked.order) if picked.order else None
         return None
@@ -717,7 +721,7 @@ class ImportFlow:
         return instance
 
     def enter(self, function: Value, arguments: list[Value], keywords: Keywords) -> Value:
-        """Return the result of a function of the user's."""
+        """Interpret a call of a user's function, and return its result."""
         definition = function.definition
         self.calls += 1
         is_too_much = len(self.stack) >= MAX_DEPTH or self.calls > MAX_CALLS
@@ -773,9 +777,10 @@ def assigned(statement: ast.AST) -> Iterator[str]:
 
 
 def last_round_names(nodes: Sequence[ast.AST]) -> set[str]:
-    """Return the variables that a loop with these nodes leaves as one of its rounds set them.
+    """Return the variables whose value after a loop depends on which iteration came last.
 
-    A flag is not among them, nor a running maximum, which is compared or computed from itself.
+    `nodes` are the loop's syntax nodes. A flag that is set to a constant is left out. So is a
+    running maximum, recognized by being compared or computed from itself.
     """
     names: set[str] = set()
     running: set[str] = set()
@@ -792,7 +797,7 @@ def last_round_names(nodes: Sequence[ast.AST]) -> set[str]:
 
 
 def filled(nodes: Sequence[ast.AST]) -> Iterator[ast.expr]:
-    """Yield the collections to which these nodes add."""
+    """Yield the expression of each collection to which these syntax nodes add items."""
     for node in nodes:
         match node:
             case ast.Subscript(ast.Name() | ast.Attribute() as collection, _, ast.Store()):
@@ -807,7 +812,7 @@ def mentioned(node: ast.AST) -> set[str]:
 
 
 def has_effects(definition: Definition) -> bool:
-    """Return whether a function is called for what it does, as it returns nothing."""
+    """Return whether a function returns no value, and so is called for its side effects."""
     returns = (node for node in ast.walk(definition) if isinstance(node, ast.Return))
     return isinstance(definition, Def) and not any(node.value for node in returns)
 

@@ -1,8 +1,11 @@
-"""What is known of a value that an import has made, and what library calls do to that knowledge.
+"""Describe how a value that is computed at import time may differ between processes.
 
-A value may differ between processes in two ways. `uuid4()` differs in *content*. `list(a_set)`
-differs only in *order*, which `sorted`, `len` and a test of membership do not see, and which
-becomes a difference in content once a position is used, as in `list(a_set)[0]`.
+`import_flow.py` interprets the user's modules on these descriptions. The tables here say how
+library calls affect them.
+
+A value may differ in two ways. `uuid4()` differs in *content*. `list(a_set)` differs only in
+*order*, which does not affect `sorted`, `len` or `in`. Using a position, as in `list(a_set)[0]`,
+turns a difference in order into one in content.
 """
 
 from __future__ import annotations
@@ -14,7 +17,7 @@ from itertools import islice
 from typing import Any, NamedTuple
 
 UNKNOWN: Any = object()
-MAX_MEMBERS = 200  # of a real collection, that are looked at
+MAX_MEMBERS = 200  # the most members of a real collection that are inspected
 COLLECTIONS = (list, tuple, set, frozenset, dict, range)
 SET_ORDER = "the order of a set"
 
@@ -31,7 +34,7 @@ VARYING = {
     *("datetime.date.today", "socket.gethostname", "platform.node", "platform.uname", "id"),
     *("threading.get_ident", "threading.get_native_id", "multiprocessing.current_process"),
 }
-# These vary if they are given fewer than this many arguments.
+# Functions whose result varies if they get fewer arguments than the number listed.
 VARYING_BY_DEFAULT = {
     **dict.fromkeys(("time.localtime", "time.gmtime", "time.ctime", "time.asctime"), 1),
     "time.strftime": 2,
@@ -39,18 +42,18 @@ VARYING_BY_DEFAULT = {
 }
 RANDOM_MODULES = ("random", "numpy.random")
 GENERATORS = ("Random", "SystemRandom", "default_rng", "RandomState")
-# The result of these does not depend on the order of their argument.
+# Functions whose result does not depend on the order of their argument.
 AGGREGATES = {"sorted", "min", "max", "sum", "any", "all", "bool", "math.fsum", "math.prod"}
-# The result of these says next to nothing of their argument.
+# Functions whose result reveals almost nothing about their argument.
 OPAQUE = {"isinstance", "type", "callable", "hasattr", "print"}
 NUMBERS = {"int", "float", "ord", "range", "round", "zlib.crc32", "zlib.adler32"}
 DICTS = {"dict", "dict.fromkeys", "types.MappingProxyType"} | {
     f"collections.{name}" for name in ("OrderedDict", "defaultdict", "Counter")
 }
-# These pass on the order of a set. So do `itertools` and `str.join`.
+# Functions whose result keeps the iteration order of a set, as do `itertools` and `str.join`.
 ITERATING = {"list", "tuple", "iter", "reversed", "map", "filter", "collections.deque", *DICTS}
 PRINTING = {"str", "repr", "format", "pickle.dumps"}
-# These pick or pair the members by their position.
+# Functions that pick or pair members by their position.
 POSITIONAL = {"next", "enumerate", "zip", "enum.Enum", "enum.IntEnum"} | {
     f"itertools.{name}" for name in ("islice", "pairwise", "batched", "zip_longest")
 }
@@ -65,7 +68,7 @@ class Source(NamedTuple):
 
     cause: str  # such as "uuid.uuid4()"
     place: str
-    variable: str = ""  # that holds the value after the import
+    variable: str = ""  # the variable that holds the value after the import
 
 
 class Shape(Enum):
@@ -77,7 +80,7 @@ class Shape(Enum):
 
 
 class Value:
-    """Stands for one object. It is mutable, so that a change shows under each of its names."""
+    """What the analysis knows of one object. It is mutable, so all aliases see a change."""
 
     def __init__(
         self,
@@ -96,16 +99,16 @@ class Value:
         self.parts: dict[object, Value] = {}  # by attribute, constant key or position
         self.member: Value | None = None  # stands for the members that are not among the parts
         self.literal: Any = UNKNOWN  # the value itself, if the source gives it
-        self.real: Any = UNKNOWN  # the object as it is now, or one of those that this stands for
+        self.real: Any = UNKNOWN  # the actual object, or one example if this stands for several
         self.bases: list[Value] = []  # where else attributes are found: its class, or its bases
         self.definition: ast.AST | None = None  # of a function or class of the user's
-        self.scope: Scope | None = None  # in which that was defined
+        self.scope: Scope | None = None  # the scope in which `definition` appears
         self.receiver: Value | None = None  # of a bound method
         self.factory: ast.expr | None = None  # the `default_factory` of a field
         self.is_unseeded = False  # whether it is a random generator that the system has seeded
 
     def observe(self, real: object) -> Value:
-        """Add what the real object shows, and return `self`."""
+        """Update the shape and `is_numeric` from the actual object `real`, and return `self`."""
         self.real = real
         is_empty = type(real) in COLLECTIONS and not real  # it may have had members before
         if self.definition is None and not is_empty:
@@ -211,7 +214,7 @@ def varies(value: Value) -> Source | None:
 
 
 def marked(value: Value, source: Source | None) -> Value:
-    """Return the value, or if there is a source, a copy whose content depends on that."""
+    """Return `value` marked as varying because of `source`, if any. The mark goes on a copy."""
     if source is None or value.content or value.definition:
         return value
     return either(value, Value(content=source, is_numeric=value.is_numeric))

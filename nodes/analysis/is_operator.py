@@ -1,8 +1,8 @@
-"""Rewrite code so that `is` asks a function, since Python has no hook for that operator.
+"""Rewrite bytecode so that an object of ours decides `is`, an operator that Python cannot overload.
 
-`a is b` becomes `(a, b) in test`, and `a is not b` becomes `(a, b) not in test`. The instructions
-after it move, so the jumps, the line table and the exception table are written anew. The formats of
-the tables are those of CPython 3.11 and later.
+The checker uses this when the user's code compares nodes with `is`. `a is b` becomes `(a, b) in
+test`, and `a is not b` becomes `(a, b) not in test`. The later instructions move, so the jumps, the
+line table and the exception table are rebuilt, in the formats of CPython 3.11 and later.
 """
 
 from __future__ import annotations
@@ -20,13 +20,14 @@ from .bytecode import CONSTANT_LOADS
 LINE_ONLY = 13  # kinds of entry in a line table
 NO_LINE = 15
 MAX_ENTRY_UNITS = 8  # a unit is two bytes: an instruction, a prefix or a cache
-JUMP_BYTES = 2  # every jump gets room for this argument, so that no length depends on another
+JUMP_BYTES = 2  # each jump's argument has this size, so no jump's length depends on another's
 
 
 def redirect_is(code: CodeType, test: Container[tuple[Any, Any]]) -> CodeType:
-    """Return code in which `test` decides `is`, also in nested functions; or `code` if it has none.
+    """Return a copy of `code` in which `test` decides `is`, also in nested functions.
 
-    Raises ModelError if this interpreter does not read the result as it was meant.
+    Returns `code` itself if there is nothing to rewrite. Raises ModelError if the new jumps and
+    exception handlers do not disassemble as intended.
     """
     constants = [redirect_is(c, test) if type(c) is CodeType else c for c in code.co_consts]
     if any(new is not old for new, old in zip(constants, code.co_consts, strict=True)):
@@ -34,7 +35,7 @@ def redirect_is(code: CodeType, test: Container[tuple[Any, Any]]) -> CodeType:
     if opmap["IS_OP"] not in code.co_code[::2]:  # `dis` is slow on libraries
         return code
     ops = [*get_instructions(code)]
-    # No node is a literal, such as None.
+    # Skip a comparison with a literal, as in `x is None`, since a literal is never a node.
     sites = {
         op.offset
         for previous, op in pairwise(ops)
@@ -88,7 +89,7 @@ def assemble(code: CodeType, op: Instruction) -> bytes:
 
 
 def membership_test(constant: int, is_negated: int) -> bytes:
-    """Return the instructions that test whether the top two values are in a constant."""
+    """Return bytecode for `(a, b) in co_consts[constant]`, with `a` and `b` on top of the stack."""
     sample = compile("a in b", "", "eval")
     contains = next(op for op in get_instructions(sample) if op.opname == "CONTAINS_OP")
     return (
@@ -105,12 +106,15 @@ def digits(number: int) -> list[int]:
 
 
 def continued(parts: list[int]) -> list[int]:
-    """Mark each digit but the last as followed by another."""
+    """Return the digits with the continuation bit, 64, set on all but the last."""
     return [part | 64 for part in parts[:-1]] + parts[-1:]
 
 
 def line_table(line: int, ops: list[Instruction], chunks: list[bytes]) -> Iterator[int]:
-    """Yield a table that gives each chunk the line of its instruction. `line` is the first."""
+    """Yield the bytes of a line table that gives each chunk its instruction's source line.
+
+    `line` is the first line of the code.
+    """
     for op, chunk in zip(ops, chunks, strict=True):
         new_line = op.positions.lineno if op.positions else None
         kind = NO_LINE if new_line is None else LINE_ONLY
@@ -123,7 +127,7 @@ def line_table(line: int, ops: list[Instruction], chunks: list[bytes]) -> Iterat
 
 
 def exception_table(code: CodeType, moved: dict[int, int]) -> Iterator[int]:
-    """Yield the code's exception table for the offsets in `moved`."""
+    """Yield the bytes of the code's exception table, with each offset translated by `moved`."""
     bytecode: Any = Bytecode(code)
     for entry in bytecode.exception_entries:
         start = moved[entry.start] // 2

@@ -1,6 +1,7 @@
-"""Tell from the source whether a call goes to a logger, by where its object comes from.
+"""Decide from the source whether a method call only writes to a logger.
 
-A name does not tell: `self.topology.info(x)` may store `x`, and `self.out.info(x)` may only log it.
+The names do not tell: `self.topology.info(x)` may store `x`, and `self.out.info(x)` may only log
+it. So the object is traced back to its *origin*, such as a call of `logging.getLogger`.
 """
 
 from __future__ import annotations
@@ -28,7 +29,10 @@ class LogCalls:
         self.modules = modules
 
     def is_log(self, call: ast.Call, scope: Scope, this: Value | None, kind: object) -> bool:
-        """In a method, `this` is its `self`, and `kind` its class."""
+        """Return whether `call` goes to a logger.
+
+        If the call is inside a method, `this` stands for `self`, and `kind` is the method's class.
+        """
         if not isinstance(call.func, ast.Attribute) or call.func.attr not in LOG_METHODS:
             return False
         owner = call.func.value
@@ -39,14 +43,15 @@ class LogCalls:
                 origins = [self.origin(*each) for each in assignments]
             elif self.origin(owner.value, scope) is this:
                 origins = [Value().observe(stored_attribute(kind, owner.attr, UNKNOWN))]
-        # The source does not tell what an argument is, but nothing else may have such a method.
+        # An object of unknown origin, such as an argument, counts as a logger if only loggers can
+        # have this method.
         return all(
             is_of_logging(each) if is_resolved(each) else method in self.methods_of_loggers_only
             for each in origins
         )
 
     def origin(self, node: ast.expr, scope: Scope) -> Value:
-        """Return an object, or else the class or function that makes it. No argument is read."""
+        """Return the object that `node` names. For a call, return the callee."""
         match node:
             case ast.Call(callee):
                 return self.origin(callee, scope)
@@ -75,7 +80,7 @@ class LogCalls:
 
     @cached_property
     def methods_of_loggers_only(self) -> set[str]:
-        """The methods of a logger that the user gives to nothing else; none without loggers."""
+        """The logger methods that no user code defines; none if it imports no logger."""
         names: set[str] = set()
         packages: set[str] = set()
         for node, _ in self.syntax:
@@ -94,7 +99,7 @@ class LogCalls:
 
 
 def is_resolved(origin: Value) -> bool:
-    """Return whether an origin tells what kind of object it gives. A user's function does not."""
+    """Return whether `origin` reveals the kind of object. A user's function could return any."""
     if origin.real is UNKNOWN or origin.real is None or hasattr(type(origin.real), "__get__"):
         is_imported = "." in origin.name and top_level(origin.name) in sys.modules
         return is_imported or is_of_logging(origin)

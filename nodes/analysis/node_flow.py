@@ -1,8 +1,11 @@
-"""Follow nodes through a function and its helpers, by abstract interpretation of the bytecode.
+"""Find which attributes a function and its helpers read from the protocol nodes passed to it.
 
-Each stack entry has a shape (`node_shapes.py`) per instruction, and each variable has one shape for
-the whole call. An operation that has no rule here must not touch a node, or `Escapes` is raised. So
-the result of a function that passes depends only on the nodes' classes and on the recorded reads.
+The bytecode is interpreted abstractly, on *shapes* (`node_shapes.py`). A shape says where the nodes
+are in a value, e.g. "a list of nodes". Each stack entry has a shape per instruction, and each
+variable has one shape for the whole call.
+
+If an operation with no rule here touches a node, the analysis gives up by raising `Escapes`.
+Otherwise the function's result depends only on the nodes' classes and on the recorded reads.
 """
 
 from __future__ import annotations
@@ -39,13 +42,14 @@ from .node_shapes import (
     widen,
 )
 
-# Names that lead to a node unseen. An AttributeError has the object that it is about in `obj`.
+# Names through which code can reach a node without the analysis noticing. `obj` is the attribute in
+# which an AttributeError keeps its object.
 REFLECTION = {"locals", "vars", "eval", "exec", "super", "f_locals", "__closure__", "obj"}
 # The analysis gives up beyond these limits, and so on any recursion.
 MAX_DEPTH = 16
 MAX_CALLS = 500
-# Instructions, by name: those that at most drop values, those that push one result or none, those
-# that test a value, and those that never continue with the next instruction.
+# Patterns of instruction names. DISCARDS at most drop values, ONE_RESULT push one value, NO_RESULT
+# push none, TESTS branch on a value's truth, and ENDS_BLOCK never fall through.
 DISCARDS = re.compile(
     r"POP_(TOP|ITER)|END_FOR|NOP|NOT_TAKEN|RESUME|EXTENDED_ARG|COPY_FREE_VARS|POP_JUMP.*NONE"
     r"|JUMP_(FORWARD|BACKWARD.*)"
@@ -74,17 +78,18 @@ class NodeFlow:
 
     def __init__(self) -> None:
         self.attributes: set[str] = set()  # read from any node
-        self.uncalled: set[str] = set()  # those of them that are not called on the spot
+        self.uncalled: set[str] = set()  # the `attributes` that are read without being called
         self.net_attributes: set[str] = set()  # read from a property's `net` argument
-        self.compares_nodes = False  # with `is`
+        self.compares_nodes = False  # whether two nodes are compared with `is`
         self.may_slice = False  # an unknown index was taken to select one node
         self.depth = 0  # of the calls being analyzed
         self.calls = 0  # analyzed so far
 
     def follow(self, function: Any, arguments: Stack, keywords: Variables) -> None:
-        """Analyze a call whose result leaves the analysis."""
+        """Analyze an outermost call. Raises Escapes if its result may hold a node."""
         require_untracked(self.call(function, arguments, keywords))
-        # Had that index been a slice, the "node" would be a list, and these its methods.
+        # An unknown index was assumed to select one node. If it was a slice, the "node" is a list,
+        # so give up if a recorded attribute is also an attribute of `list`.
         if self.may_slice and self.attributes.intersection(dir(list)):
             raise Escapes
 
@@ -199,7 +204,7 @@ class CallAnalysis:
         self.ops: list[Instruction] = [*self.bytecode]
         self.position = {op.offset: index for index, op in enumerate(self.ops)}  # by byte offset
         self.returned: Stack = []  # the shape at each `return`
-        self.yielded: Stack = []  # and at each `yield`
+        self.yielded: Stack = []  # the shape at each `yield`
 
     def result(self) -> Shape:
         """Propagate the stacks to a fixed point, and return the shape of the call's result."""
@@ -270,13 +275,13 @@ class CallAnalysis:
             case "LOAD_CONST":
                 stack.append(self.constant(op.argval))
             case "LOAD_GLOBAL":
-                # Before a call, this load and the next also push a padding entry, NULL.
+                # Before a call, LOAD_GLOBAL and LOAD_ATTR also push a padding entry, NULL.
                 stack += [look_up(self.namespace, op.argval), *[Marker.NULL] * (growth - 1)]
             case "LOAD_ATTR" | "LOAD_METHOD":
                 member = self.flow.attribute(stack.pop(), op.argval, is_called=growth > 0)
                 stack += [member, *[Marker.NULL] * growth]
             case "COPY":
-                stack[-op.argval] = widen(stack[-op.argval])  # a list with an alias is not new
+                stack[-op.argval] = widen(stack[-op.argval])  # an aliased list is no NEW_LIST
                 stack.append(stack[-op.argval])
             case "SWAP":
                 stack[-1], stack[-op.argval] = stack[-op.argval], stack[-1]
@@ -346,7 +351,7 @@ class CallAnalysis:
         """Load or store variables. From Python 3.13 on, one instruction may name two."""
         names = op.argval if isinstance(op.argval, tuple) else (op.argval,)
         accesses = VARIABLE_ACCESS.findall(op.opname)
-        # An instruction that the pattern does not know.
+        # Give up on an instruction that `VARIABLE_ACCESS` does not recognize.
         if len(accesses) != len(names):
             raise Escapes
         for name, (verb, mode) in zip(names, accesses, strict=True):

@@ -1,6 +1,7 @@
-"""The abstract values of `node_flow.py`: where in a Python value the tracked nodes are.
+"""Define *shapes*, which say where a Python value holds protocol nodes, e.g. "a list of nodes".
 
-None stands for any value that contains no tracked node.
+`node_flow.py` interprets a function on shapes, to find which attributes it reads from nodes. A
+value that may lead to a node is *tracked*. The shape None stands for any untracked value.
 """
 
 from __future__ import annotations
@@ -86,7 +87,7 @@ METHOD_RESULTS: dict[tuple[str, int], Shape] = {  # by name and number of argume
 
 
 def is_tracked(shape: Shape) -> bool:
-    """Return whether the value may lead to a node. A comprehension may, until it is called."""
+    """Return whether the value may lead to a node, as an uncalled comprehension may."""
     if isinstance(shape, Nested):
         return shape.is_comprehension
     return isinstance(shape, Tracked | Items | Parts | Method)
@@ -99,7 +100,7 @@ def require_untracked(*shapes: Shape) -> None:
 
 
 def widen(shape: Shape) -> Shape:
-    """Forget all about a value except where its nodes are."""
+    """Return `shape` if it may lead to a node. Otherwise forget it, and return None."""
     return shape if is_tracked(shape) else None
 
 
@@ -118,7 +119,7 @@ def join(first: Shape, second: Shape) -> Shape:
 
 
 def items_of(item: Shape) -> Shape:
-    """Return the shape of a sequence of such items, or None if they hold no node."""
+    """Return the shape of a sequence whose items have the shape `item`, or None if untracked."""
     return Items(item) if is_tracked(item) else None
 
 
@@ -129,7 +130,7 @@ def tuple_of(parts: Iterable[Shape]) -> Shape:
 
 
 def element(shape: Shape) -> Shape:
-    """Return the shape of what iteration yields. Raises Escapes."""
+    """Return the shape of the items that iteration yields. Raises Escapes for a node itself."""
     if isinstance(shape, Items):
         return shape.item
     if isinstance(shape, Parts):
@@ -165,6 +166,6 @@ def library_result(function: Any, arguments: list[Shape], keywords: Iterable[str
         return item
     if function is len or (item is None and function in (set, frozenset, sorted)):
         return None
-    if item is None and not rest and function in (min, max):  # of the names, as for a root
+    if item is None and not rest and function in (min, max):  # such as `min(net.nodes)`, on names
         return None
     raise Escapes

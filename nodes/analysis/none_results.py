@@ -1,12 +1,14 @@
-"""Tell a property's None that means "every assertion passed" from a forgotten `return False`.
+"""Decide whether a user's check that returned None has passed, or has forgotten `return False`.
+
+Such a check, called a *property*, may return a bool or use `assert`:
 
     def ready(node):                 def answered(node):
         if node.is_idle:                 assert node.replies <= 1
             return True                  if node.replies == 1:
         assert node.log                      return True
 
-Both may return None. `ready` passes over its last chance to return True, and then still has an
-assertion ahead, which decides. `answered` has none, so its None may well mean False.
+Both may return None. In `ready`, an assertion follows the last `return True`, so None means that
+the assertion passed. In `answered`, no assertion follows, so None may well mean False.
 """
 
 from __future__ import annotations
@@ -29,7 +31,7 @@ from .origins import is_user_path
 from .tracing import started_frames
 
 RETURNS = ("RETURN_VALUE", "RETURN_CONST")
-# Between a result and its `return`, these leave loops and conditional expressions.
+# Instructions that may lie between a result and its `return`, to leave a loop or a conditional.
 KEEPS_RESULT = ("SWAP", "POP_TOP", "POP_ITER", "NOP", "EXTENDED_ARG", "JUMP_FORWARD")
 MAKES_TEXT = ("BUILD_STRING", "FORMAT_VALUE", "FORMAT_SIMPLE", "FORMAT_WITH_SPEC")
 DEFERS_BODY = CO_GENERATOR | CO_COROUTINE | CO_ASYNC_GENERATOR
@@ -37,7 +39,7 @@ MAX_DEPTH = 4  # of helpers that call helpers
 
 
 class Exits(NamedTuple):
-    """The offsets of a function's `return` instructions."""
+    """The offsets of a function's `return` instructions, grouped by what None means there."""
 
     passing: frozenset[int]  # None means success
     doubtful: frozenset[int]  # None may mean False
@@ -48,14 +50,15 @@ NO_EXITS = Exits(frozenset(), frozenset(), frozenset())
 
 
 class TruthyResult(ModelError):
-    """A property has returned something like 1, which is no way of saying "not yet"."""
+    """A property has returned a truthy non-bool such as 1, which cannot have meant "false"."""
 
 
 class OtherResults:
     """Decides what a property means by a result that is neither a `bool` nor a text.
 
-    `classes` are those of the nodes, whose methods it may call to assert. With `may_assert`, it
-    passes by returning None if its assertions have the last word. `python -O` removes asserts.
+    `classes` are the classes of the nodes, whose methods may assert on the property's behalf. With
+    `may_assert`, None counts as success if the property ends in assertions. `python -O` removes
+    asserts.
     """
 
     def __init__(
@@ -99,7 +102,7 @@ class OtherResults:
         with started_frames() as started:
             result = repeat()
         frames = [frame for frame in started if frame.f_code is self.code]
-        if not frames:  # a decorator has answered in its place
+        if not frames:  # a decorator returned without calling the function
             return not doubtful
         # A finished frame still knows its last instruction.
         return result is None and frames[0].f_lasti in passing
@@ -119,7 +122,7 @@ def plain_function(value: Any) -> Any:
 def asserting_names(
     function: Any, classes: Sequence[type], callers: tuple[Any, ...]
 ) -> frozenset[str]:
-    """Return the names by which a function may call others that assert and return nothing."""
+    """Return the names in `function` that refer to helpers which assert and return nothing."""
     code = function.__code__
     variables = {n: function.__globals__[n] for n in code.co_names if n in function.__globals__}
     for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
@@ -142,7 +145,7 @@ def asserting_names(
 
 
 def only_asserts(function: Any, classes: Sequence[type], callers: tuple[Any, ...]) -> bool:
-    """Return whether a function asserts, and has no result that its caller may have dropped."""
+    """Return whether a function contains an assertion and always returns None."""
     code = function.__code__
     if function in callers or len(callers) > MAX_DEPTH or code.co_flags & DEFERS_BODY:
         return False
@@ -152,14 +155,14 @@ def only_asserts(function: Any, classes: Sequence[type], callers: tuple[Any, ...
 
 @lru_cache(256)
 def exits(code: CodeType, helpers: frozenset[str]) -> Exits:
-    """Sort the places where a function may return None by what that means."""
+    """Group the `return` instructions of `code` by what a result of None means at each."""
     flow = ControlFlow(code, helpers)
     if not flow.asserts:
         return NO_EXITS
     results = flow.returns()
     may_succeed = closure((at for at in results if results[at] & {"True", "any"}), flow.before)
     may_assert = closure(flow.asserts, flow.before)
-    # The instructions at which a path has just lost its last chance of True, with no assert ahead.
+    # The first instructions on each path from which neither True nor an assert can be reached.
     given_up = {after for at in may_succeed for after in flow.after[at]} - may_succeed - may_assert
     undecided = may_succeed | closure(given_up, flow.after)
     may_be_none = {at for at in results if results[at] & {"None", "any"}}
@@ -171,7 +174,7 @@ def exits(code: CodeType, helpers: frozenset[str]) -> Exits:
 
 
 class ControlFlow:
-    """A function's instructions by offset, with those that may run just before and after each.
+    """A function's control-flow graph: the predecessors and successors of each instruction.
 
     `helpers` are the names of functions that only assert.
     """
@@ -193,7 +196,8 @@ class ControlFlow:
         loads = [op for op in self.ops.values() if loaded_name(op) in helpers]
         self.asserts = [op.offset for op in loads]
         self.asserts += [at for at, op in self.ops.items() if names_assertion_error(op)]
-        # A call begins in the source where the name of its function does.
+        # Recognize a helper's call by its source position, which starts where the helper's name
+        # does.
         self.helper_calls = {*map(source_start, loads)} - {None}
 
     def returns(self) -> dict[int, set[str]]:
@@ -224,7 +228,7 @@ def source_start(op: Instruction) -> tuple[int | None, int] | None:
 
 
 def names_assertion_error(op: Instruction) -> bool:
-    """Return whether the opcode, or else a name, refers to AssertionError. A text only cites it."""
+    """Return whether an instruction loads AssertionError, and not just a string that names it."""
     is_named = op.opname not in ("LOAD_CONST", "RETURN_CONST") and "AssertionError" in op.argrepr
     return is_named or op.opname == "LOAD_ASSERTION_ERROR"
 

@@ -1,7 +1,8 @@
-"""Read the values that a traced instruction is about to take.
+"""Let a trace function read the operands of the bytecode instruction that is about to run.
 
-No event shows an instruction's operands, so `Operands` reads them from the frame's stack. A running
-frame does not store its stack's height in every version, but the bytecode determines it.
+Python's trace events do not show operands, so `Operands` reads them from the frame's stack with
+`ctypes`. Not every version stores the stack's height in a running frame, so the height is computed
+from the bytecode.
 """
 
 from __future__ import annotations
@@ -14,8 +15,8 @@ from types import CodeType, FrameType
 from typing import Any, NamedTuple
 
 WORD = ctypes.sizeof(ctypes.c_void_p)
-TAG_BITS = 3  # from Python 3.14, they mark a reference as borrowed, or as no reference at all
-# No instruction follows these.
+TAG_BITS = 3  # from Python 3.14, these low bits mark a borrowed reference or a non-reference
+# Instructions that never fall through to the next one.
 ENDS = {"RETURN_VALUE", "RETURN_CONST", "RAISE_VARARGS", "RERAISE"}
 ENDS |= {"JUMP_FORWARD", "JUMP_BACKWARD", "JUMP_BACKWARD_NO_INTERRUPT"}
 # The target of END_ASYNC_FOR only tells a debugger where the loop began.
@@ -25,12 +26,12 @@ CALL = "PRECALL" if "PRECALL" in dis.opmap else "CALL"
 
 
 def address_of(frame: FrameType) -> int:
-    """Return where the interpreter keeps a frame's data. That pointer follows `f_back`."""
+    """Return the address of a frame's data, which the frame object stores right after `f_back`."""
     return ctypes.c_size_t.from_address(id(frame) + object.__basicsize__ + WORD).value
 
 
 def header_size(first_variable: object) -> int:
-    """Return how many words of a frame's data precede its variables, which precede its stack."""
+    """Return the number of words before the first variable in a frame's data."""
     words = (ctypes.c_size_t * 12).from_address(address_of(sys._getframe()))
     return [word & ~TAG_BITS for word in words].index(id(first_variable))
 
@@ -45,7 +46,10 @@ class Operands(NamedTuple):
     height: int
 
     def read(self, frame: FrameType, count: int) -> list[Any]:
-        """Return the top values, from a frame that is about to run this. NULL is left out."""
+        """Return the top `count` stack values of a frame that is about to run `instruction`.
+
+        NULL entries are left out.
+        """
         start = address_of(frame) + (self.height - count) * WORD
         words = (ctypes.c_size_t * count).from_address(start)
         addresses = [word & ~TAG_BITS for word in words if word & TAG_BITS != TAG_BITS]
@@ -55,7 +59,7 @@ class Operands(NamedTuple):
 def operands_in(
     code: CodeType, is_wanted: Callable[[dis.Instruction], bool]
 ) -> dict[int, Operands]:
-    """Return the wanted instructions, by the `f_lasti` of their trace event."""
+    """Return `Operands` for each instruction that `is_wanted`, keyed by `f_lasti` when traced."""
     bytecode: Any = dis.Bytecode(code)
     instructions = [*bytecode]
     index_of = {each.offset: index for index, each in enumerate(instructions)}
@@ -82,7 +86,7 @@ def operands_in(
     for index, height in heights.items():
         if is_wanted(each := instructions[index]):
             found[each.offset] = Operands(each, height)
-            while instructions[index - 1].opname == "EXTENDED_ARG":  # which may get the event
+            while instructions[index - 1].opname == "EXTENDED_ARG":  # a prefix may get the event
                 index -= 1
                 found[instructions[index].offset] = found[each.offset]
     return found

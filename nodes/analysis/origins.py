@@ -1,4 +1,8 @@
-"""Classify modules by who wrote them, which decides how closely the guards look at their code."""
+"""Tell whether a module belongs to the user, a library, Python itself or roamcheck.
+
+That *origin* decides how closely the checks for impure code (the *guards*) look at the module. This
+file also shortens file paths for messages.
+"""
 
 from __future__ import annotations
 
@@ -29,14 +33,14 @@ OWN_PACKAGES = tuple(
         "spec",
     )
 )
-OWN_PROGRAMS = "roamcheck.server."  # inside a `Program`, the broker is code like any other
-# These read clocks and files and keep caches, but return nothing that a protocol acts on.
+OWN_PROGRAMS = "roamcheck.server."  # when run as a `Program`, our broker counts as checked code
+# Packages that read clocks and files and keep caches, but return nothing that a protocol acts on.
 DIAGNOSTIC_PACKAGES = frozenset(
     {"logging", "warnings", "_py_warnings", "traceback", "linecache", "pdb", "bdb"}
     | {"pytest", "_pytest", "hypothesis", "coverage", "debugpy", "IPython", "ipykernel"}
     | {"rich", "loguru", "structlog", "tqdm", "colorama", "icecream", "matplotlib"}
 )
-# Treated like the standard library: large, and with internal caches.
+# Large packages with internal caches, which are treated like the standard library.
 GENERAL_PACKAGES = frozenset(
     {"attr", "attrs", "typing_extensions", "six", "pydantic", "pydantic_core"}
     | {"numpy", "scipy", "pandas", "numba"}
@@ -102,7 +106,7 @@ def recorded_hashes(root: str) -> dict[str, str]:
 
 @cache
 def record_hash(file: str, _modified_at: int) -> str:
-    """Return a file's hash as a RECORD writes it. The time makes the cache notice an edit."""
+    """Return a file's hash in RECORD format. `_modified_at` makes the cache notice an edit."""
     from base64 import urlsafe_b64encode  # most checks never get here
 
     with open(file, "rb") as source:
@@ -119,7 +123,8 @@ def origin_of(namespace: Mapping[str, Any]) -> Origin:
     """Return the origin of the module that has these globals."""
     name = str(namespace.get("__name__"))
     file = namespace.get("__file__")
-    # Each import or reload makes a new spec. Until the next, an edit does not change what runs.
+    # Cache the origin per spec. Editing a file changes nothing that runs until the next import or
+    # reload, which makes a new spec.
     if (spec := namespace.get("__spec__")) is None:
         return classify(name, file)
     known = ORIGINS.get(name)
@@ -132,7 +137,7 @@ def classify(name: str, file: object) -> Origin:
     package = top_level(name)
     if name == "roamcheck" or f"{name}.".startswith(OWN_PACKAGES):
         return Origin.CHECKER
-    # Its base classes call the user's hooks, so analyses must read them wherever it is installed.
+    # The base classes in `pubsub` call the user's hooks, so analyses must read them as user code.
     if f"{name}.".startswith("roamcheck.pubsub."):
         return Origin.USER
     # Tested before the package's name, since a user's file may be named like a library.
@@ -157,9 +162,10 @@ def module_origin(name: object) -> Origin:
 
 
 def is_in_large_library(namespace: Mapping[str, Any]) -> bool:
-    """Return whether a module's library is too large to read all that a name may refer to.
+    """Return whether a module belongs to a library with over `LARGE_LIBRARY` bytes of source.
 
-    The files decide, and not the loaded modules, so that all processes agree.
+    Such a library is too large to analyze everything that a name may refer to. The size is that of
+    the files on disk, not of the loaded modules, so that all processes agree.
     """
     if origin_of(namespace) is not Origin.LIBRARY:
         return False
@@ -200,7 +206,7 @@ def is_user_code(definition: Any) -> bool:
         return True
     if is_standard(definition) or is_roamcheck(definition):
         return False
-    # What still claims a standard module was created dynamically, as by `make_dataclass`.
+    # Anything else that names a standard module was created dynamically, as by `make_dataclass`.
     return name in sys.stdlib_module_names or module_origin(name) is Origin.USER
 
 
@@ -218,15 +224,16 @@ def cell_or_path(path: str) -> str:
 
 
 def short_path(path: str) -> str:
-    """Return what messages call a file or a notebook's cell."""
+    """Return the short name of a file or notebook cell, for use in messages."""
     return portable_path(cell_or_path(path))
 
 
 @cache
 def portable_path(path: str) -> str:
-    """Return a file's name in any process: "server.py" if it is the user's, and never otherwise.
+    """Return a short name for a file that is the same in every process.
 
-    A library's file has a folder, as in "uvicorn/server.py" or "site-packages/six.py".
+    A user's file has no folder: "server.py". A library's file always has one, as in
+    "uvicorn/server.py" or "site-packages/six.py".
     """
     root = library_root(path)
     if root is None:

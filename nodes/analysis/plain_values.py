@@ -1,7 +1,8 @@
-"""Evaluate an expression ahead of the user's code, provided that this runs none of that code.
+"""Predict the value of an expression in a running frame, without running any of the user's code.
 
-Only operations on built-in data are recognized. They have no side effects, so a result that is
-computed here is the one that the interpreter will get, in whatever order it works.
+`set_usage.py` uses this to see whether the order of a set can affect a result. Only operations on
+built-in data are evaluated, and anything else raises `NotPlain`. Those operations have no side
+effects, so the interpreter will get the same result, in whatever order it works.
 """
 
 from __future__ import annotations
@@ -50,7 +51,7 @@ def has_builtin_methods(kind: type) -> bool:
 
 
 def plain(value: Any) -> Any:
-    """Return `value`, if it is a scalar, an enum member or a tuple of such. Raises NotPlain."""
+    """Return `value` if it is a scalar, an enum member or a tuple of them. Else raise NotPlain."""
     kind: type = type(value)
     if kind in SCALARS:
         return value
@@ -62,7 +63,7 @@ def plain(value: Any) -> Any:
 
 
 def shallow(value: Any) -> Any:
-    """Return `value`, if its truth, length and items come from built-in code. Raises NotPlain."""
+    """Return `value` if built-in code gives its truth, length and items. Else raise NotPlain."""
     kind: type = type(value)
     if not has_builtin_methods(kind):
         raise NotPlain

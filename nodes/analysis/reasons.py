@@ -1,9 +1,12 @@
-"""Find the part of a condition that decides it: an element of `all`, or a part of an `and`.
+"""Explain why a user's condition failed, by finding the `and` operand or `all` element to blame.
 
-Python keeps only the result. So the function is compiled again from its source, and each `return`,
-`assert`, `if` and plain assignment hands its expression to `Evaluation`. That takes `and`, `or`,
-`not`, `all`, `any`, comparisons and calls of the user's functions apart, and leaves the rest to
-`eval`. Each part is evaluated once, in Python's order, so iterators behave as usual.
+Python keeps only a condition's result. So the function is compiled again from its source. In the
+copy, the expression of each `return`, `assert`, `if` and plain assignment (a *site*) is replaced by
+a call (a *probe*) to `Evaluation`.
+
+`Evaluation` takes apart `and`, `or`, `not`, `all`, `any`, comparisons and calls of the user's
+functions, and leaves the rest to `eval`. Each part is evaluated once, in Python's order, so
+iterators behave as usual.
 
 This is for display only. The caller must compare the result with that of the real function.
 """
@@ -39,7 +42,7 @@ class Reason(NamedTuple):
     code: CodeType
     line: int
     operands: Named
-    variables: Named  # all that the text names
+    variables: Named  # every variable in `text`, with its value
     elements: Named = ()  # the variables of the loops around it, outermost first
     is_singled_out: bool = False  # whether it is one of several parts that could have decided
 
@@ -61,10 +64,11 @@ class FailedAssertion(AssertionError):
 
 
 def reasons_against(condition: Callable[[], object], may_be_whole: bool = False) -> list[Reason]:
-    """Return the parts that keep a property, with its arguments bound by `partial`, from holding.
+    """Run `condition`, and return the parts of it that make it fail; none if it holds.
 
-    There are none if it holds. If all of it is to blame, only `may_be_whole` returns any. Its
-    exceptions propagate.
+    `condition` is a user's function with its arguments bound by `partial`. If no single part is to
+    blame, the result is empty, unless `may_be_whole` allows the whole condition as a reason.
+    Exceptions from `condition` propagate.
     """
     try:
         value, reasons = call(condition, [], {})
@@ -77,13 +81,14 @@ def reasons_against(condition: Callable[[], object], may_be_whole: bool = False)
 
 
 def call(function: Any, arguments: list[Any], keywords: Mapping[str, Any]) -> Result:
-    """Call anything. Only a user's function whose source is available gives reasons."""
+    """Call `function`, and return its result, with reasons if it is user code with source."""
     if type(function) is partial:
         return call(function.func, [*function.args, *arguments], {**function.keywords, **keywords})
     if type(function) is MethodType:
         return call(function.__func__, [function.__self__, *arguments], keywords)
     if type(function) is FunctionType and (tree := source_of(function)):
-        # A copy has no class around it, so it fails at `super()` or a private name.
+        # The recompiled copy is outside its class, so `super()` or a private name fails in it. The
+        # original is called then.
         with suppress(SyntaxError, NameError, AttributeError, RuntimeError):
             return Evaluation(function, tree).run(arguments, keywords)
     return Result(function(*arguments, **keywords))
@@ -123,7 +128,7 @@ def is_text(tree: ast.expr) -> bool:
 
 
 class Site(NamedTuple):
-    """The expression of a statement."""
+    """A statement whose expression is replaced by a probe."""
 
     statement: ast.stmt
     expression: ast.expr
@@ -163,7 +168,7 @@ class Prober(ast.NodeTransformer):
 
     @staticmethod
     def binds(tree: ast.expr) -> bool:
-        """Return whether later statements may need a variable that `eval` would keep to itself."""
+        """Return whether `tree` has a `:=` or a lambda, whose variables `eval` would not share."""
         return any(isinstance(node, ast.NamedExpr | ast.Lambda) for node in ast.walk(tree))
 
     def probed(self, statement: ast.stmt, expression: ast.expr) -> ast.expr:
@@ -172,7 +177,7 @@ class Prober(ast.NodeTransformer):
 
 
 class Evaluation:
-    """One call of a user's function."""
+    """One call of a user's function, which records the reasons for each expression's value."""
 
     def __init__(self, function: FunctionType, tree: Definition) -> None:
         self.function = function
@@ -180,7 +185,7 @@ class Evaluation:
         cells = (cell.cell_contents for cell in function.__closure__ or ())
         self.outer = function.__globals__ | dict(zip(self.code.co_freevars, cells, strict=True))
         self.probed_code, self.sites = with_probes(tree, self.code.co_filename)
-        self.tests: dict[int | None, Result] = {}  # the latest of each `if`, by site
+        self.tests: dict[int | None, Result] = {}  # the latest result of each `if` test, by site
         self.assigned: dict[str, Result] = {}
         self.returned = Result(None)
 
@@ -250,12 +255,12 @@ class Evaluation:
         return eval(compiled(ast.unparse(tree)), scope)
 
     def whole(self, tree: ast.expr, value: Any, scope: Scope, operands: Named = ()) -> Result:
-        """Return a value whose reason is all of its expression."""
+        """Return a `Result` for `value` whose only reason is the entire expression `tree`."""
         text = ast.unparse(tree)
         if type(value) is not bool:
             operands += ((text, value),)
         is_true = False
-        with suppress(Exception):  # what is only assigned need have no truth, like an array
+        with suppress(Exception):  # an assigned value, such as an array, may have no truth value
             is_true = bool(value)
         variables = tuple((name, scope[name]) for name in names_in(tree) if name in scope)
         return Result(value, (Reason(text, is_true, self.code, tree.lineno, operands, variables),))
@@ -280,7 +285,7 @@ class Evaluation:
         return self.of_call(tree, result, scope, ())
 
     def of_call(self, tree: ast.expr, result: Result, scope: Scope, operands: Named) -> Result:
-        """Prefer the reasons from within a function, if they say more than its call does."""
+        """Return a call's result, with the callee's own reasons if they say more than the call."""
         is_condition = type(result.value) is bool and result.reasons
         if is_condition or any(reason.is_singled_out for reason in result.reasons):
             return result
@@ -365,7 +370,10 @@ def named(operands: Iterable[tuple[ast.expr, Any]]) -> Named:
 
 
 def first_deciding(results: Iterable[Result], decisive: bool) -> Result:
-    """Evaluate an `and`, or with `decisive` an `or`. If no part decides it, all are its reasons."""
+    """Return the first result whose truth equals `decisive`: False for `and`, True for `or`.
+
+    If there is none, return the last value with the reasons of all parts.
+    """
     reasons: tuple[Reason, ...] = ()
     for result in results:
         if bool(result.value) is decisive:

@@ -1,9 +1,11 @@
-"""Classify, from the source code, what the caller does with the set that it iterates over.
+"""Decide from the source whether the iteration order of a set can matter to the running code.
 
-This only saves work: where the source is missing or not recognized, every order is tried. The
-source alone never shows that an aggregate is free of order, since `max` returns the first of equal
-values, a sum of floats rounds, and `any` may stop before a member that raises. So the values that
-the aggregate will get are computed first, and inspected.
+The checker reruns code in every order of its sets. This module only saves work: if the source is
+missing or not recognized, every order is tried.
+
+An *aggregate* is a call such as `max(members)`. Its source alone never proves that order is
+irrelevant: `max` returns the first of equal values, a sum of floats rounds, and `any` may stop
+before a member that raises. So the aggregate's inputs are computed in advance, and inspected.
 """
 
 from __future__ import annotations
@@ -27,7 +29,7 @@ GET_ITER = opmap["GET_ITER"]
 OPERATIONS = (opmap["BINARY_OP"], opmap["COMPARE_OP"])
 AGGREGATES = {"sorted", "min", "max", "sum", "any", "all", "set", "frozenset"}
 SET_OPERATORS = (ast.BitOr, ast.BitAnd, ast.BitXor, ast.Sub)
-# The built-in functions and methods, and those of a node, that have an effect.
+# The names of built-in functions and methods, and of a node's methods, that have side effects.
 MUTATORS = (
     {"append", "appendleft", "extend", "extendleft", "insert", "add", "update", "setdefault"}
     | {"pop", "popleft", "popitem", "remove", "discard", "clear", "sort", "reverse", "rotate"}
@@ -38,7 +40,7 @@ MUTATORS = (
 )
 LOG_METHODS = {"debug", "info", "warning", "warn", "error", "exception", "critical", "log"}
 LOG_PACKAGES = {"logging", "structlog", "loguru"}
-# These only turn their arguments into a text, or into a container that has the same members.
+# Functions that only turn their arguments into a text, or a container with the same members.
 SHOWING = {"str", "repr", "format", "join", "dumps", "pformat", "list", "tuple", "sorted", "len"}
 Parents = dict[ast.AST, ast.AST]
 Comprehension = ast.GeneratorExp | ast.ListComp | ast.SetComp
@@ -54,7 +56,7 @@ class Aggregate(NamedTuple):
 class Search(NamedTuple):
     """A loop that only looks for a member, like `any`."""
 
-    returns_texts: bool  # which may name the member
+    returns_texts: bool  # whether it returns a string, which may name the member found
 
 
 def usage_in(frame: FrameType, members: Sequence[Any], is_property: bool) -> Usage:
@@ -67,11 +69,12 @@ def usage_in(frame: FrameType, members: Sequence[Any], is_property: bool) -> Usa
         return Usage.UNKNOWN
     if isinstance(usage, Usage):
         return usage
-    # A property has no effects. So the order of a search decides only whether a member that raises
-    # is reached, and that changes no verdict unless the exception is caught.
+    # A property (a condition being checked) has no side effects. So in a loop that searches, order
+    # decides only whether a member that raises is reached. That changes no verdict unless the
+    # exception is caught.
     is_pure = is_property and not may_catch(frame)
     if isinstance(usage, Search):
-        # For the property itself, all texts are the same verdict.
+        # Any string that the property itself returns means "violated", whichever member it names.
         if usage.returns_texts and not (is_property and returns_verdict(frame)):
             return Usage.UNKNOWN
         return Usage.FREE if is_pure else Usage.FOLD
@@ -103,13 +106,16 @@ def is_outermost(frame: FrameType) -> bool:
 
 
 def returns_verdict(frame: FrameType) -> bool:
-    """The checker also calls the function of `acyclic`, but its texts are names."""
+    """Return whether the checker takes this frame's result as the verdict of a property.
+
+    The checker also calls the function given to `acyclic`, but its strings are node names.
+    """
     caller = frame.f_back and frame.f_back.f_globals.get("__name__")
     return is_outermost(frame) and caller != "roamcheck.model.acyclic"
 
 
 def may_catch(frame: FrameType) -> bool:
-    """Return whether this frame, or one between it and the checker, has a `try` or `with`."""
+    """Return whether `frame` or a caller of it below the checker has a `try` or `with`."""
     while not catches(frame.f_code):
         if frame.f_back is None or is_outermost(frame):
             return False
@@ -123,7 +129,7 @@ def catches(code: CodeType) -> bool:
 
 
 def is_order_free(aggregate: Aggregate, evaluator: Evaluator, members: Sequence[Any]) -> bool:
-    """Return whether the aggregate has one result in all orders. Raises what `evaluator` does."""
+    """Return whether the aggregate gives the same result in all orders. `evaluator` may raise."""
     function, comprehension = aggregate
     # A variable of the user's may hide the built-in.
     if function and evaluator.lookup(function) is not getattr(builtins, function):
@@ -156,7 +162,7 @@ def produced(node: Comprehension, evaluator: Evaluator, members: Sequence[Any]) 
 
 
 def sortable(value: Any) -> Any:
-    """Return `value`, if no `<` of the user's can take part in sorting it. Raises NotPlain."""
+    """Return `value` if sorting it cannot run a user's `__lt__`. Otherwise raise NotPlain."""
     kind: Any = type(value)
     if kind in SCALARS or (kind is tuple and all(type(part) in SCALARS for part in value)):
         return value
@@ -180,7 +186,7 @@ def is_same(first: Any, second: Any) -> bool:
 
 
 def is_only_displayed(frame: FrameType) -> bool:
-    """Return whether what `frame` is making of a set only goes to a log, or to `print`."""
+    """Return whether the value that `frame` is computing from a set is only logged or printed."""
     if top_level(str(frame.f_globals.get("__name__"))) in LOG_PACKAGES:
         return origin_of(frame.f_globals) is Origin.DIAGNOSTIC
     call = display_at(frame.f_code, frame.f_code.co_filename, frame.f_lasti)
@@ -193,9 +199,10 @@ def is_only_displayed(frame: FrameType) -> bool:
 
 
 def has_real_loggers(frame: FrameType, kinds: tuple[type, ...]) -> bool:
-    """Return whether all that looks like logging is so, in the running statements of these kinds.
+    """Return whether every apparent log call in the running statements really goes to a logger.
 
-    Syntax is classified once, but `self.topology.info(peer)` is told from a log only by its object.
+    `kinds` selects the enclosing statements, such as `ast.For`. The syntax is classified only once,
+    but only the actual object shows whether `self.topology.info(peer)` logs.
     """
     calls = apparent_logs(frame.f_code, frame.f_code.co_filename, frame.f_lasti, kinds)
     return all(is_display(call, frame) for call in calls)
@@ -239,13 +246,13 @@ def is_of_log_package(value: Any) -> bool:
 
 @lru_cache(4096)
 def display_at(code: CodeType, file: str, offset: int) -> ast.Call | None:
-    """Return the `display_of` the syntax at a bytecode offset."""
+    """Return the log or `print` call that only shows the value at a bytecode offset, or None."""
     calls = (display_of(node, parents) for node, parents in syntax_at(code, offset))
     return next(filter(None, calls), None)
 
 
 def display_of(node: ast.AST, parents: Parents) -> ast.Call | None:
-    """Return the statement, such as `log.info(...)`, that does nothing with `node` but show it."""
+    """Return the call, such as `log.info(...)`, that only displays `node`'s value, or None."""
     while node in parents:
         parent = parents[node]
         if isinstance(node, ast.Call) and isinstance(parent, ast.Expr):
@@ -260,7 +267,7 @@ def display_of(node: ast.AST, parents: Parents) -> ast.Call | None:
 
 
 def only_shows(node: ast.AST) -> bool:
-    """Return whether an expression passes the order of its operands on, and acts on none."""
+    """Return whether an expression only formats or repackages its operands, without effects."""
     match node:
         case ast.Call(ast.Name("map"), [ast.Name("str" | "repr"), _]):
             return True
@@ -313,7 +320,7 @@ def usage_at(code: CodeType, file: str, offset: int) -> Usage | Aggregate | Sear
         # The position is that of the iterable alone, so move up to its loop or comprehension.
         if starts_loop and getattr(parent, "iter", None) is node:
             node = parent if isinstance(parent, ast.For) else parents[parent]  # Python 3.12+
-        # Otherwise the loop is over a lazy iterator, such as `chain`, that has reached a set.
+        # Without `starts_loop`, a loop has reached the set through a lazy iterator such as `chain`.
         if starts_loop and isinstance(node, ast.For):
             return classify_loop(node, enclosing_function(node, parents))
         match node:
@@ -332,7 +339,7 @@ def enclosing_function(node: ast.AST, parents: Parents) -> ast.AST:
 
 
 def is_only_looked_up(table: ast.AST, parents: Parents) -> bool:
-    """Return whether the order of the dict that an expression gives cannot show."""
+    """Return whether the dict that `table` gives is used only in ways that ignore its order."""
     parent = parents[table]
     match parent, parents[parent]:
         case ast.Subscript(owner), _:
@@ -358,7 +365,7 @@ def is_sorted_or_counted(call: ast.AST) -> bool:
 
 
 def uses_of_assigned(value: ast.AST, parents: Parents) -> list[ast.Name] | None:
-    """Return all that may read a value which is assigned to a local variable; else None."""
+    """Return the possible reads of the local that `value` is assigned to, or None if unknown."""
     function = enclosing_function(value, parents)
     match parents[value], parents[parents[value]]:
         case ast.Assign([target]) as statement, _:
@@ -375,8 +382,8 @@ def uses_of_assigned(value: ast.AST, parents: Parents) -> list[ast.Name] | None:
     parts = [*ast.walk(function)]
     if any(isinstance(part, ast.Global | ast.Nonlocal | ast.ClassDef) for part in parts):
         return None
-    # Outside loops and branches, the value lasts until the next such assignment. A closure may
-    # read it from anywhere.
+    # After a top-level assignment, the value lasts until the variable's next top-level assignment.
+    # A closure may read it from anywhere.
     if statement in function.body:
         readers: list[ast.AST] = [
             p for p in parts[1:] if isinstance(p, Def | ast.Lambda | ast.GeneratorExp)
@@ -495,7 +502,7 @@ def classify_loop(loop: ast.For, function: ast.AST) -> Usage | Search:
             return Usage.UNKNOWN
     if variables & free_names(function, without=loop):  # they keep the values of the last member
         return Usage.UNKNOWN
-    if has_counter and actions != {Usage.SENDING}:  # a search would count up to its member
+    if has_counter and actions != {Usage.SENDING}:  # an early exit makes the count depend on order
         actions.add(Usage.FOLD)
     if actions <= {str, "False"} or len(actions) == 1:
         return next((a for a in actions if isinstance(a, Usage)), Search(str in actions))
@@ -508,7 +515,7 @@ def is_only_updated(name: str, loop: ast.For) -> bool:
 
 
 def is_unread_counter(target: ast.expr, loop: ast.For, function: ast.AST) -> bool:
-    """Return whether `self.count` or `self.stats["sent"]` is out of reach of the rest of a loop."""
+    """Return whether nothing else in a loop can read `target`, a counter such as `self.count`."""
     match target:
         case ast.Attribute(ast.Name("self"), name) | ast.Subscript(
             ast.Attribute(ast.Name("self"), name), ast.Constant()
@@ -560,7 +567,7 @@ def is_addressed_to(pair: ast.expr, member: ast.expr) -> bool:
 
 
 def has_effects(node: ast.AST) -> bool:
-    """Return whether some syntax shows an effect by itself, whatever its callees do."""
+    """Return whether `node` contains `:=`, `await` or a call of a known mutator, such as `add`."""
     return any(
         isinstance(part, ast.NamedExpr | ast.Await) or is_mutating_call(part)
         for part in ast.walk(node)
@@ -568,7 +575,8 @@ def has_effects(node: ast.AST) -> bool:
 
 
 def is_mutating_call(node: ast.AST) -> bool:
-    takes_from_queue = called_name(node) == "get" and not getattr(node, "args", ())  # it has no key
+    # A `get` without a key takes from a queue, unlike `dict.get`.
+    takes_from_queue = called_name(node) == "get" and not getattr(node, "args", ())
     return takes_from_queue or called_name(node) in MUTATORS
 
 
@@ -584,7 +592,7 @@ def stored_names(node: ast.AST) -> set[str]:
 
 
 def free_names(node: ast.AST, without: ast.For | None = None) -> set[str]:
-    """Return the variables that are read outside `without`, and outside loops that bind them."""
+    """Return the variables that `node` reads, except within `without` or loops that bind them."""
     if isinstance(node, ast.Name):
         return {node.id} if isinstance(node.ctx, ast.Load) else set()
     if isinstance(node, ast.Lambda):

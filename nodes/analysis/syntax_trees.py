@@ -56,10 +56,10 @@ def callable_name(code: CodeType) -> str:
 
 
 def parse_functions(compiled: Iterable[Compiled]) -> tuple[list[Function], list[CodeType]]:
-    """Return the functions whose source is available, and the code of the others.
+    """Return the functions whose source is available, and the code objects that have no source.
 
-    Generated dataclass methods, and comprehensions whose
-    source is part of another function's, are in neither list.
+    Generated dataclass methods are in neither list. Nor are comprehensions whose source is part of
+    another function's.
     """
     functions: list[Function] = []
     unreadable: list[CodeType] = []
@@ -69,7 +69,8 @@ def parse_functions(compiled: Iterable[Compiled]) -> tuple[list[Function], list[
             files[file] = definitions("".join(linecache.getlines(file, namespace)))
         trees = files[file].get((code.co_name, code.co_firstlineno), [])
         functions += [Function(code, namespace, tree) for tree in trees]
-        # By dataclasses, or by Python 3.14 and later to evaluate annotations.
+        # Dataclasses generate functions, and so does Python 3.14 and later, to evaluate
+        # annotations.
         is_generated = "__create_fn__" in code.co_qualname or code.co_name == "__annotate__"
         is_part_of_another = bool(files[file]) and code.co_name in COMPREHENSIONS
         if not (trees or is_generated or is_part_of_another):

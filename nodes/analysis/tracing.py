@@ -1,4 +1,4 @@
-"""Names overstate what a call runs. Watch the call to find out."""
+"""Record which Python functions a call really runs. Reading its code would overestimate them."""
 
 from __future__ import annotations
 

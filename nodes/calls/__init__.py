@@ -1,1 +1,1 @@
-"""Call a handler in each order of its sets, and read a frozen node's answer."""
+"""Run a node's event handler once for each iteration order of its sets, and parse its result."""

@@ -1,4 +1,8 @@
-"""A frozen node's handler may answer in several forms. Turn each into (next node, sends) pairs."""
+"""Validate what the event handler of an immutable (*frozen*) node returns, and normalize it.
+
+A handler may return None, the next node, a pair (next node, sends) or `LATER`, which defers the
+event. It may also yield several alternatives. Each form becomes a list of (next node, sends) pairs.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +42,7 @@ def parse_outcomes(answer: Any, node: Any, where: HandlerCall | str) -> list[Out
         if isinstance(answer, CoroutineType):
             answer.close()
         raise ModelError(f"{where} is asynchronous; write `def` instead of `async def`")
-    # Taken as the next node. `NodeState.react` reports it if its type is wrong.
+    # Any other non-tuple is taken as the next node. `NodeState.respond` reports a wrong type.
     if type(answer) is not tuple:
         return [(answer, ())]
     if len(answer) != 2:
@@ -72,8 +76,8 @@ def validate_sends(sends: Any, where: HandlerCall | str) -> tuple[Any, ...]:
     elif isinstance(sends, str) or not isinstance(sends, Iterable):
         raise ModelError(f"{where} sends {sends!r}; expected a list of (to, message)")
     items = tuple(sends if type(sends) in (list, tuple) else take_bounded(sends, where, "sends"))
-    # A set has no reproducible order, so sort it. For two sends to the same receiver, that would be
-    # an arbitrary choice, so they are refused.
+    # A set of sends has no reproducible order, so sort it. Refuse two sends to the same receiver,
+    # since their order matters and sorting would choose it arbitrarily.
     if type(sends) is set or type(sends) is frozenset:
         items = tuple(sorted(items, key=identity))
         receivers = [send[0] for send in map(as_pair, items) if isinstance(send, tuple) and send]

@@ -1,11 +1,13 @@
-"""Run a handler under the orders of its *built sets*, which are not views (`values/sets.py`).
+"""Control the iteration order of the sets that a node's handler builds, so that each can be tried.
 
-Such a set is made during the call, as `set(self.peers)` is, or is a constant. The call first runs
-with the interpreter's orders, which shows whether it iterates over one at all. If so, it runs again
-for each order, and the different results become its outcomes.
+A *built set* is made during the call, as `set(self.peers)` is, or is a constant. Sets stored in a
+node are handled by `values/sets.py` instead.
 
-These orders never cause a refusal, since a model may be right with the interpreter's alone. Where
-they cannot become outcomes, the first run counts, and the place gets a warning.
+The call first runs with the interpreter's orders, which shows whether it iterates over a built set
+at all. If so, it runs again for each order, and the different results become alternative outcomes.
+
+These orders never get a model rejected, since it may be right with the interpreter's order alone.
+If the results cannot become outcomes, the first run counts, and the source line gets a warning.
 """
 
 from __future__ import annotations
@@ -25,13 +27,13 @@ T = TypeVar("T")
 
 
 class BuiltOrders:
-    """One order for each built set, which holds in every run of one call.
+    """A choice of one iteration order for each built set, used in every run of one call.
 
-    `choices` has the number of each set's order, as the sets are first met. Later ones get
-    `default`. With no `choices` at all, the sets keep the interpreter's orders.
+    `choices` has the index of each set's order, in the sequence in which the sets are first met.
+    Further sets get `default`. If `choices` is None, the sets keep the interpreter's orders.
 
-    Two things are taken for granted, unless `doubts_all`, because they mostly hold and a model may
-    rely on them: equal sets have one order, and so has a set of numbers in every process.
+    Unless `doubts_all` is set, equal sets are assumed to share one order, and a set of numbers to
+    have the same order in every process. Both mostly hold, and a model may rely on them.
     """
 
     def __init__(
@@ -45,9 +47,9 @@ class BuiltOrders:
         self.choices = choices
         self.default = default
         self.doubts_all = doubts_all
-        self.runs = 0  # one for each sequence of the call's other choices
+        self.runs = 0  # the call runs once per sequence of its other choices
         self.has_assumed = False  # whether `doubts_all` would make a difference
-        self.loops: set[tuple[str, Usage, int]] = set()  # as in `SetOrders`
+        self.loops: set[tuple[str, Usage, int]] = set()  # each loop's place, usage and set size
         self.widths: list[int] = []  # the number of orders of each set
         self.chosen: dict[Hashable, int] = {}
         self.met: dict[Hashable, dict[int, object]] = {}  # in this run: equal sets, by address
@@ -75,14 +77,14 @@ class BuiltOrders:
     def ordered(
         self, source: Any, members: list[Any], usage: Usage, frame: FrameType
     ) -> list[Any] | None:
-        """As `arrange`, for an iteration whose order may matter."""
+        """Record an iteration whose order may matter. Return the members in order, or None."""
         self.loops.add((place_of(frame), usage, len(members)))
         if self.choices is None:
             return None
         if not self.doubts_all and all(map(has_fixed_hash, members)):
             self.has_assumed = True
             return None
-        # Each run has other objects, so a set is known by its content.
+        # Each run creates new set objects, so a set is identified by its content.
         keys = [*map(self.sort_key, members)]
         ranked = sorted(range(len(members)), key=keys.__getitem__)
         content = tuple(sorted(keys))
@@ -101,7 +103,7 @@ class BuiltOrders:
         return given[position] if position < len(given) else self.default
 
     def alternatives(self) -> Iterator[tuple[int, ...]]:
-        """Yield the choices that first differ from these at a set beyond their end."""
+        """Yield each extension of `choices` that picks another order for one further set."""
         given = self.choices or ()
         taken = (*given, *(0,) * len(self.widths))
         for position in range(len(given), len(self.widths)):

@@ -1,10 +1,12 @@
-"""Call a frozen node's handler and verify that it is a pure function.
+"""Call the event handler of an immutable (*frozen*) node, and verify that it is a pure function.
 
-The engines memoize handlers, so each call is checked for mutation (`mutation.py`) and
-repeated to detect nondeterminism, unless its code rules that out (`guards/determinism.py`). If
-its input contains sets, it is repeated under their iteration orders (`values/all_orders.py`), and
-different results become alternative outcomes. The same goes for the sets that it builds
-(`built_sets.py`).
+The search memoizes handlers, so each call is checked for mutation (`mutation.py`). It is also
+repeated to detect nondeterminism, unless its code rules that out (`guards/determinism.py`).
+
+If the input contains sets, the call is repeated on *views*: copies of the sets whose iteration
+order can be chosen (`values/all_orders.py`). Different results become alternative *outcomes*, each
+a pair (next node, sends). Sets that the handler builds itself (*built sets*, `built_sets.py`) are
+reordered too.
 """
 
 from __future__ import annotations
@@ -61,11 +63,12 @@ def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> 
     arguments = where.arguments
     handler = where.bind(getattr(node, where.event))
     encoding = node_identity(node) + encode_tuple(arguments)
-    guards = ACTIVE.value  # None outside a network, where no scan vouches for the code
+    guards = ACTIVE.value  # None outside a network, where no code has been scanned
     may_mutate = guards is None or guards.add_input(encoding)
     guard = MutationGuard(node, arguments) if may_mutate else None
     known_objects = len(referents)  # the objects seen so far that compare by address
-    has_sets = SET in encoding  # then only on their views can the built sets be told apart
+    # If the input has sets, built sets can be told from them only in a run on views.
+    has_sets = SET in encoding
     seen = BuiltOrders(identity) if guards is not None and guards.explores_built_sets else None
     try:
         try:
@@ -88,7 +91,7 @@ def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> 
             require_repeatable(where, outcomes, call_handler(where, handler, arguments, node))
     except HandlerError as error:
         if seen is not None and seen.loops:
-            with_built_orders(where, node, order, seen, [error])  # which may raise another
+            with_built_orders(where, node, order, seen, [error])  # may raise a different error
         raise
     if seen is not None and seen.loops:
         outcomes = with_built_orders(where, node, order, seen, outcomes)
@@ -104,7 +107,10 @@ def with_built_orders(
     seen: BuiltOrders,
     native: Sequence[Outcome | HandlerError],
 ) -> list[Outcome]:
-    """Return the outcomes of a call that has iterated over built sets, or raise its first error."""
+    """Rerun a call in the other orders of its built sets. Return all outcomes, or raise an error.
+
+    `native` has the results under the interpreter's own orders.
+    """
     may_branch = where.event in MAY_ORDER
 
     def call(built: BuiltOrders) -> Sequence[Outcome | HandlerError]:
@@ -135,7 +141,8 @@ def with_built_orders(
 
 def has_new_objects(outcomes: list[Outcome], known: int) -> bool:
     """Return whether the outcomes hold a new object that compares by address, such as a lambda."""
-    # Encoding a value adds such objects to `referents`, which had `known` entries before the call.
+    # Encoding a value adds its objects that compare by address to `referents`, which had `known`
+    # entries before the call.
     for node, sends in outcomes:
         node_identity(node)
         for send in sends:
@@ -184,13 +191,14 @@ def outcomes_in_any_order(
     should_compare: bool,
     built: BuiltOrders | None,
 ) -> list[Outcome]:
-    """Merge the outcomes of all set orders. `native` are those of the interpreter's own order.
+    """Run the handler call `where` in all orders of its input's sets, and merge the outcomes.
 
-    Outcomes that differ only in an unobservable order of their sends count as one. The strict
-    comparison also tells apart the orders of sends to different receivers; see `SendOrder`.
-
-    `where` is the handler call, and an outcome is (next node, sends). If no order has to be chosen,
+    `native` has the outcomes under the interpreter's own order. If no order has to be chosen,
     `should_compare` asks to compare the repeated call with `native`, as a test of determinism.
+
+    Outcomes that differ only in an unobservable order of their sends count as one. With
+    `is_strict`, the order of sends to different receivers also counts; see `SendOrder`.
+
     Raises ModelError if the order matters but cannot be turned into alternatives.
     """
 
@@ -209,7 +217,7 @@ def outcomes_in_any_order(
         return are_reordered and agree(results, where.event in MAY_ORDER)
 
     def require_deterministic() -> None:
-        """Repeat the native call. A set that was built from a view may have another order."""
+        """Require the same result from a rerun without views, which may reorder derived sets."""
         handler = where.bind(getattr(node, where.event))
         require_repeatable(where, native, call_handler(where, handler, where.arguments, node))
 
@@ -281,7 +289,7 @@ def frozen_timers(node: Any) -> Any:
         guard = MutationGuard(node, ())
         timers = traced(listed_timers, node)
         guard.verify(f"{type(node).__name__}.timers()")
-    if SET in encoding:  # the result comes from a copy
+    if SET in encoding:  # call it on a view, in every order
         where = f"{type(node).__name__}.timers()"
         return traced(single_result, where, partial(listed_timers, node_view(node)), timers_key)
     return traced(listed_timers, node) if timers is None else timers

@@ -1,4 +1,8 @@
-"""Repeat a call that has iterated over built sets, in their other orders; see `built_sets.py`."""
+"""Rerun a node's handler in the other iteration orders of the sets that it builds.
+
+These *built sets*, such as `set(self.peers)`, are controlled by `built_sets.py`. If there are too
+many combinations of orders, only a sample is run.
+"""
 
 from __future__ import annotations
 
@@ -15,10 +19,10 @@ from .built_sets import BuiltOrders
 
 T = TypeVar("T")
 MAX_COMBINATIONS = 150  # of the orders in one call: enough for sets of four and three members
-# Each combination multiplies the runs that a call needs for its other choices. Beyond this many of
-# those, no combination is tried.
+# A call runs once per sequence of its other choices, such as `choose`, and each combination of
+# orders repeats all those runs. If there are more runs than this, no combination is tried.
 MAX_OTHER_RUNS = 50
-MAX_RUNS = 1_000  # in all, beyond which the combinations are sampled
+MAX_RUNS = 1_000  # the total for one call, beyond which the combinations are sampled
 BROADCASTS = (Usage.BROADCAST, Usage.SENDING)
 
 
@@ -37,7 +41,7 @@ class Reordering(Generic[T]):
         self.sort_key = sort_key
         self.doubts_all = doubts_all
         self.results: dict[Hashable, T] = {}  # of all orders, by `key`
-        self.answers: set[frozenset[Hashable]] = set()  # the keys that one order gives
+        self.answers: set[frozenset[Hashable]] = set()  # for each order, its results' keys
         self.loops: set[tuple[str, Usage, int]] = set()
         self.has_assumed = False
         self.is_complete = self.try_orders()
@@ -53,9 +57,9 @@ class Reordering(Generic[T]):
         return orders
 
     def try_orders(self) -> bool:
-        """Run the call in each combination of orders, or in a sample. Return whether in each."""
+        """Run the call in every combination of orders and return True, or else in a sample."""
         first = self.run()
-        # If a loop sends the same after a reversal and a rotation, no member's place matters.
+        # Loops that only send need no more orders if a reversal and a rotation change nothing.
         if prod(first.widths) > 2 and self.only_broadcasts():
             self.run(default=1)
             self.run(default=2)
@@ -83,8 +87,8 @@ class Reordering(Generic[T]):
 
 class Reordered(NamedTuple, Generic[T]):
     results: Sequence[T]
-    doubted: set[str]  # the places at which an order was seen to matter, but not all are explored
-    unsettled: set[str]  # those at which at most a sample of the orders has run, and showed nothing
+    doubted: set[str]  # source lines where order mattered, but not all orders are explored
+    unsettled: set[str]  # source lines where not all orders were run, and no difference was seen
 
 
 def in_built_orders(
@@ -94,9 +98,10 @@ def in_built_orders(
     native: Sequence[T],
     may_branch: bool,
 ) -> Reordered[T]:
-    """Return the outcomes of a call that gave `native` under the interpreter's orders, `seen`.
+    """Return a call's results in all orders of its built sets, and the lines to warn about.
 
-    `call` returns an exception of the handler among its results, and none if it defers.
+    `seen` records the first run, which used the interpreter's orders and gave `native`. `call`
+    returns a handler's exception as one of its results, and no results if the handler defers.
     """
     places = {place for place, _, _ in seen.loops}
     if seen.runs > MAX_OTHER_RUNS:
@@ -109,8 +114,8 @@ def in_built_orders(
     varies = len(tried.answers) > 1
     if varies and (not may_branch or frozenset() in tried.answers):
         return given_up
-    # Only a sample may lack the interpreter's result. Otherwise the iterator itself makes a
-    # difference, as when the set changes during the loop.
+    # The interpreter's result may be missing only if the orders were sampled. Otherwise our
+    # iterator itself changed the behaviour, as when the set changes during the loop.
     lost = [result for result in native if key(result) not in tried.results]
     is_sample = varies and not tried.is_complete
     if lost and (not is_sample or any(isinstance(result, Exception) for result in lost)):
@@ -124,7 +129,8 @@ def in_built_orders(
             return Reordered(results, places, set())
     if is_sample or not widest.answers <= tried.answers:
         return Reordered(results, {place for place, _, _ in widest.loops | seen.loops}, set())
-    # Where the result of a fold or a broadcast depends on the order, the sample shows it.
+    # Report only unrecognized loops. If order affects an aggregate or a broadcast, a sample shows
+    # it.
     unknown = {place for place, usage, _ in widest.loops if usage is Usage.UNKNOWN}
     return Reordered(results, set(), set() if widest.is_complete else unknown)
 
@@ -132,7 +138,7 @@ def in_built_orders(
 def results_in_all_orders(
     call: Callable[[BuiltOrders], Sequence[T]], sort_key: Callable[[Any], str]
 ) -> list[T]:
-    """Return every result among which `in_built_orders` selects."""
+    """Return the results of `call` in every order that is tried, without merging equal ones."""
     seen = BuiltOrders(sort_key)
     native = call(seen)
     if seen.loops and seen.runs <= MAX_OTHER_RUNS:

@@ -1,19 +1,22 @@
-"""Numbers that grow without bound, in a search that must end.
+"""Represent ever-growing numbers, such as sequence numbers, so that a search can end.
 
-A protocol looks at little of its sequence numbers: their order, small gaps, perhaps a parity. So a
-search keeps only that much, its *resolution*, and replaces each counter by a `Number`.
+A protocol uses little of such a *counter*: its order, small gaps, perhaps its parity. So a search
+keeps only that much, its *resolution*, and replaces each counter by a symbolic `Number`.
 
-A Number is a least value plus the unknown *slack* of its *level*. Slacks are multiples of the
-modulus, and never fall as the level rises. The slack of level 0 is 0, so that level is *exact*; the
-others are *open*. Each family has its own slacks. A *point* is (family, level, least value).
+A Number is a known least value plus an unknown offset, its *slack*. Numbers on one *level* share a
+slack, so their differences are exact. Slacks are multiples of the resolution's modulus, and never
+fall as the level rises. Level 0 has slack 0 and is *exact*; the other levels are *open*. Each
+*family* of comparable counters has its own slacks. A *point* is (family, level, least value).
 
-A pass is true for ints because of three rules:
+A check that passes with Numbers also holds for ints, because of three rules:
 
-1. An operation answers only if every slack gives that answer (`number.py`). Otherwise the `Ledger`
-   notes a need for a finer resolution, or a refusal. Nothing is raised, so nothing can be caught.
+1. An operation's answer counts only if every slack gives it (`number.py`). Otherwise the `Ledger`
+   records that a finer resolution is needed, or that the use is unsupported. Nothing is raised, so
+   the protocol cannot catch an error.
 2. What Python does without asking the Number, such as `type(n)`, is watched (`watching.py`).
-3. A successor gets every normal form that some slack would give it (`forms.py`).
+3. After each step, the counters are renumbered to every *normal form* that some slack would give
+   them (`forms.py`).
 
 By induction, the search visits the normal form of every real state. It may visit others too, so a
-failure counts only once ints have repeated it.
+failure counts only once it is reproduced with ints.
 """

@@ -1,9 +1,12 @@
-"""The normal forms of the counters in a state.
+"""Renumber the sequence numbers in a state to a *normal form*, so that states are finitely many.
+
+A form keeps the numbers' order, and distances below `gap`. A larger distance is *open*: it means
+"at least `gap`", and starts a new *level*. A *point* is (family of numbers, level, least value).
 
 With a gap of 2, the numbers 7, 8 and 15 become 0 and 1 on level 1, and 3 on level 2. If a step then
-adds one to the 8, it moves into an open gap. What is left of that gap may be exactly 1, or still at
-least 2, so the successor has two normal forms. With only the second, a stale number could never
-catch up, and real bugs would pass.
+adds one to the 8, the open distance shrinks. It may now be exactly 1, or still at least 2, so the
+next state has two normal forms. With only the second, a stale number could never catch up, and real
+bugs would pass.
 """
 
 from __future__ import annotations
@@ -17,7 +20,10 @@ from .number import Point
 
 
 def normal_forms(points: Iterable[Point], ledger: Ledger) -> list[dict[Point, Point]]:
-    """Return each form as a map to the new points. Exact points have only one form."""
+    """Return the normal forms of `points`, each as a map from old point to new point.
+
+    Points whose values are all known exactly have only one form.
+    """
     forms: list[dict[Point, Point]] = [{}]
     for _, family in groupby(sorted(set(points)), key=itemgetter(0)):
         ways = family_forms([*family], ledger)
@@ -26,7 +32,7 @@ def normal_forms(points: Iterable[Point], ledger: Ledger) -> list[dict[Point, Po
 
 
 def family_forms(points: list[Point], ledger: Ledger) -> list[dict[Point, Point]]:
-    """Place the sorted points of one family, each at its distance from the one below."""
+    """Return the normal forms of one family's sorted points, placing each above the previous."""
     modulus, floor = ledger.has.modulus, ledger.has.floor
     family, level, least = below = points[0]
     if floor is None:
@@ -56,7 +62,7 @@ def family_forms(points: list[Point], ledger: Ledger) -> list[dict[Point, Point]
 
 
 def gaps(least: int, is_open: bool, resolution: Resolution) -> Iterator[tuple[int, int]]:
-    """Yield what a distance may be in a normal form: the rise in level, and its least size."""
+    """Yield each (rise in level, least size) that a distance may have in a normal form."""
     gap, modulus = resolution.gap, resolution.modulus
     if least < gap and not is_open:
         yield 0, least

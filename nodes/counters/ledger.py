@@ -1,4 +1,10 @@
-"""What one search knows of its counters, and what the protocol's code has asked beyond that."""
+"""Track how precisely a search represents counters, and whether the protocol needs more precision.
+
+A *counter* is an ever-growing number, such as a sequence number. A search replaces it by a symbolic
+`Number` that keeps only some facts, its `Resolution`. If the protocol's code asks for more, the
+`Ledger` records a *need*, and the search is repeated with a finer resolution. A use that no
+resolution supports is recorded as a *refusal*.
+"""
 
 from __future__ import annotations
 
@@ -19,18 +25,19 @@ from .number import Number, number_at
 from .watching import OperandWatch, holds_probe, is_generated, may_tell_types
 
 T = TypeVar("T")
-# Each multiplies the states, so a search beyond these would hardly end.
+# The finest resolution allowed. Each part multiplies the states, so more would hardly finish.
 MAX_GAP = 64
 MAX_MODULUS = 256
 MAX_FLOOR = 2048
-# These limit the guesses, which may not help at all.
+# Lower limits for refinements that are only guessed, and may not help at all.
 MAX_GUESSED_GAP = 8
 MAX_GUESSED_MODULUS = 4
-MAX_RISES = 6  # of the floor, for one line: its "constant" then is a number without a mark
+# How often one line may raise the floor. Beyond that, its "constant" must be a growing plain int.
+MAX_RISES = 6
 
 
 class Watched(IntEnum):
-    """Watching is slow, so it begins only when the code gives a reason."""
+    """What is traced for hidden uses of counters. Tracing is slow, so it starts only if needed."""
 
     NOTHING = 0
     TYPES = 1
@@ -45,18 +52,21 @@ class Resolution(NamedTuple):
 
 
 class Ledger:
-    """Memoized calls do not ask again, so a new ledger needs new memos."""
+    """The resolution that one search `has`, the resolution that it `needs`, and its refusals.
+
+    A memoized call does not report its needs again, so a new ledger requires empty memo tables.
+    """
 
     def __init__(self, has: Resolution | None = None, rises: Iterable[str] = ()) -> None:
         self.has = self.needs = has or Resolution()
         self.refused: dict[str, None] = {}  # such as "model.py:7 multiplies a counter"
         self.families: set[str] = set()
         self.increments: dict[int, str] = {}  # by size, the first place that adds or subtracts it
-        self.subtraction = ""  # the last place that has made a distance
+        self.subtraction = ""  # the last source line that subtracted two counters
         self.earlier_rises = [*rises]  # the places that have raised the floor, once per search
         self.rises: set[str] = set()
-        self.is_running = False  # whether the protocol's code is, as opposed to the checker's
-        self.texts: list[str] = []  # refusals that lapse if the running property fails
+        self.is_running = False  # whether the protocol's code is running, not the checker's
+        self.texts: list[str] = []  # refusals for formatting, dropped if the property fails
         self.scanned: dict[object, int] = {}  # by `Scan`, its size at the last look
         self.watch = OperandWatch(self.refuse, self.has.watched is Watched.TABLES)
 
@@ -70,7 +80,10 @@ class Ledger:
         return Ledger(self.needs, [*self.earlier_rises, *self.rises])
 
     def sharpened(self) -> Ledger | None:
-        """Return a ledger to try after a failure that ints do not repeat, if any is left."""
+        """Return a ledger with a guessed finer resolution, or None if no guess is left.
+
+        It is tried after a failure that cannot be reproduced with ints.
+        """
         needs = self.needs
         modulus = lcm(needs.modulus, *filter(None, self.increments))  # such as DSDV's parity
         if needs.modulus < modulus <= MAX_GUESSED_MODULUS:
@@ -104,7 +117,10 @@ class Ledger:
             self.is_running, self.texts = outer
 
     def run_scanned(self, scan: Scan, function: Callable[..., T], *arguments: Any) -> T:
-        """As `run`, for code that the guards cover with a `Scan`, which grows as the code runs."""
+        """Call `function` through `run`, and then inspect `scan` for code that may test types.
+
+        `scan` lists the code that the call can reach, and grows as that code runs.
+        """
         try:
             return self.run(function, *arguments)
         finally:
@@ -116,7 +132,7 @@ class Ledger:
                     self.need_watch(Watched.TYPES)
 
     def inspect(self, codes: Iterable[CodeType]) -> None:
-        """Ask for a watch if this code could tell a Number from an int."""
+        """Request tracing if any of `codes` could tell a Number from an int."""
         if any(map(may_tell_types, codes)):
             self.need_watch(Watched.TYPES)
 
@@ -151,7 +167,7 @@ class Ledger:
             self.needs = self.needs._replace(gap=gap)
 
     def need_exact_distance(self, what: str) -> None:
-        """Try wider gaps before refusing, since the distance may be bounded."""
+        """Request a wider exact gap, as the distance may be bounded, or else refuse the use."""
         if self.has.gap < MAX_GUESSED_GAP:
             self.need_gap(1)
         else:

@@ -1,4 +1,11 @@
-"""The value of a counter in a search: it answers only what is true for every slack."""
+"""Define `Number`, the symbolic stand-in for an ever-growing int such as a sequence number.
+
+A Number is a known least value plus an unknown offset, the *slack* of its *level*. Slacks never
+fall as the level rises. Level 0 has no slack; a Number with slack is *open*.
+
+Operations answer as if every slack were 0. If another slack could change the answer, they tell the
+search's `Ledger`, which requests more precision (a finer *resolution*) or records a refusal.
+"""
 
 from __future__ import annotations
 
@@ -45,9 +52,11 @@ class Formula(NamedTuple):
 
 
 class Number(Symbolic):
-    """Not a subclass of int, since `range(n)` and `items[n]` would read one unnoticed.
+    """A symbolic counter that behaves like an int.
 
-    It has no public attribute that an int lacks, since code may ask a message with `hasattr`.
+    It is not a subclass of int, since `range(n)` and `items[n]` would then read its value
+    unnoticed. It has no public attribute that an int lacks, since code may inspect a message with
+    `hasattr`.
     """
 
     __slots__ = ("_formula",)
@@ -184,7 +193,7 @@ class Number(Symbolic):
         return getattr(value_of(self, f"uses .{name} of"), name)
 
 
-NUMBERS: dict[tuple[Any, ...], Number] = {}  # by formula; forms know them by address
+NUMBERS: dict[tuple[Any, ...], Number] = {}  # one per formula, since frozen states use its address
 BY_SYMBOL: dict[str, Number] = {}
 SCALARS.add(Number)  # `sorted` of a set of counters does not depend on the set's order
 encoders[Number] = operator.attrgetter("_symbol")
@@ -205,7 +214,7 @@ def number_at(point: Point) -> Number:
 
 
 def point_of(number: Number) -> Point:
-    """Return the point of a stored counter, or of the one that it negates."""
+    """Return (family, level, least value) of a stored counter, ignoring a negation."""
     family, plus, minus, known = number._formula
     if minus is None:
         return family, plus or 0, known
@@ -232,7 +241,7 @@ INT_METHODS = [
 
 
 def value_of(number: Number, what: str) -> int:
-    """Return the value, for a use that needs all of it. That of an open Number is only a guess."""
+    """Return the exact int value. For an open Number, return a guess and tell the ledger."""
     formula = number._formula
     if formula.is_open and (ledger := COUNTING.value) is not None:
         if formula.is_distance:
@@ -243,7 +252,11 @@ def value_of(number: Number, what: str) -> int:
 
 
 def shown(number: Number, what: str) -> int:
-    """As `value_of`, but a guess will do for a text that only people read."""
+    """Return the least value, for use in a text.
+
+    If the Number is open and the text may be more than a log or error message, note that in the
+    ledger.
+    """
     ledger = COUNTING.value
     is_guess = ledger is not None and ledger.is_running and number._formula.is_open
     if ledger is not None and is_guess and not untraced(is_only_shown, ledger.callers()):
@@ -258,7 +271,7 @@ def computed(operation: Callable[..., Any], what: str, *operands: Any) -> Any:
 def uncancelled(
     added: tuple[int | None, ...], subtracted: tuple[int | None, ...]
 ) -> tuple[list[int], list[int]]:
-    """Return the levels whose slacks remain in a sum."""
+    """Return the added and the subtracted levels that remain after equal ones cancel out."""
     plus = [level for level in added if level is not None]
     minus = []
     for level in subtracted:
@@ -286,7 +299,7 @@ def total(first: Number, second: Number) -> Any:
 
 
 def compare(test: Test, number: Number, other: Any) -> Any:
-    """Return `test(number, other)` for the least slacks, and tell the ledger if others differ."""
+    """Return `test(number, other)` with zero slack. Tell the ledger if slack could change it."""
     a = number._formula
     if type(other) is Number:
         b = other._formula
@@ -306,7 +319,7 @@ def compare(test: Test, number: Number, other: Any) -> Any:
 
 
 def require_decided(test: Test, a: Formula, b: Formula) -> None:
-    """Ask for the resolution at which a comparison has one answer, unless it has one already."""
+    """Request a finer resolution if the result of `test(a, b)` depends on the slacks."""
     if (ledger := COUNTING.value) is None:
         return
     plus, minus = uncancelled((a.plus, b.minus), (a.minus, b.plus))
@@ -325,7 +338,7 @@ def require_decided(test: Test, a: Formula, b: Formula) -> None:
     constant = b.known if a.is_open else a.known
     floor = ledger.has.floor
     if floor is None and (not is_relative or 0 in plus + minus):
-        # Without a floor, nothing is known of a counter's size.
+        # The floor is the bound up to which values are exact. Without one, sizes are unknown.
         ledger.need_floor(0, constant)
     elif is_decided:
         return
@@ -339,7 +352,7 @@ def require_decided(test: Test, a: Formula, b: Formula) -> None:
 
 
 def define_inexact(name: str, operation: Callable[..., Any], what: str) -> None:
-    """Give Number an operator that only exact values have."""
+    """Add an operator to Number that needs exact operands, so open ones are reported."""
     if f"__{name}__" not in vars(Number):
         setattr(Number, f"__{name}__", lambda *operands: computed(operation, what, *operands))
     setattr(Number, f"__r{name}__", lambda right, left: computed(operation, what, left, right))

@@ -1,4 +1,7 @@
-"""Find and replace the numbers in live values, without running any of the user's constructors."""
+"""Find and replace the symbolic counters (`Number`) inside the user's objects.
+
+None of the user's constructors runs.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +48,10 @@ def parts_of(value: object) -> Iterator[Any]:
 
 @class_cache
 def is_data(kind: Any) -> bool:
-    """The checker's own objects, such as those behind `net`, lead to all the states of a search."""
+    """Return whether `parts_of` should look inside instances of `kind`.
+
+    It skips the checker's own objects, such as those behind `net`, which lead to all states.
+    """
     is_value = kind.__eq__ is not object.__eq__ or hasattr(kind, "__next__")
     is_machinery = not is_value and module_origin(kind.__module__) is Origin.CHECKER
     return not is_machinery and not issubclass(kind, NOT_DATA)
@@ -56,10 +62,11 @@ def holds_number(value: object) -> bool:
 
 
 class Rewriter:
-    """Replaces each value of the type `leaf` by `change` of it. An instance serves one walk.
+    """Replaces each value of type `leaf` inside an object by `change(value)`. Use it only once.
 
-    What has not changed is kept, and what was shared stays shared. With `in_place`, mutable objects
-    are changed and not copied. `ignore` names attributes to skip, and `constants` has addresses.
+    Unchanged parts are kept, and shared parts stay shared. With `in_place`, mutable objects are
+    changed instead of copied. Attributes named in `ignore` are skipped, as are objects whose `id`
+    is in `constants`.
     """
 
     def __init__(
@@ -94,7 +101,7 @@ class Rewriter:
         if address in self.constants:
             return value
         if address not in self.done:
-            if address in self.entered:  # a cycle, which a copy would not close
+            if address in self.entered:  # a cycle, which cannot be copied
                 return value if self.in_place else self.left_out(value)
             self.entered.add(address)
             self.done[address] = value, self.rewrite_object(value)
@@ -102,7 +109,7 @@ class Rewriter:
         return self.done[address][1]
 
     def rewrite_frozen(self, value: Any) -> Any:
-        """Rewrite a snapshot or a packet, which only the model's layer can open."""
+        """Return a frozen node or message unchanged. Subclasses in `model/` rewrite its inside."""
         return value
 
     def rewrite_all(self, values: Iterable[Any], is_ordered: bool = True) -> list[Any] | None:

@@ -1,8 +1,9 @@
-"""Make the comparisons that a set or a dict skips because the hashes differ.
+"""Perform the `==` tests on symbolic counters that a set or dict skips because the hashes differ.
 
-`n in {1000}` never compares n with 1000, and `{n: 1}.get(1000)` does not even ask n for its hash.
-The table answers "not equal", which is right only if `==` would say so for every slack. So these
-functions evaluate that `==`, only for what it tells the ledger.
+A counter `n` may stand for many ints; it is then *open*. `n in {1000}` never compares n with 1000,
+and `{n: 1}.get(1000)` does not even ask n for its hash. The set or dict (*table*) answers "not
+equal", which is wrong if n may be 1000. So these functions evaluate the skipped `==`, only for its
+side effect: it tells the search's `Ledger` if the answer is uncertain.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ def members(value: Any) -> Sequence[Any] | None:
     """Return what iterating over a value would give, or None if that cannot be known ahead."""
     kind = type(value)
     if kind is range:
-        return [*value[:1], *value[-1:]]  # if any member is in doubt, one of these is
+        return [*value[:1], *value[-1:]]  # if any comparison is uncertain, one with an end is
     for base in COLLECTIONS:
         if issubclass(kind, base):
             return [*base.__iter__(value)]
@@ -48,7 +49,7 @@ def is_open(key: Any) -> bool:
 
 
 def compare_own_keys(table: Any) -> None:
-    """With ints, two keys of a table such as `{n, 1000}` might have been one."""
+    """Compare a table's keys with each other, since those of `{n, 1000}` may be equal as ints."""
     if is_a(table, (ITEMS, VALUES)):
         table = gc.get_referents(table)[0]
     if is_a(table, TABLES) and len(keys := members(table) or ()) > 1:
@@ -67,7 +68,10 @@ def compare_keys(firsts: Sequence[Any], seconds: Sequence[Any]) -> None:
 
 
 def differ_in_names(first: Any, second: Any) -> bool:
-    """Spare `(number, origin)` a comparison with the number of another origin."""
+    """Return whether two compound keys differ in a plain str or int part.
+
+    The counters in `(n, "a")` and `(m, "b")` then need no comparison.
+    """
     pairs = zip(compared_parts(first), compared_parts(second), strict=False)
     return any(type(a) is type(b) and type(a) in (str, int) and a != b for a, b in pairs)
 
@@ -114,7 +118,11 @@ def look_up(container: Any, key: Any) -> None:
 
 
 def look_up_all(table: Any, keys: Any) -> bool:
-    """Return false if the keys come from an iterator, and may matter."""
+    """Compare each of `keys` with the table's keys.
+
+    Returns False if `keys` is an iterator, which cannot be read ahead, and an open counter may be
+    involved.
+    """
     own = members(table) or ()
     if (listed := members(keys)) is not None:
         compare_keys(listed, own)

@@ -1,4 +1,7 @@
-"""Tell a text that only people read from one that the protocol could act on."""
+"""Decide whether a string made from a symbolic counter is only shown to people.
+
+The string contains a guessed value. That is harmless in a log, but not if the protocol acts on it.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ def is_only_shown(callers: Iterable[FrameType]) -> bool:
         code = frame.f_code
         if origin is Origin.DIAGNOSTIC:
             return True
-        if origin.is_checked and not is_for_display(code):  # the others pass the text on
+        if origin.is_checked and not is_for_display(code):  # other frames pass the text on
             readers = readers_at(code, code.co_filename, frame.f_lasti)
             return all(is_harmless(reader, frame) for reader in readers)
     return True  # the checker is wording a message
@@ -33,7 +36,10 @@ def is_harmless(reader: ast.AST | None, frame: FrameType) -> bool:
 
 @lru_cache(1024)
 def readers_at(code: CodeType, file: str, offset: int) -> list[ast.AST | None]:
-    """Return all that gets the text of an instruction, directly or through one local variable."""
+    """Return the display calls, `raise`s and `assert`s that get the text made at `offset`.
+
+    The text is followed through one local variable. None stands for any other use.
+    """
     usage = set_usage()
     for node, parents in usage.syntax_at(code, offset):
         if reader := reader_of(node, parents):

@@ -1,8 +1,11 @@
-"""Watch for what Python does with a Number without asking it.
+"""Detect uses of a symbolic counter (`Number`) that bypass its special methods.
 
-`type(n)`, `n is m` and the C code of `json` can tell it from an int, and a table skips comparisons
-(`tables.py`). No special method sees those. So a trace function looks at the operands of each
-instruction that could do so. It judges the real objects, however they were named or computed.
+A Number must behave exactly like an int. But `type(n)`, `n is m` and the C code of `json` can tell
+the two apart, and a set or dict skips comparisons (`tables.py`). So a trace function inspects the
+operands of each instruction that could do this. It sees the actual objects, however they were named
+or computed.
+
+A *probe* is a function, such as `type`, that can tell a Number from an int.
 """
 
 from __future__ import annotations
@@ -31,7 +34,7 @@ from .number import Number
 from .rewriting import NOT_DATA, holds_number, parts_of
 
 T = TypeVar("T")
-# A *probe* is a function that tells a Number from an int. By address, since operands may not hash.
+# The names of the probes, keyed by `id`, since an operand may not be hashable.
 PROBES = {
     id(probe): probe.__name__
     for probe in (type, id, hash, dir, sys.getsizeof, operator.is_, operator.is_not)
@@ -39,12 +42,12 @@ PROBES = {
 INT_OPERATORS = {*vars(int)} & {*vars(Number)} - {"__doc__", "__repr__"}  # as in `(5).__lt__(n)`
 ENCODERS = {"dump", "dumps", "iterencode", "JSONEncoder", "numpy"}  # with a fallback for any object
 SUSPECT_NAMES = {*INT_OPERATORS, *ENCODERS, "__ne__", "builtins", "getsizeof", "is_", "is_not"}
-# Their C code treats all objects alike, or asks them through special methods.
+# Modules whose C code treats all objects alike, or uses only their special methods.
 GENERIC_MODULES = {"builtins", "operator", "collections", "itertools", "functools", "heapq"}
 GENERIC_MODULES |= {"bisect", "math", "abc", "types", "typing", "weakref", "queue", "roamcheck"}
 KEY_METHODS = {"get", "pop", "setdefault", "add", "remove", "discard", "index", "count"}
 KEY_METHODS |= {"move_to_end", "__contains__", "__getitem__", "__setitem__", "__delitem__"}
-# These leave all keys in one table, where `compare_own_keys` finds them.
+# Methods that put all keys into one set or dict, where `compare_own_keys` finds them later.
 MERGING_METHODS = {"update", "union"}
 BOUND = (BuiltinFunctionType, MethodType, SlotMethod)
 CALLS = {CALL, "CALL_KW", "CALL_FUNCTION_EX"}
@@ -78,7 +81,7 @@ def may_tell_types(code: CodeType) -> bool:
 
 
 def holds_probe(scan: Scan) -> bool:
-    """Return whether code can reach a probe under another name."""
+    """Return whether the scanned variables or objects hold a probe, as after `kind_of = type`."""
     data = [value for value in scan.visited.values() if not is_a(value, NOT_DATA)]
     held = [*gc.get_referents(*data), *(value for _, value in scan.variables)]
     return not PROBES.keys().isdisjoint(map(id, held))
@@ -168,7 +171,7 @@ class OperandWatch:
             return
         if not may_probe:
             self.refuse_probes(function, arguments)
-        if type(function) is FunctionType:  # it is watched itself, unless it is the checker's
+        if type(function) is FunctionType:  # traced itself, unless it is the checker's
             is_hidden = function.__module__ == "roamcheck.nodes.values.sets"
         else:
             is_hidden = True
@@ -189,7 +192,7 @@ class OperandWatch:
                     self.refuse(f"may call {name}() on a counter")
 
     def observe_lookups(self, function: Any, arguments: list[Any]) -> None:
-        """Make the comparisons that the tables in a call of C code may skip."""
+        """Compare the keys that a call of C code may look up in a set or dict without `==`."""
         name = getattr(function, "__name__", "")
         owner, *others = arguments
         if name in KEY_METHODS and others:
@@ -240,7 +243,8 @@ def operand_tracer(
 def attach(frame: FrameType, tracer: Any) -> Any:
     frame.f_trace = tracer
     frame.f_trace_lines = False
-    # Newer versions lose an earlier request for instructions once a profile hook joins in.
+    # Toggle the flag: newer Pythons forget the request for opcode events once a profile hook is
+    # set.
     frame.f_trace_opcodes = False
     frame.f_trace_opcodes = True
     return tracer

@@ -1,8 +1,10 @@
-"""The *purity guards*: they refuse code that reads or changes anything but its node and input.
+"""Reject node code that reads or changes anything but its own node and input.
 
-In `nodes/`, "guard" is short for this. A step's guard is something else: its enabling condition.
+The checker memoizes calls, so impure code could make a verdict wrong. The checks that prevent this
+are the *purity guards*, or just "guards" in `nodes/`. (Elsewhere, a step's guard is its enabling
+condition.)
 
-A *watch* is a shallow copy of one object outside the nodes. A *stub* replaces a function during a
-node's steps, and gets the node as an extra first argument. The *barrier* is the guard that stops a
-check from changing the outside world.
+* A *watch* is a shallow copy of one object outside the nodes, kept to detect changes.
+* A *stub* replaces a function during a node's steps, and gets the node as an extra first argument.
+* The *barrier* is the guard that stops a check from changing the outside world.
 """

@@ -1,8 +1,10 @@
-"""C libraries that dial by themselves: where to stop those with threads, and how to name a call.
+"""Stop gRPC, Kafka and ZeroMQ from using the network during a check, and suggest what to stub.
 
-`native_sockets.py` stops a library at the moment when it uses a socket. That is too late for one
-that only queues the work for a thread of its own, which may be gone or busy when the check ends.
-So the best known of those are stopped where Python hands them the work.
+`native_sockets.py` stops a C library at the moment when it uses a socket. That is too late if the
+library only queues the work for its own thread, which may be gone or busy when the check ends. So
+these well-known libraries are stopped where Python hands them the work.
+
+For the error message, this module also finds the name of the user's call into any library.
 """
 
 from __future__ import annotations
@@ -35,7 +37,8 @@ GRPC_CALLS = """Channel AioChannel AioServer Server.add_http2_port Server.start
     AioChannel.close AioServer.add_insecure_port AioServer.add_secure_port AioServer.start"""
 KAFKA = "confluent_kafka.cimpl:"
 KAFKA_CLIENTS = ("Producer", "Consumer", "ShareConsumer", "_AdminClientImpl")
-# These are stopped even if they were bound at import. Each takes one of few trampolines.
+# Kafka methods that are stopped even through a reference taken at import. Each uses up one of the
+# limited C trampolines in `native/interception.h`.
 KAFKA_CALLS = "Producer.produce Producer.produce_batch Consumer.commit Consumer.subscribe"
 ZMQ_SOCKETS = ("zmq.backend.cython._zmq:Socket.", "zmq.backend.cython.socket:Socket.")  # since 26
 ZMQ_LAST_ENDPOINT = 32
@@ -69,7 +72,7 @@ for owner in ZMQ_SOCKETS:
 
 @cache
 def may_dial(module: ModuleType) -> bool:
-    """Guess from its symbols, such as `connect` or `PQconnectStart`, whether an extension dials."""
+    """Guess whether an extension opens connections, from symbols such as `PQconnectStart`."""
     if module_origin(module.__name__) is not Origin.LIBRARY:
         return False
     try:
@@ -79,7 +82,7 @@ def may_dial(module: ModuleType) -> bool:
 
 
 class LibraryCall(NamedTuple):
-    name: str  # as `stubs` and `harmless` take it
+    name: str  # the dotted name to list in `stubs` or `harmless`
     can_be_stubbed: bool
     is_awaited: bool = False
 
@@ -91,7 +94,8 @@ def library_call(frame: FrameType) -> LibraryCall | None:
     """Return the call by which the user's code has entered the library that `frame` belongs to.
 
     Only the user's line tells which name to stub: `psycopg.connect` and `Connection.connect` run
-    the same code, and a stub for one leaves the other as it is. Return None in a library's task.
+    the same code, but a stub for one does not affect the other. Returns None inside an asyncio task
+    that the library started.
     """
     entry = None
     for each, _ in walk_stack(frame):
@@ -100,7 +104,8 @@ def library_call(frame: FrameType) -> LibraryCall | None:
             with suppress(LookupError, SyntaxError, ValueError):  # the source may be missing
                 return written_call(each)._replace(is_awaited=is_coroutine(entry))
             break
-        if each.f_code.co_qualname == "Handle._run":  # a stub for a pool's worker would starve it
+        # This is a task of the library, such as a pool's worker. Stubbing it would starve the pool.
+        if each.f_code.co_qualname == "Handle._run":
             return None
         if origin is Origin.LIBRARY:
             entry = each

@@ -1,8 +1,12 @@
-"""Refuse a model that can get around the barrier, on Windows, which has no extension.
+"""On Windows, find the references through which a model could do I/O without being stopped.
 
-Only the extension diverts a C function itself. Without it, the barrier replaces the function's
-name, which misses a reference that was taken at import: `csv.writer` keeps its file's `write`. On
-other platforms, that is a broken installation. On Windows, it is the only one.
+During a check, the *barrier* (`barrier.py`) intercepts calls that change the outside world. Only
+roamcheck's C extension can intercept a C function itself. Without the extension, the barrier
+rebinds the function's name. That misses a reference taken at import: `csv.writer`, say, keeps its
+file's `write`.
+
+Windows never has the extension, so such a model is refused there. Elsewhere, a missing extension
+means a broken installation.
 """
 
 from __future__ import annotations
@@ -20,7 +24,7 @@ from .outside import FUNCTIONS, Harm, Rule
 
 
 def unguarded_calls(model: object) -> Iterator[tuple[Rule, tuple[Any, ...]]]:
-    """Yield the rule of each call that the model could make unseen, and the known arguments."""
+    """Yield (rule, known arguments) for each harmful call that the model could make unnoticed."""
     try:
         values = [value for value, _ in reachable_values(model)]
     except LookupError:  # a module that is yet to be imported may lead to any object

@@ -1,4 +1,9 @@
-"""Leave out the warnings about sets whose orders the handlers of plain nodes are run in."""
+"""Omit the warning that a set's iteration order is unchecked, if the search tries every order.
+
+`holes.py` warns of code that iterates over a set. But the search reruns the handlers of ordinary
+nodes in each order of the sets that they build (`built_sets.py`). So code that only those handlers
+run needs no warning.
+"""
 
 from __future__ import annotations
 
@@ -22,11 +27,13 @@ from .sets.flow import SetUse
 
 
 class ExploredScope(Scope):
-    """`scan` has all code, `kinds` are the node classes, and `outside` the properties and moves.
+    """A filter that drops the set-order warnings for code whose orders the search explores.
 
-    At the places in `unsettled`, only a sample of the orders was run; see `built_sets.py`. Of a
-    library, only the code counts that class nodes have `executed`: names do not show who else may
-    call a function of a large one.
+    `scan` has all reachable code, `kinds` are the node classes, and `outside` has the properties
+    and moves. At the source lines in `unsettled`, only a sample of the orders was run.
+
+    A library's code counts as explored only if it is in `executed`, the code that class nodes have
+    run. In a large library, names do not show who else may call a function.
     """
 
     def __init__(
@@ -61,7 +68,7 @@ class ExploredScope(Scope):
         """The addresses of the code that may also run outside a handler."""
         reached = Scan(is_harmless=lambda path: False, lazy_beyond=[*self.outside, *self.kinds])
         reached.add("", tuple(self.outside))
-        # A property that names a node's class does not call its handlers for that.
+        # Naming a node's class does not make a property call that class's handlers.
         handlers = self.methods(self.kinds, HANDLERS)
         constructors = self.methods([k for k in self.kinds if issubclass(k, Node)], ["__init__"])
         watched = (handlers | constructors) - self.methods(self.kinds, QUERIES)

@@ -1,4 +1,4 @@
-"""Recognize the C functions whose result does not follow from a node's state and input."""
+"""Recognize the C functions that make a node's code impure: clocks, randomness and I/O."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ SERVED_CLOCKS = {
     name: getattr(time, name)
     for name in ("time", "time_ns", "monotonic", "monotonic_ns", "perf_counter", "perf_counter_ns")
 }
-# These read the clock unless they are given this many arguments.
+# Functions of `time` that read the clock unless they get at least this many arguments.
 CONVERSIONS = {"localtime": 1, "gmtime": 1, "ctime": 1, "asctime": 1, "strftime": 2}
 FILE_CALLS = {
     *("open", "read", "write", "stat", "lstat", "access", "listdir", "scandir"),
@@ -112,7 +112,7 @@ def reads_clock(name: str) -> bool:
 
 
 def declaration(name: str) -> str:
-    """Return the keyword that admits `name`, for an advice."""
+    """Return the text `harmless=[name]`, which an error message suggests to allow `name`."""
     return f"harmless=[{name!r}]" + (f"; {REAL_FILES}" if name == "open" else "")
 
 
@@ -122,7 +122,7 @@ def is_file(stream: object) -> bool:
         return is_file(stream.buffer)
     if isinstance(stream, io.BufferedReader | io.BufferedRandom):
         return is_file(stream.raw)
-    return issubclass(type(stream), io.FileIO)  # a file on a program's disk poses as one
+    return issubclass(type(stream), io.FileIO)  # a simulated file would fool `isinstance`
 
 
 def external_call(frame: FrameType, function: Any) -> str | None:
@@ -186,7 +186,7 @@ def is_seeding_from_system(frame: FrameType) -> bool:
     # Find the first caller outside the `random` module.
     while frame.f_back and frame.f_globals.get("__name__") == "random":
         frame = frame.f_back
-    return frame.f_globals.get("__name__") != "copy"  # which overwrites the state at once
+    return frame.f_globals.get("__name__") != "copy"  # `copy` overwrites the state at once
 
 
 NO_SOURCE = CodedWarning(

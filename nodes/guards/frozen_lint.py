@@ -1,4 +1,7 @@
-"""Find the mistakes that only a frozen node can make, with the tests of `lint.py`."""
+"""Find common mistakes in immutable (*frozen*) nodes, such as a handler that is never called.
+
+Most of the individual checks come from `lint.py`.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""A frozen node belongs to many states, so a property cannot keep a history on it."""
+"""Warn if a *property*, a condition that the user wants checked, modifies an immutable node.
+
+One such *frozen* node object is shared by many states, so a property cannot keep a history on it.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,7 @@ class FrozenWrites:
         nodes = [*filter(is_record, nodes)]
         before = [*map(node_identity, nodes)]
         result = self.call(arguments)
-        clear_cache()  # it assumes that frozen values never change
+        clear_cache()  # the cache of `node_identity` assumes that frozen values never change
         if before != [*map(node_identity, nodes)]:
             text = f"{self.label} changes its argument, which is a frozen node; {HISTORY_ADVICE}"
             warn(CodedWarning(Code.PROPERTY_STATE, text, subject=self.label))

@@ -1,7 +1,11 @@
-"""Apply the guards to code that returns its result: frozen nodes, moves and properties.
+"""Check that the user's plain functions depend only on their arguments.
 
-More of such code gets a trial (`trial.py`) than of a class node's: a property that fills a table, a
-library with an internal cache, a handler that reads a data file or a clock.
+This covers the handlers of immutable nodes, the environment's moves, and properties (the conditions
+to check).
+
+Doubtful code may get a *trial* (`trial.py`) instead of an error: some calls are repeated, and must
+give the same results. Trials are granted more often here than for `Node` subclasses, e.g. to a
+property that fills a table, a library with a cache, or a handler that reads a file or a clock.
 """
 
 from __future__ import annotations
@@ -42,14 +46,15 @@ if native.is_built():
     from roamcheck.native import extension
 
 T = TypeVar("T")
-# Code that the scan has cleared is still sampled, in case it reaches more than it names.
+# Code that looks pure is still watched on the first calls and then at intervals, in case it reaches
+# more than it names.
 FIRST_SAMPLES = 32
 SAMPLE_INTERVAL = 256
 # A call that reads a clock or draws a number is repeated at once, before its result can make the
 # search endless. A tossed coin survives this many repetitions once in 65,536 times.
 REPETITIONS = 16
 REPEATED_READINGS = 64
-# Changing one of these is plainly keeping state in a variable.
+# Types of plain data. Code that changes such an object is clearly keeping state in a variable.
 PLAIN_DATA = (list, dict, set, deque, bytearray, tuple, frozenset, CellType, SimpleNamespace)
 HISTORY_ADVICE = "use every_step to compare a node with its past, or keep history in a monitor node"
 CLOCK_ADVICE = "it is the machine's clock, so let the property read a time that the node has stored"
@@ -84,13 +89,11 @@ class FunctionGuards(Guards):
         if may_remember:
             self.history_advice = HISTORY_ADVICE
             self.import_time = None  # a property runs in no real process
-        self.serials: set[str] = set()  # of the objects that `add_input` has seen
+        self.serials: set[str] = set()  # the serial numbers of objects seen by `add_input`
         self.sampled_sets: set[str] = set()  # the places at which set orders were left out
         self.deciding_sets: set[str] = set()  # where an order has changed a property's verdict
-        self.unsettled_sets: set[str] = set()  # see `Reordered`
-        self.holes: dict[
-            int, list[CodedWarning]
-        ] = {}  # by how much code had run when they were sought
+        self.unsettled_sets: set[str] = set()  # where only some set orders ran, and agreed
+        self.holes: dict[int, list[CodedWarning]] = {}  # cached by `len(self.executed)`
 
     @property
     def clock_advice(self) -> None:
@@ -115,7 +118,10 @@ class FunctionGuards(Guards):
         return bool(self.shared.frequent) or self.shared.traits.can_unfreeze or MUTABLE in encoding
 
     def begin_run(self) -> None:
-        """Each graph brings new closures and partials. An input that returns is scanned anew."""
+        """Forget the inputs of the previous run, since each new network brings new closures.
+
+        An input that appears again is scanned again.
+        """
         super().begin_run()
         self.serials.clear()
         for code in self.shared.forget_inputs():
@@ -145,7 +151,8 @@ class FunctionGuards(Guards):
         if (ledger := COUNTING.value) is not None:
             function = partial(ledger.run_scanned, shared.scan, function)
         is_sampled = calls <= FIRST_SAMPLES or not calls % SAMPLE_INTERVAL
-        # A property runs too often to compare each time, and no change is blamed on one call.
+        # A property runs too often to compare shared state after each call, so a change is never
+        # blamed on one call.
         compares = not self.may_remember
         if (compares or is_sampled) and shared.frequent:
             self.admit_all(shared.frequent)
@@ -158,7 +165,8 @@ class FunctionGuards(Guards):
                 result = function(*arguments)
         finally:
             ACTIVE.value = outer
-            # Also after an exception: the code may have caught a refusal, or failed because of it.
+            # Check after an exception too: the code may have caught our error, or failed because of
+            # it.
             if self.refusal or (compares and (shared.frequent or shared.deferred)):
                 self.after_call(where)
         has_read = readings < self.readings and readings < REPEATED_READINGS
@@ -197,7 +205,7 @@ class FunctionGuards(Guards):
         return True
 
     def admit_all(self, watches: Iterable[Watch]) -> None:
-        """Put on trial the changes for which no call of this code can be blamed."""
+        """Start a trial for each watched object that has changed, without blaming a call."""
         for watch in touched(watches):
             if change := self.shared.first_change([watch]):
                 cache = self.shared.result_caches.get(watch)
@@ -216,7 +224,8 @@ class FunctionGuards(Guards):
         return module_origin(package) is Origin.LIBRARY and package not in own
 
     def verify(self, others: Collection[Guards] = ()) -> None:
-        # These were in order after the last call, or the guarded code cannot change them.
+        # `frequent` objects were unchanged after the last call, and this code cannot change `inert`
+        # ones. So it is not to blame for a change in either.
         self.admit_all([*self.shared.frequent, *self.shared.inert])
         super().verify(others)
 
@@ -233,7 +242,7 @@ class FunctionGuards(Guards):
     def used_library_code(self) -> list[Compiled]:
         """Return the functions of large libraries that have run, or may have answered from a cache.
 
-        Code that can reach a library always runs under the hook, so none is missed.
+        Code that can reach a library always runs under the profile hook, so no function is missed.
         """
         scanned = self.shared.scan.code
         ran = [scanned[key] for key in self.executed if key in scanned]
@@ -258,7 +267,7 @@ class FunctionGuards(Guards):
 
 
 def keeps_own_state(value: object) -> bool:
-    """Return whether a class that is not the user's manages a value, such as a `Queue`."""
+    """Return whether library or C code manages a value's internal state, as for a `Queue`."""
     kind = type(value)
     if issubclass(kind, (*PLAIN_DATA, type, ModuleType, FunctionType, MethodType, partial)):
         return False

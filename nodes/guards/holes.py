@@ -1,4 +1,8 @@
-"""Locate code that may hide behaviour from the checker, so that a verdict can say so."""
+"""Warn of the user's code whose behaviour the checker may not fully explore.
+
+Such a place is a *hole*. Examples are state kept in `os.environ`, a call of `hash`, and a loop over
+a set of which only one order is checked.
+"""
 
 from __future__ import annotations
 
@@ -84,7 +88,7 @@ Wording = Callable[[Places, Unreadable], Iterator[CodedWarning]]
 
 
 class Scope:
-    """Decides which holes deserve a warning. A runtime that closes some of them narrows it."""
+    """Decides which holes get a warning. A subclass omits holes that are handled by other means."""
 
     @property
     def closed(self) -> Container[CodedWarning]:
@@ -93,12 +97,12 @@ class Scope:
 
     @property
     def owned(self) -> Container[str]:
-        """The settings of the process of which each node has its own."""
+        """The process-wide settings of which each node has its own copy."""
         return ()
 
     @property
     def follows_libraries(self) -> bool:
-        """See `SetFlow`."""
+        """Whether the search for sets follows the calls that library code makes."""
         return True
 
     def triage(self, functions: list[Function]) -> tuple[list[Function], list[str]]:
@@ -145,7 +149,7 @@ def find_holes(
 
 
 def numpy_generators(shared: SharedState) -> Iterator[str]:
-    """Yield the names of the shared generators of NumPy. No hook or watch sees their draws."""
+    """Yield the names of NumPy random generators that nodes share. No guard sees their draws."""
     if (module := sys.modules.get("numpy.random")) is None:
         return
     if id(module) in shared.passed:
@@ -169,12 +173,13 @@ def find_order_holes(
     scope: Scope,
     wording: Wording | None = None,
 ) -> Iterator[CodedWarning]:
-    """Yield warnings for uses of `hash` and `type`, and of sets that get only one order.
+    """Yield warnings for uses of `hash` and `type`, and for sets checked in only one order.
 
-    Of the library code whose address is in `watched`, that in `executed` has run. Other library
-    code is inspected where a call names it. That is hopeless in a large library, where a few names
-    lead to nearly all functions, so it gets a warning. `wording` takes the place of `describe`.
-    For the other parameters, see `SetFlow`.
+    `watched` has the addresses of the library code whose execution is tracked, and `executed` of
+    the code that has run. Untracked library code is inspected if a call names it. A large library
+    gets a warning instead, since a few names there lead to nearly all functions.
+
+    `wording` replaces `describe`. For the other parameters, see `SetFlow`.
     """
     relevant = relevant_code(scan, executed)
     roots, unreadable = parse_functions(relevant)

@@ -1,4 +1,9 @@
-"""Find which values from import time the nodes' code uses; see `import_time.py`."""
+"""Find which process-dependent globals, such as `ID = uuid4()`, the nodes' code really uses.
+
+`ImportFlow` has already marked each such value with a `Source`, which says why it differs between
+processes. This module interprets the nodes' functions abstractly, and collects the sources that
+they use. `import_time.py` warns of them.
+"""
 
 from __future__ import annotations
 
@@ -32,10 +37,11 @@ from roamcheck.nodes.support.overriding import override
 def node_code(
     scanned: list[Compiled], kinds: Sequence[type], executed: Container[int]
 ) -> list[Compiled]:
-    """Return the code that nodes may run.
+    """Return the part of the `scanned` code that nodes may run.
 
-    The scan takes every method of each class that it meets. That includes the constructor of a
-    settings object, which only the import has called, so a method must have run or be named.
+    The scan includes every method of each class that it meets, even a settings constructor that
+    only the import called. So a method outside the node classes counts only if it has run, or if
+    code that counts names it.
     """
     classes = {base.__qualname__ for kind in kinds for base in kind.__mro__}
     found: list[Compiled] = []
@@ -54,10 +60,11 @@ def node_code(
 
 
 class Reader(ImportFlow):
-    """Follows the nodes' functions, each on its own, and notes the sources that they act on.
+    """Interprets each of the nodes' functions separately, and records the sources that it uses.
 
-    What such code makes itself is left to the other guards. Where the owner of an attribute is not
-    known, as in `self.config.node_id`, it may be any object from import time that nodes can reach.
+    A varying value that these functions create themselves is left to the other guards. If the owner
+    of an attribute is unknown, as in `self.config.node_id`, it may be any object from import time
+    that nodes can reach.
     """
 
     def __init__(
@@ -84,7 +91,8 @@ class Reader(ImportFlow):
 
     def name_parts(self, owner: Value, module: str, prefix: str) -> None:
         for name, part in owner.parts.items():
-            if owner.shape is not Shape.OBJECT and not owner.name:  # an item goes by its container
+            # An item is named after its container.
+            if owner.shape is not Shape.OBJECT and not owner.name:
                 self.name_value(part, module, prefix.removesuffix("."))
                 continue
             has_real = owner.real is not UNKNOWN and owner.real is not None
@@ -97,7 +105,7 @@ class Reader(ImportFlow):
             self.name_value(owner.member, module, prefix.removesuffix("."))
 
     def name_value(self, value: Value, module: str, variable: str) -> None:
-        """Put the name of a variable into its sources, or drop them if it is `harmless`."""
+        """Label the sources in `value` with `variable`, or drop them if it is declared harmless."""
         if self.is_harmless(f"{module}.{variable}"):
             for each in (value, *value.inner()):
                 each.content = each.order = None
@@ -126,10 +134,11 @@ class Reader(ImportFlow):
         return is_default or not values or part.real is UNKNOWN
 
     def sources_read(self, functions: Sequence[Function]) -> list[Source]:
-        """Return every source that the functions act on.
+        """Return every source that the functions use.
 
-        A value keeps one source, so `(PID, SECRET)` shows only the first. A user may accept that
-        one. So the code is read again without the sources found, until no other appears.
+        A value keeps only one source, so `(PID, SECRET)` shows only that of `PID`, which the user
+        may accept. So the code is read again without the sources found, until no new source
+        appears.
         """
         varying = {v: (v.content, v.order) for v in self.named if v.content or v.order}
         found: list[Source] = []
@@ -172,12 +181,12 @@ class Reader(ImportFlow):
 
     @override
     def truth(self, value: Value) -> None:
-        """Take every branch, since a step may have changed a global."""
+        """Return None, so that every branch is taken: a handler may have changed a global."""
         return None
 
     @override
     def combine(self, values: Sequence[Value]) -> Value:
-        """To pass an object on is not to read its attributes."""
+        """Merge `values` without their attributes, which passing an object on does not read."""
         return derived(values, with_objects=False)
 
     @override
@@ -188,7 +197,7 @@ class Reader(ImportFlow):
 
     @override
     def branch(self, test: Value, blocks: Sequence[Sequence[ast.stmt]], scope: Scope) -> None:
-        """Whether a collection is empty does not depend on its order."""
+        """Run the branches, ignoring the order of `test`, which cannot affect its truth."""
         super().branch(Value(content=test.content), blocks, scope)
 
     @override
@@ -210,7 +219,7 @@ class Reader(ImportFlow):
 
     @override
     def enter(self, function: Value, arguments: list[Value], keywords: Keywords) -> Value:
-        """The function is read on its own, so only its arguments count here."""
+        """Record the arguments as used, without entering the function, which is read separately."""
         for argument in (*arguments, *keywords.values()):
             self.use(argument)
         receiver = function.receiver
@@ -224,7 +233,7 @@ class Reader(ImportFlow):
             self.use(part)
         return instance
 
-    # A step's changes must not alter what is known of the import.
+    # These overrides keep a handler's changes from altering the values recorded for the import.
 
     @override
     def store(self, parts: dict[Any, Value], key: object, value: Value) -> None:
@@ -246,7 +255,7 @@ def takes_self(function: Function) -> bool:
 
 
 def is_related(holder: Value, kind: type) -> bool:
-    """Return whether `self` in a method of `kind` may be an object, or an instance of a class."""
+    """Return whether `self` in a method of `kind` may be `holder`, or an instance of `holder`."""
     real = holder.real if holder.definition else type(holder.real)
     if holder.real is UNKNOWN:
         real = holder.bases[0].real if holder.bases else None

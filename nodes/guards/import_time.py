@@ -1,8 +1,8 @@
-"""Warn of the values from import time that nodes read, and that differ between real processes.
+"""Warn if nodes read a value that is computed at import and differs between real processes.
 
-Each real process imports `PROCESS_ID = uuid4()` for itself. Here the nodes share one import, so
-they agree on it, and a check never sees them differ. `ImportFlow` finds such values, and `Reader`
-follows the nodes' code to see which of them it uses.
+With `PROCESS_ID = uuid4()`, each real process gets its own ID. In a check, all nodes share one
+import, so they never see the IDs differ. `ImportFlow` finds such values, and `Reader` follows the
+nodes' code to see which of them it uses.
 """
 
 from __future__ import annotations
@@ -27,12 +27,15 @@ from .shared_state import SharedState
 
 ADVICE = {SET_ORDER: "use sorted(...) there", "hash()": "use zlib.crc32 or hashlib there"}
 OWN_VALUE = "pass each node its own value as an argument"
-# As an argument, it would still be the machine's time.
+# The advice for a timestamp. Passed as an argument, it would still be the real machine's time.
 OWN_STAMP = "it is also the machine's time, so take the stamp in a node's __init__ or handler"
 
 
 class ImportTime:
-    """The warnings for the code of the node classes `kinds`, which `shared` has scanned."""
+    """Finds the warnings about import-time values for the node classes `kinds`.
+
+    `shared` holds the scan of their code.
+    """
 
     def __init__(self, shared: SharedState, kinds: Sequence[object]) -> None:
         self.shared = shared
@@ -43,7 +46,10 @@ class ImportTime:
         self.places: set[str] = set()  # the lines that `found` names
 
     def warnings(self, executed: dict[int, Any]) -> Iterable[CodedWarning]:
-        """`executed` has the addresses of the code that is known to have run."""
+        """Return one warning for each varying import-time value that the nodes use.
+
+        `executed` has the addresses of the code that is known to have run.
+        """
         scan = self.shared.scan
         if (progress := (len(scan.code), len(executed))) == self.progress:
             return self.found.values()

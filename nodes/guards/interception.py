@@ -1,14 +1,15 @@
-"""See a call of the operating system before it happens, under whatever name it is made.
+"""Intercept calls to the operating system before they happen, so that a check can refuse them.
 
 Python's audit events cover most such calls, but not `os._exit`, a write to an open file or an SQL
-statement. Replacing `os._exit` in its module would miss `from os import _exit`, and the `write`
-that a CSV writer has kept. A profile hook would miss every call that comes from C, as from
-`print`. So the extension diverts the C function itself, which all these references share.
+statement. Replacing `os._exit` in its module would miss `from os import _exit`, and likewise the
+`write` that a CSV writer has kept. A profile hook would miss every call that comes from C, as from
+`print`.
 
-A method that is written in Python gets other code, for the same reason.
+So roamcheck's C extension redirects (*diverts*) the C function itself, which all references share.
+For the same reason, a method that is written in Python has its `__code__` replaced.
 
-Without the extension, only the attribute of the module or class is replaced for a C function.
-The same goes for a function that Cython has compiled, and for a method that a class inherits.
+In three cases, only the attribute of the module or class is replaced: if the extension is missing,
+if Cython compiled the function, or if the class inherits the method.
 """
 
 from __future__ import annotations
@@ -25,10 +26,11 @@ from roamcheck import native
 if native.is_built():
     from roamcheck.native import extension
 
-# Gets the name of the event or function, the calling frame, and the positional arguments. Those of
-# a method begin with its object. A result other than None replaces the call of a function.
+# A listener gets the name of the event or function, the calling frame, and the positional
+# arguments, including a method's `self`. If it returns anything but None, the function is skipped
+# and that value is its result.
 Listener = Callable[[str, FrameType | None, tuple[Any, ...]], object]
-# The modules under whose names users call these functions.
+# For each internal module, the public module through which users call its functions.
 PUBLIC_MODULES = {
     "posix": "os",
     "nt": "os",
@@ -60,13 +62,13 @@ def listen_to_events(events: Mapping[str, object], listener: Listener) -> None:
 
 
 class Diversions:
-    """Passes the calls of functions to `listener`, between `install` and `remove`.
+    """Passes the calls of the functions in `paths` to `listener`, between `install` and `remove`.
 
     A path is "module.function" or "module.Class.method". Its module need not be loaded yet. A colon
-    ends the name of a module in a package, as in "package.module:function". "module.Class.*"
-    stands for the constructor and all public methods, which are only replaced in their class.
+    ends the name of a module in a package, as in "package.module:function". "module.Class.*" stands
+    for the constructor and all public methods, which are only replaced in their class.
 
-    `library_paths` returns further paths. It is called only once one of `LIBRARIES` is loaded.
+    `library_paths` returns further paths, and is called only after one of `LIBRARIES` is loaded.
     `on_load` gets each extension module that is loaded, before its code runs.
     """
 
@@ -90,7 +92,7 @@ class Diversions:
         paths = {*self.paths, LOAD_EXTENSION}
         if any(name in sys.modules for name in LIBRARIES):
             paths.update(self.library_paths())
-        # A class that is replaced hides its methods, so those come first.
+        # Replacing a class hides its methods, so the reverse order handles the methods first.
         for path in sorted(paths - self.installed, reverse=True):
             module, _, member = path.partition(":" if ":" in path else ".")
             *classes, name = member.split(".")
@@ -162,7 +164,8 @@ class Diversions:
     def intercept(self, path: str, frame: FrameType | None, arguments: tuple[Any, ...]) -> object:
         if path != LOAD_EXTENSION:
             return self.listener(path, frame, arguments)
-        # A handler may be the first to import `sqlite3`, whose functions exist only after this.
+        # An extension module is being loaded, as when a handler first imports `sqlite3`. Its
+        # functions exist only afterwards, so load it here and then divert them.
         [module] = arguments
         name = module.__name__
         if module not in self.loading:

@@ -1,7 +1,8 @@
-"""The calls by which NumPy and pyarrow use files, which Python's audit events miss.
+"""List the NumPy and pyarrow calls that use files, so that a check can stop them from writing.
 
-Both call the operating system from C. So the barrier sees the last function that they call by name
-before that. pandas writes through these two, or through `open`.
+Both libraries call the operating system from C, which Python's audit events miss. So the *barrier*
+(`barrier.py`) intercepts the last function that they call by name before that. Each `Rule` says
+when such a call is harmful. pandas writes through these two libraries, or through `open`.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ FILE_SYSTEM = "pyarrow._fs:FileSystem."
 LOOK_UPS = [FILE_SYSTEM + n for n in ("get_file_info", "open_input_file", "open_input_stream")]
 FILE_SYSTEM_CHANGES = """open_output_stream open_append_stream create_dir delete_dir
     delete_dir_contents delete_file move copy_file"""
-# pyarrow's functions and classes that only read have names that begin so.
+# The name prefixes of pyarrow's functions and classes that only read.
 READERS = (
     *("read", "open_csv", "open_json", "input_stream", "CompressedInputStream", "ParquetFile."),
     *("ORCFile.", "RecordBatchFileReader.", "RecordBatchStreamReader.", "_read"),
@@ -56,9 +57,10 @@ def calls_by_end(source: str) -> dict[tuple[int | None, int | None], ast.Call]:
 
 
 def may_write(*_: object) -> bool:
-    """pyarrow shows which file it opens, but not in which mode. So the calling line must tell.
+    """Return whether the running pyarrow call may open its file for writing.
 
-    If that cannot be read, this raises, and the rule applies.
+    The intercepted function gets the path but not the mode, so the calling line is inspected. If
+    its source cannot be read, this raises, and the call is treated as a write.
     """
     frame = calling_frames()[0]
     code = frame.f_code
@@ -78,10 +80,10 @@ def may_write(*_: object) -> bool:
 
 
 def is_shared(writer: object, *_: object) -> bool:
-    """Return whether the user's globals, or the handler's closure, lead to a writer.
+    """Return whether `writer` is reachable from the user's globals or the handler's closure.
 
-    A writer hides where its data goes. One that the handler has made has passed the other rules, so
-    it writes to no real file. One from the time of import may.
+    A writer hides where its data goes. If the handler created it, it has passed the other rules,
+    and writes to no real file. A writer that was created at import may write to one.
     """
     frames = [frame for frame in calling_frames() if origin_of(frame.f_globals).is_checked]
     handler = frames[-1]
@@ -99,7 +101,10 @@ def is_shared(writer: object, *_: object) -> bool:
 
 
 def is_shared_data(value: Any) -> bool:
-    """Leave out local variables, the checker's objects, and the modules of libraries."""
+    """Return whether `is_shared` should follow the references of `value`.
+
+    It skips local variables, the checker's objects, and the modules of libraries.
+    """
     kind = type(value)
     if kind is dict and "__spec__" in value:
         return origin_of(value) is Origin.USER
@@ -110,7 +115,10 @@ def is_shared_data(value: Any) -> bool:
 
 
 def is_real_stream(stream: Any, *_: object) -> bool:
-    """A `PythonFile` is left out, since the file that it wraps has its own rule."""
+    """Return whether a pyarrow stream may write to a real file.
+
+    A `PythonFile` does not count, since the file that it wraps has its own rule.
+    """
     arrow = sys.modules["pyarrow.lib"]
     if isinstance(stream, arrow.OSFile | arrow.MemoryMappedFile):
         return not stream.closed and stream.writable()
@@ -119,7 +127,7 @@ def is_real_stream(stream: Any, *_: object) -> bool:
 
 
 def is_real_system(system: Any, *_: object) -> bool:
-    """A file system that is written in Python makes calls that the other rules see."""
+    """Return whether a pyarrow file system is real and native. Other rules cover Python ones."""
     if system.type_name == "subtree":
         return is_real_system(system.base_fs)
     return not system.type_name.startswith(("mock", "py::"))
@@ -130,7 +138,7 @@ def is_given_a_path(_writer: object, where: object, *_: object) -> bool:
 
 
 def is_mapped_for_writing(array: Any, *_: object) -> bool:
-    """A copy of a `memmap` has the same class, but no mode."""
+    """Return whether a `memmap` writes to its file. A copy has the same class, but no mode."""
     return array.mode in ("r+", "w+")
 
 
@@ -164,8 +172,9 @@ LIBRARY_FUNCTIONS = {
         public="pyarrow.RecordBatchWriter.",
         applies=is_shared,
     ),
-    # These write from pyarrow's own threads, where no rule would see even a Python file. The public
-    # module copies each from the private one, before or after the barrier is raised.
+    # These functions write from pyarrow's own threads, where no rule would see even a Python file.
+    # Both module names are listed, since the public module may copy a function from the private one
+    # before or after the barrier is installed.
     **{
         f"pyarrow.{prefix}{module}:{function}": Rule(f"pyarrow.{module}.{public}", Harm.FILE)
         for prefix in ("", "_")

@@ -1,4 +1,8 @@
-"""What a search shares with the check that runs it, and with the searches before and after it."""
+"""Define the objects that a check passes to a search engine, besides the model and the options.
+
+One check may run several searches, for example after it rebuilds the model. Through a
+`SearchContext`, they share caches and report counterexamples.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,7 @@ Row = tuple[int, ...]  # a state, as one value id per slot
 
 
 class Cache:
-    """Holds one object of each class, so that an engine can keep what only it has a type for."""
+    """A store of one object per class, in which engines keep objects of their own types."""
 
     def __init__(self) -> None:
         self.objects: dict[type, object] = {}
@@ -54,20 +58,24 @@ class SymmetryGroup(Protocol):
     def names(self) -> Sequence[str]: ...
 
     def representatives(self, values: Sequence[object]) -> Callable[[Row], Row]:
-        """Return a function that maps all renamings of a row to one. Its ids index `values`."""
+        """Return a function that maps all renamings of a state to the same representative.
+
+        A state is a row of indices into `values`.
+        """
 
 
 class SearchContext(NamedTuple):
-    """The checker's own state for the search of one model. A lone search needs none."""
+    """The caches, reductions and listeners that a check gives a search. All are optional."""
 
-    findings: Findings = NO_FINDINGS  # receives the paths as they are found
-    # Memo tables and suspended searches. It outlives a rebuild that only adds steps to the model.
+    findings: Findings = NO_FINDINGS  # receives counterexamples as they are found
+    # Keeps memo tables and suspended searches, also if the model is rebuilt with only more steps.
     cache: Cache = NO_CACHE
-    for_audit: Cache = NO_CACHE  # receives the search in Python, whose memo tables the audit tests
-    symmetry: SymmetryGroup | None = None  # if there is one, the search must reduce by it
+    # Receives the Python engine's search, so that its memo tables can be tested afterwards.
+    for_audit: Cache = NO_CACHE
+    symmetry: SymmetryGroup | None = None  # if set, the search must use symmetry reduction
     cut_offs: CutOffs | None = None  # is told of steps that stay within the state constraint
     max_memory: int | None = None  # the bytes at which a search in Python stops
-    form: NormalForm | None = None  # the compiled engine then knows states by their normal forms
+    form: NormalForm | None = None  # if set, the compiled engine merges states of equal form
 
 
 NO_CONTEXT = SearchContext()

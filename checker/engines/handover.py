@@ -1,8 +1,12 @@
-"""Decide when the memoized search hands over to the compiled engine, and when that hands back.
+"""Decide when a search should switch between the Python engine and the compiled engine.
 
-The rules read only counts, and only at fixed numbers of states. So a check takes the same path, and
-gives the same output, on every machine. The constants are near the points at which both engines
-need the same time for the models of `benchmarks/speed_cases.py`.
+A search starts in the Python (*memoized*) engine, which has little overhead. It *hands over* to the
+compiled engine if the model looks large. That engine *hands back* if the levels of its
+breadth-first search are too narrow to repay its fixed cost per level.
+
+The rules read no clock. They read only counts, at fixed numbers of states (*milestones*). So a
+check gives the same output on every machine. The constants are near the points at which both
+engines need the same time for the models of `benchmarks/speed_cases.py`.
 """
 
 from __future__ import annotations
@@ -26,20 +30,22 @@ LOG = logging.getLogger("roamcheck")
 # states are left and the levels are wide. A long queue of unexpanded states indicates both. The
 # more states a search has found, the shorter a queue suffices.
 MIN_STATES_TIMES_QUEUE = 400_000_000
-# A state counts this many times if the search records its edges or renames it, which is not native.
+# A state counts this many times if the search must record its edges or apply symmetry to it. The
+# Python engine has no native code for either.
 SLOW_STATE_WEIGHT = 8
-# A value or an evaluated step costs the compiled engine more, by what it saves on this many states.
+# Each new value or step evaluation costs the compiled engine extra time: as much as that engine
+# saves on this many states.
 STATES_PER_TABLE_ENTRY = 5
-STATES_PER_LEVEL = 200  # likewise for a BFS level, whatever its width
-MAX_DISCOUNTED_STATES = 1_000_000  # beyond that, the states need too much memory in Python
-DECISION_INTERVAL = 1_000  # states
-MIN_COMPILED_LEVELS = 100  # beyond the hand-over, before a search can be too narrow
-# A queue above this share of all states predicts a much larger model. That is tested at the given
-# fraction of a fixed hand-over point.
+STATES_PER_LEVEL = 200  # the fixed cost of one compiled BFS level, in states saved
+MAX_DISCOUNTED_STATES = 1_000_000  # caps these costs: more states take too much memory in Python
+DECISION_INTERVAL = 1_000  # the number of states between two decisions
+MIN_COMPILED_LEVELS = 100  # the compiled engine runs this many further levels before handing back
+# If more than LONG_QUEUE_RATIO of all states are unexpanded, the model is probably much larger.
+# `hand_over_by` tests that at EARLY_DECISION_RATIO of its state limit.
 LONG_QUEUE_RATIO = 0.45
 EARLY_DECISION_RATIO = 0.3
-MAX_ATTEMPT_MEMORY = 0.25  # of `max_memory`; the states of a reduced search cannot spill to disk
-STATE_BYTES = 150  # of a state in the memoized search, besides its slots
+MAX_ATTEMPT_MEMORY = 0.25  # the fraction of `max_memory` for states in Python, which cannot spill
+STATE_BYTES = 150  # the size of a state in the Python engine, plus SLOT_BYTES per state variable
 SLOT_BYTES = 8
 
 
@@ -63,7 +69,10 @@ def queue_length(search: MemoizedSearch) -> int:
 
 
 def hand_over() -> int | None:
-    """Return None, which hands over. Without the kernels, return a milestone that never comes."""
+    """Return None, which means "hand over now", or `sys.maxsize` if the native code is not built.
+
+    The caller uses a number as its next milestone, so `sys.maxsize` keeps the search in Python.
+    """
     if native.is_built():
         return None
     note_missing_kernels()
@@ -76,7 +85,7 @@ def note_missing_kernels() -> None:
 
 
 def can_validate_steps() -> bool:
-    """Return whether `--debug` can select the compiled engine. If not, say what is left out."""
+    """Return whether the compiled engine, which `--debug` needs, is built. If not, log a note."""
     if not native.is_built():
         note_unvalidated_steps()
     return native.is_built()
@@ -102,11 +111,17 @@ def hand_over_if_wide(search: MemoizedSearch) -> int | None:
 
 
 class TooNarrow(Exception):
-    """The compiled engine's levels have cost more than this number of states does in Python."""
+    """Raised to return a search to Python, because its BFS levels hold too few states.
+
+    The argument is the number of states that the compiled engine has found.
+    """
 
 
 def hand_back_if_narrow(depth: int, width: int, max_states: int, levels: int, states: int) -> None:
-    """Raise TooNarrow well beyond `depth`, if the average level has fewer than `width` states."""
+    """Raise TooNarrow if the average BFS level has fewer than `width` states.
+
+    This applies only after `depth` + MIN_COMPILED_LEVELS levels, and below `max_states` states.
+    """
     if levels > depth + MIN_COMPILED_LEVELS and states < min(width * levels, max_states):
         raise TooNarrow(states)
 
@@ -120,11 +135,11 @@ def explore_compiled(
     context: SearchContext,
     **keywords: Any,
 ) -> Exploration:
-    """Run the compiled engine on the tables of `search`.
+    """Run the compiled engine, reusing the memo tables of `search` if that is given.
 
-    Raises TooNarrow, but only beyond the depth `hand_back_after`.
+    If `hand_back_after` is set, the search may raise TooNarrow beyond that depth.
     """
-    context.findings.publish(is_urgent=True)  # it needs time to find the violations again
+    context.findings.publish(is_urgent=True)  # the new engine takes time to refind the violations
     with defer_interrupts():  # an interrupted import would leave NumPy half loaded
         from .compiled import engine as compiled  # slow to import
         from .compiled.tables.value_table import Memos

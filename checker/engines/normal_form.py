@@ -1,16 +1,18 @@
-"""A *normal form*: the one state that stands for all those that behave like it.
+"""Define rewrites that map states which behave alike to one state, their *normal form*.
 
-Some states behave alike although they differ, for example in the size of their sequence numbers.
-Whether a value can be rewritten depends on the whole state: a number can be lowered only if no
-other slot holds the one below it. So each value has a set of *marks*, such as "holds the number 3",
-and a `Rule` rewrites the values with certain marks if no slot has certain others. A search then
-needs only the marks of each value, and the memoized result of each rule on it.
+A search then stores only normal forms. For example, states may differ only in the size of their
+sequence numbers. Whether a value can be rewritten depends on the whole state: a number can be
+lowered only if no other *slot* (state variable) holds the number below it.
 
-A `Renumbering` follows the rules. It may forget how far apart two numbers are, so that a step which
-brings them closer has several results: they are still far apart, or no longer.
+So each value has a set of *marks*, such as "holds the number 3". A `Rule` rewrites the values with
+certain marks, if no slot has certain other marks. A search then needs only each value's marks, and
+the memoized result of each rule on that value.
 
-The semantics is `form.all(fire(model, step, state))`. Whoever supplies the form must show that it
-preserves the steps and the properties.
+A `Renumbering` is applied after the rules. It may forget how far apart two numbers are. A step that
+brings them closer then has several results: they are still far apart, or they no longer are.
+
+The successors of a step are `form.all(fire(model, step, state))`. Whoever supplies the form must
+show that it preserves the steps and the properties.
 """
 
 from __future__ import annotations
@@ -22,7 +24,8 @@ from typing import Any, NamedTuple
 from roamcheck.model.interface import Slot, State, Value
 from roamcheck.nodes.values.identity import ExactTuple
 
-# A state has one of these two marks, which no value may have. `kernels/normal.pxi` has them too.
+# These two marks belong to a whole state, never to a value. They say whether its pending work has
+# reached `NormalForm.limit`. `native/kernels/normal.pxi` defines them too.
 LOADED = 1
 NOT_LOADED = 2
 
@@ -36,14 +39,18 @@ class Rule(NamedTuple):
 
 
 class Renumbering(NamedTuple):
-    """How to replace the numbers of a state. A number is any hashable value."""
+    """The functions that find and replace the numbers, such as counters, in a state.
+
+    A number is any hashable value.
+    """
 
     numbers: Callable[[Slot, Any], tuple[Any, ...]]
-    # For all numbers of a state, one mapping for each normal form. Normal ones map to themselves.
+    # Takes the set of a state's numbers, and returns one mapping from old to new numbers for each
+    # normal form. The numbers of a normal state map to themselves.
     forms: Callable[[frozenset[Any]], Sequence[Mapping[Any, Any]]]
     renumbered: Callable[[Slot, Any, Mapping[Any, Any]], Value]
-    # A step has changed some values, yet a form of its result is its source. This gets the numbers
-    # of those values before and after.
+    # Called if a step changes some values, but a normal form of its result equals its source state.
+    # The arguments are the numbers in those values before and after the step.
     on_return: Callable[[frozenset[Any], frozenset[Any]], None] = lambda old, new: None
     verify: Callable[[], None] = lambda: None  # is called often, and may raise to end the search
 
@@ -60,14 +67,18 @@ class Renumbering(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class NormalForm:
-    """A terminating system of rules. A set of marks is an integer with a bit for each."""
+    """The rewrite rules that make a state normal. Applying them repeatedly must terminate.
+
+    A set of marks is an integer with one bit per mark.
+    """
 
     rules: Sequence[Rule] = ()
     marks: Callable[[Slot, Any], int] = lambda slot, value: 0
     load: Callable[[Slot, Any], int] = lambda slot, value: 0
     limit: int = 1  # a state is LOADED if the loads of its values add up to this
-    # States that differ by a renaming count as one too. `keys` gives a value's Zobrist key under
-    # each renaming, eight bytes each, and is not called if there is only the identity.
+    # The number of renamings of nodes under which states also count as one. `keys` gives a value's
+    # hash (Zobrist) key under each renaming, eight bytes each. It is not called if there is only
+    # the identity.
     renamings: int = 1
     keys: Callable[[Slot, Any], bytes] = lambda slot, value: b""
     renumbering: Renumbering | None = None  # it must not make a rule apply
@@ -81,7 +92,7 @@ class NormalForm:
         return [renumbering.applied(state, mapping) for mapping in renumbering.forms(numbers)]
 
     def of(self, state: State) -> State:
-        """Apply the rules until none is left."""
+        """Return the state after applying the rules until none applies."""
         while True:
             marks = [self.marks(slot, value) for slot, value in enumerate(state)]
             load = sum(self.load(slot, value) for slot, value in enumerate(state))

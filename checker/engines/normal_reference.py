@@ -1,4 +1,8 @@
-"""The reference explorer on normal forms, which defines the results of `RenumberingSearch`."""
+"""A plain breadth-first search in which states that differ only by renumbering count as one.
+
+Each successor is replaced by its *normal forms*, in which numbers such as counters are rewritten
+canonically. This search defines the results that the compiled `RenumberingSearch` must reproduce.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ from .reference import ReferenceSearch
 
 
 class NormalReferenceSearch(ReferenceSearch):
-    """Its context must have a form with a renumbering, and no rules."""
+    """The reference search on normal forms. `context.form` needs a renumbering, and no rules."""
 
     @cached_property
     def renumbering(self) -> Renumbering:
@@ -39,7 +43,8 @@ class NormalReferenceSearch(ReferenceSearch):
         is_active = False
         for step, after in self.successors(i):
             self.fired[step] += after is not None
-            # A step that only raises a number has an effect, although its form has not.
+            # Compare before renumbering: a step that only increases a number has an effect, even if
+            # the normal form stays the same.
             if after != source:
                 is_active = is_active or self.is_node_step[step]
             elif self.needs_effect[step]:

@@ -1,8 +1,9 @@
-"""The reference explorer: breadth-first search over exact states, without optimizations.
+"""Explore all states of a model by a plain breadth-first search, without optimizations.
 
-It defines the results that every other engine must reproduce. States are never fingerprinted,
-`roamcheck.model.interface.fire` runs every step in every state in model order, and invariants are
-checked on discovery, so the first counterexample is a shortest one.
+This *reference explorer* defines the results that every other engine must reproduce. It stores
+whole states, not hashes. `roamcheck.model.interface.fire` runs every step in every state, in the
+model's order. Invariants are checked when a state is discovered, so the first counterexample is a
+shortest one.
 
 The search itself is `ReferenceSearch.run` and the three methods below it.
 """
@@ -72,8 +73,9 @@ def explore(
 ) -> Exploration:
     """Explore `model` and return a verdict for each property.
 
-    The search stops early beyond `max_states` or `max_depth`, on Ctrl-C, when a step raises, and
-    with `first` once `is_outcome_decided`. Nothing is then claimed about unexplored states.
+    The search stops early beyond `max_states` or `max_depth`, on Ctrl-C, or when a step raises.
+    With `first`, it also stops at a violation that decides the check's outcome. Nothing is then
+    claimed about unexplored states.
     """
     return ReferenceSearch(model, max_states, max_depth, first, context).explore(observe)
 
@@ -93,7 +95,7 @@ class ReferenceSearch:
         first: bool,
         context: SearchContext = NO_CONTEXT,
     ) -> None:
-        """With `first`, the search ends as soon as the outcome of the check is decided."""
+        """Set up the search. With `first`, it ends as soon as the check's outcome is decided."""
         self.model = model
         self.context = context
         self.max_states = max_states
@@ -108,13 +110,14 @@ class ReferenceSearch:
         self.arrival = array("I")  # each state's incoming step
         self.levels = [0]  # the first state of each depth
         self.graph = Adjacency(array("Q", [0]))
-        # A scenario says which slots are idle. A network is quiescent if no node can change it.
+        # Whether the model says which values have no pending work. If not, a state is quiescent
+        # when no node's step can change it.
         self.declares_quiescence = model.declares_quiescence
         self.has_move_budget = model.semantics.has_move_budget
         has_liveness = any(p.kind in LIVENESS_KINDS for p in model.properties)
         self.keeps_edges = self.has_move_budget or has_liveness
         self.classify_steps()
-        self.pruned: set[State] = set()  # by the state constraint
+        self.pruned: set[State] = set()  # the states that violate the state constraint
         self.admissions = Admissions(context.cut_offs)
         self.liveness = LivenessResult()
         self.lookout = ListLookout(model, context.findings, first)
@@ -145,7 +148,7 @@ class ReferenceSearch:
     def expand(self, i: int) -> None:
         """Visit each successor of state i. An edge that a constraint rejects leads to PRUNED."""
         steps, targets = [], []
-        is_active = False  # whether a node's step leaves the state
+        is_active = False  # whether a node's step changes the state
         for step, state in self.successors(i):
             self.fired[step] += state is not None
             target = PRUNED if state is None else self.visit(state, i, step)
@@ -156,7 +159,10 @@ class ReferenceSearch:
         self.record_edges(i, steps, targets, is_active)
 
     def successors(self, i: int) -> Iterator[tuple[int, State | None]]:
-        """Yield each enabled step and its successor, or None if Pruned. Raises StepFailed."""
+        """Yield each enabled step of state i with its successor. Raises StepFailed.
+
+        The successor is None if a constraint prunes the step.
+        """
         try:
             for index, step in enumerate(self.model.steps):
                 after = fire(self.model, step, self.states[i])
@@ -196,7 +202,7 @@ class ReferenceSearch:
         return False
 
     def record_edges(self, i: int, steps: list[int], targets: list[int], is_active: bool) -> None:
-        """Store the edges of state i, and check it as quiescent unless a node is active.
+        """Store the edges of state i, and check the state as quiescent unless `is_active`.
 
         `is_active` says that some node's step leads to another state.
         """
@@ -221,8 +227,11 @@ class ReferenceSearch:
         self.check_kinds(i, kinds)
 
     def check_inactive(self, i: int, steps: list[int]) -> None:
-        """Check state i, which no node's step leaves, as quiescent. `steps` are enabled there."""
-        if self.declares_quiescence:  # then `add` has decided that
+        """Check the properties of quiescent states in state i, which no node's step changes.
+
+        `steps` are the steps that are enabled there.
+        """
+        if self.declares_quiescence:  # `add` has then already tested for quiescence
             return
         self.quiescent[i] = True
         self.check_kinds(i, {PropertyKind.QUIESCENT})
@@ -271,7 +280,8 @@ class ReferenceSearch:
             try:
                 self.run(observe)
             except StopSearch:
-                # A cycle among the expanded states of a network is already a counterexample.
+                # Without a budget of moves, a fair cycle among the states expanded so far is
+                # already a counterexample.
                 if not self.has_move_budget and self.is_at_limit():
                     self.check_liveness(self.expanded_states())
                 return self.result(complete=False, interrupted=False)
@@ -284,7 +294,7 @@ class ReferenceSearch:
             self.ids.clear()  # free memory for building the result
             self.lookout.finish(self)
             return replace(self.result(complete=False, interrupted=False), stopped=stopped)
-        except RebuildModel:  # the time may be up before the next search has come as far
+        except RebuildModel:  # save the counts: time may run out before the next search is as far
             self.context.findings.record(self.model, {}, self.counts())
             raise
         except StepFailed as failed:
@@ -292,7 +302,7 @@ class ReferenceSearch:
         return self.result(complete=True, interrupted=False)
 
     def watch_limits(self, i: int, observe: Callable[[Progress], None] | None) -> None:
-        """Before state i is expanded, start its level if it is the first, and report progress.
+        """Do the bookkeeping before state i is expanded: begin a new level if due, report progress.
 
         Raises StopSearch at `max_depth`, or if a cycle found so far decides the outcome.
         """
@@ -323,13 +333,13 @@ class ReferenceSearch:
         self.next_report = monotonic() + PROGRESS_INTERVAL
 
     def is_at_limit(self) -> bool:
-        """Return whether a limit stopped the search, so that its states are all there will be."""
+        """Return whether the search was stopped by a limit, and not by a deciding violation."""
         return not (self.first and is_outcome_decided(self.model, self.counterexamples))
 
     # ---- what a subclass with its own representation of states replaces ----
 
     def expand_from(self, i: int, end: int) -> int:
-        """Expand state i, and return the next one. A subclass may go on as far as `end`."""
+        """Expand state i, and return the next state's id. A subclass may go on as far as `end`."""
         self.expand(i)
         return i + 1
 
@@ -352,7 +362,7 @@ class ReferenceSearch:
         return self.model.spent(tuple(self.states[i][slot] for slot in self.model.budget))
 
     def busy(self, i: int) -> frozenset[int]:
-        """Return the slots that are not idle in state i."""
+        """Return the slots (state variables) that have pending work in state i."""
         values = enumerate(self.states[i])
         return frozenset(slot for slot, value in values if not self.model.idle(slot, value))
 

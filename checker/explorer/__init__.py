@@ -1,7 +1,11 @@
-"""Guided exploration, for models that are too large for `engines/` (like TLC's simulation mode).
+"""Test a model with random runs, if it is too large for an exhaustive search.
 
-A strategy (`random_walks`, `hypothesis_guide`) chooses the seed and the `weights` of each run. The
-run draws its steps from a state graph that is built on demand (`lazy_graph`), or on live objects
-(`live_runs`). `sampler` enforces the budget and collects counterexamples, and `shrinking` shortens
-them. The package works on any `Model`. It can refute a property, but never prove one.
+This is like the simulation mode of TLC. It works on any `Model`, and can refute a property but
+never prove one.
+
+* A strategy (`random_walks.py`, `hypothesis_guide.py`) chooses each run's random seed, and the
+  weights with which it picks steps.
+* The run takes its steps on a state graph that is built on demand (`lazy_graph.py`), or directly on
+  the user's node objects (`live_runs.py`).
+* `sampler.py` enforces the budget and collects counterexamples, and `shrinking.py` shortens them.
 """

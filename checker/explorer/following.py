@@ -1,4 +1,9 @@
-"""A run on live objects has no guards, so it proves nothing. Take the same run on the graph."""
+"""Confirm a random run by taking the same steps again on the checker's state graph.
+
+For speed, the run was first made on *live objects*: ordinary node instances, changed in place.
+Nothing verified there that the handlers are pure, so its failures prove nothing. The graph stores
+frozen snapshots of the nodes, and does verify that.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +32,10 @@ def make_lockstep(
 def follow(
     lockstep: NetworkLockstep, sampler: Sampler, start: State | None, taken: Taken
 ) -> SampledRun | str:
-    """Return the same run on the graph, up to its first violation, or else what differs."""
+    """Return the run `taken` as repeated on the graph, up to its first violation.
+
+    If the graph disagrees with the live objects, return a text that says what differs.
+    """
     if start is None:
         return "the nodes start without an exception"
     try:

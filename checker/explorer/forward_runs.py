@@ -1,4 +1,11 @@
-"""What a hunt asks of a `Runtime` whose nodes cannot take the fast path, and what it gets back."""
+"""Define the interface through which a hunt runs special nodes, such as asyncio programs.
+
+A *hunt* tests a protocol with random runs on many generated networks. Its own fast scheduler
+handles only plain nodes, so the `Runtime` of other nodes supplies a `ForwardRuns`.
+
+In the *natural run*, nothing goes wrong. A *deviation* is one departure from that run, such as a
+late reply or a crash.
+"""
 
 from __future__ import annotations
 
@@ -12,28 +19,32 @@ from roamcheck.nodes.warning_codes import CodedWarning
 
 @dataclass(frozen=True, kw_only=True)
 class ForwardReport:
-    """What the runs on one network have shown. Nothing in it is confirmed."""
+    """The findings of the runs on one network, before any has been confirmed by a replay."""
 
     steps: int
-    failures: Mapping[str, str]  # by property: its name again, or the summary of an exception
+    failures: Mapping[str, str]  # by failed property: its name, or an exception's summary
     suspected: tuple[str, ...]
     is_natural: bool  # whether the last run had no deviation
     judged: frozenset[str]
-    unchecked: tuple[str, ...]  # the properties that need an end which the last run lacks
+    unchecked: tuple[str, ...]  # the properties that the last run ended too early to judge
     is_out_of_steps: bool
     reached: frozenset[str]
-    unfired_timer: int  # the longest that the natural run has not outlasted, in microseconds
+    unfired_timer: int  # microseconds of the longest timer that never ended in the natural run
     warnings: tuple[CodedWarning, ...]
     caveats: Mapping[str, CodedWarning]  # by a key that is the same on every graph
-    hops: Mapping[CodedWarning, bool]  # see `hop_claims`
+    hops: Mapping[CodedWarning, bool]  # each "no next hop seen" warning: is it refuted?
 
 
 class ForwardRuns(Protocol):
     def run(self, seed: int, tries: int) -> ForwardReport | None:
-        """Make the natural run, and up to `tries` with random deviations, until one fails.
+        """Make the natural run, then up to `tries` runs with random deviations, until one fails.
 
-        Return None if only the compiled model can run the network. Raises ModelError.
+        Return their report, or None if only the compiled model can run the network. Raises
+        ModelError.
         """
 
     def confirm(self, name: str) -> Result:
-        """Return the verdicts of the run that has failed, with few deviations for `name`."""
+        """Replay the failed run and return its verdicts.
+
+        Deviations that the failure of the property `name` does not need are dropped first.
+        """

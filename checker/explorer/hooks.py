@@ -1,4 +1,8 @@
-"""What a `Runtime` may replace in `search` and `hunt`. A default is imported on first use."""
+"""Hooks through which special nodes, such as asyncio programs, change how random runs are made.
+
+The `Runtime` of such nodes may override them for the `search` and `hunt` commands. The defaults are
+for plain nodes, and are imported on first use.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,7 @@ if TYPE_CHECKING:
 
 class ExplorerHooks(Hooks):
     def sampling(self) -> Sampling:
-        """Return what draws, shrinks and confirms the runs of one `search`."""
+        """Return the object that draws, shrinks and confirms the runs of one `search`."""
         from .live_runs import Sampling
 
         return Sampling()
@@ -23,5 +27,5 @@ class ExplorerHooks(Hooks):
     def forward_runs(
         self, system: NetworkSystem, strategy: str, max_steps: int | None
     ) -> ForwardRuns | None:
-        """Return what makes a hunt's runs on one network, unless its nodes are plain."""
+        """Return the object that makes a hunt's runs on one network, or None for plain nodes."""
         return None

@@ -1,4 +1,4 @@
-"""What every use of Hypothesis as a generator needs: settings, draws, and no cache folder."""
+"""Helpers for using Hypothesis as a quiet generator of random inputs, rather than to run tests."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from hypothesis import strategies as st
 from hypothesis.configuration import set_hypothesis_home_dir, storage_directory
 from hypothesis.database import ExampleDatabase
 
-# Hypothesis biases draws towards built-in constants and those in loaded modules. None is near this
-# offset.
+# Integers are drawn with this offset. Hypothesis favours its built-in constants and those that it
+# finds in loaded modules, and none of them is near the offset.
 DRAW_OFFSET = 1_700_000_000_000
 T = TypeVar("T")
 
@@ -26,7 +26,7 @@ def quiet_settings(
 ) -> settings:
     """Return settings under which Hypothesis prints nothing and never gives up.
 
-    A setting that is left out here comes from the user's profile, which is meant for other tests.
+    Any setting left out here would come from the user's profile, which is meant for other tests.
     """
     newer: dict[str, Any] = {"observability": False} if hasattr(settings, "observability") else {}
     return settings(
@@ -45,11 +45,11 @@ def quiet_settings(
 
 
 def nestable_given(strategy: st.SearchStrategy[Any]) -> Callable[[Any], Callable[[], None]]:
-    """Return `given(strategy)`, even within an example of the user's own test.
+    """Return `given(strategy)`, even if this is called inside a user's own Hypothesis test.
 
-    There Hypothesis refuses it, for fear of shrinking within shrinking, unless the outer test's
-    settings allow it. Ours only generate. The refusal goes by the thread, so another one makes the
-    decorator. The examples still run in this thread.
+    Hypothesis normally refuses nested tests, to avoid shrinking within shrinking. Our tests never
+    shrink. It detects nesting per thread, so the decorator is created on another thread. The
+    examples still run in this thread.
     """
     if not currently_in_test_context():
         return given(strategy)
@@ -59,13 +59,17 @@ def nestable_given(strategy: st.SearchStrategy[Any]) -> Callable[[Any], Callable
 
 @contextmanager
 def without_cache_folder() -> Iterator[None]:
-    """Keep Hypothesis from making `.hypothesis`. The caller's own tests still need that folder."""
+    """Keep Hypothesis from creating its `.hypothesis` folder within this block.
+
+    The setting is restored afterwards, since the caller's own tests may need that folder.
+    """
     home = storage_directory(intent_to_write=False)
     set_hypothesis_home_dir(os.devnull)
     try:
         yield
     finally:
-        set_hypothesis_home_dir(home if isinstance(home, Path) else home.path)  # by version
+        # The type of `home` depends on the version of Hypothesis.
+        set_hypothesis_home_dir(home if isinstance(home, Path) else home.path)
 
 
 def draw_item(draw: st.DrawFn, items: Sequence[T]) -> T:

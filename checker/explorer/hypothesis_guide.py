@@ -1,12 +1,16 @@
-"""Targeted property-based search: Hypothesis draws the plans of runs, and maximizes the measures.
+"""Let Hypothesis steer the random runs with which a model is tested.
 
-It does not draw single steps. An example takes it as long as a whole run or ten, and its examples
-resemble each other, so that runs drawn step by step found far fewer violations than random ones.
-Instead, each example is a plan (`plans.py`) that serves a batch of runs: the first follows it, and
-the others vary it.
+Each Hypothesis example is a *plan* (`plans.py`): a list of digits that sets how likely each step
+is, and when faults happen. A plan serves a batch of runs. The first run follows it, and the others
+vary it. If the model has *measures* (numeric scores of a state), Hypothesis seeks plans that
+maximize them.
 
-A simpler plan gives another run, not a shorter one. So Hypothesis never sees a failure, and
-`shrinking.py` shrinks the steps.
+Hypothesis does not draw single steps. One example costs it as much time as one to ten whole runs,
+and its examples resemble each other. So runs drawn step by step found far fewer violations than
+random runs.
+
+A simpler plan gives a different run, not a shorter one. So Hypothesis is never told of a failure,
+and `shrinking.py` shortens the run instead.
 """
 
 from __future__ import annotations
@@ -31,11 +35,12 @@ if TYPE_CHECKING:
     from .live_runs import LiveRuns
 
 T = TypeVar("T")
-# The examples of one Hypothesis test. It generates the first half, and then improves the best.
+# The number of examples in one Hypothesis test. Hypothesis generates the first half, and then tries
+# to improve the best of them.
 ROUND_EXAMPLES = 32
-BATCH_GROWTH = 8  # runs; the first batches are small, so that a short search has several plans
+BATCH_GROWTH = 8  # each batch has this many more runs, so a short search still tries several plans
 MAX_BATCH = 256
-MAX_TARGETED_BATCH = 32  # targeting learns once from each batch
+MAX_TARGETED_BATCH = 32  # smaller, since Hypothesis gets feedback only once per batch
 
 
 @without_cache_folder()
@@ -46,11 +51,11 @@ def guided(
     database: Path | None = None,
     live: LiveRuns | None = None,
 ) -> None:
-    """Search until every property has failed or the budget is spent. Raises StopSampling.
+    """Make runs until every property has failed or the budget is spent; then raise StopSampling.
 
     With `targets`, Hypothesis steers towards runs that maximize the model's measures. Failing runs
-    are stored under `database`, and tried first next time. With `live`, the runs are on live
-    objects.
+    are stored under `database`, and tried first next time. With `live`, the runs use the user's
+    node objects directly, and not the state graph.
     """
     stored = None
     if database is not None:
@@ -65,10 +70,11 @@ def guided(
 @without_cache_folder()
 def draw_plans(use: Callable[[Sequence[int]], None], rng: Random, length: int, count: int) -> None:
     """Pass `count` plans of `length` digits to `use`, as the examples of one Hypothesis test."""
-    # Hypothesis always starts with zeros. Without this mask, all seeds would share a plan.
+    # Hypothesis's first example is all zeros. XOR it with a mask, or all seeds would share a plan.
     mask = [rng.getrandbits(DIGIT_BITS) for _ in range(length)]
 
-    # Before it draws a number or bytes, Hypothesis parses all local modules to find constants.
+    # Draw only booleans. Before Hypothesis draws a number or bytes, it parses all local modules to
+    # find constants, which is slow.
     @quiet_settings(count, [Phase.generate, Phase.target])
     @seed(rng.getrandbits(64))
     @nestable_given(st.tuples(*[st.booleans()] * (length * DIGIT_BITS)))
@@ -101,7 +107,7 @@ class Guide:
         self.batch_sizes = count(BATCH_GROWTH, BATCH_GROWTH)
 
     def run_round(self) -> None:
-        """Run one Hypothesis test. A new one starts afresh, and so leaves a local maximum."""
+        """Run one Hypothesis test. Each starts afresh, so the search can escape a local maximum."""
         self.sampler.require_budget()
         draw_plans(self.sample_batch, self.rng, PLAN_LENGTH, ROUND_EXAMPLES)
 
@@ -110,7 +116,7 @@ class Guide:
         for number in range(min(next(self.batch_sizes), limit)):
             weigh = partial(self.planner.periods, varied(plan, self.rng) if number else plan)
             run_seed = self.rng.getrandbits(64)
-            # Measuring a run costs more than taking it.
+            # Score only the first run of a batch, since scoring a run costs more than making it.
             if self.is_targeted and not number:
                 self.report_peaks(self.sampler.add(self.sampler.walk, run_seed, weigh))
             else:
@@ -132,10 +138,10 @@ def generate_examples(
     random_seed: int,
     progress: Callable[[int], None] | None = None,
 ) -> list[T]:
-    """Return up to `count` results of `make`, simplest first.
+    """Return up to `count` results of `make`, generated by Hypothesis, simplest first.
 
-    `make` receives a function that draws an integer in `range(n)`, and `progress` the number of
-    results so far.
+    `make` receives a function that draws an integer in `range(n)`. `progress` receives the number
+    of results so far.
     """
     examples: list[T] = []
 

@@ -1,8 +1,10 @@
-"""The inner loop of a live run: the steps that need none of the user's code.
+"""Speed up random runs by taking steps from caches, without calling the user's code.
 
-Soon nearly every step has a known reaction, and leads to node states in which the properties have
-passed before. This loop takes such steps from the tables of the executor and the observer, and
-leaves all others to them. It draws the same random numbers, so a seed means the same either way.
+This is the inner loop of a run on ordinary (*live*) node objects. Its *executor* caches the effect
+of each handler call, and its *observer* caches the node states in which the properties passed. Soon
+nearly every step is in both caches. This loop takes those steps, and returns to its caller at any
+other. It draws the same random numbers as the caller would, so a seed gives the same run either
+way.
 """
 
 from __future__ import annotations
@@ -14,7 +16,7 @@ from roamcheck.model.interface import State
 
 from .weights import Weights, draw
 
-Taken = list[tuple[int, State]]  # each step and its target
+Taken = list[tuple[int, State]]  # each step's index, and the state after it
 UNKNOWN = object()
 NO_REACTION = None, (), None
 
@@ -22,9 +24,10 @@ NO_REACTION = None, (), None
 def take_known_steps(
     observer: Observer, taken: Taken, limit: int, weights: Weights
 ) -> tuple[list[int], int | None]:
-    """Extend `taken` from the observer's state, until it has `limit` steps or one is not known.
+    """Append random steps to `taken`, until it has `limit` steps or a step is not in the caches.
 
-    Returns the candidates in the state that is reached, and the one that has been drawn, if any.
+    The run continues from `observer.state`. Returns the steps that may be enabled in the state
+    reached, and the step that was drawn there but not taken, if any.
     """
     executor = observer.executor
     candidates_in = executor.candidates
@@ -55,7 +58,8 @@ def take_known_steps(
             argument = state[channel][0]
             after[channel] = state[channel][1:]
         value, appends, _ = node.reactions.get((index, id(argument), value.links), NO_REACTION)
-        # A step that changes no channel may be idle, which matters to quiescence.
+        # Leave the step to the caller if it is not cached. Do so too if a property needs quiescent
+        # states and the step touches no channel, since it may then change nothing.
         if value is None or (channel is None and not appends and observer.quiescent):
             return candidates, index
         after[slot] = value

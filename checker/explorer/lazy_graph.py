@@ -1,7 +1,9 @@
-"""A state graph that is expanded on demand, using the tables of the memoized engine.
+"""Build a model's state graph on demand, as random runs visit its states.
 
-A caller asks for all successors of a state, or for the outcomes of one action. Counterexamples
-found on this graph are replayed with `fire` before they are reported.
+A caller asks for all successors of a state, or for the outcomes of one *action*: a group of steps,
+one for each outcome of a handler call. A state is stored as a *row*, with one value id per *slot*
+(state variable), and steps are cached in `MemoTables`. Counterexamples found on this graph are
+replayed without caches before they are reported.
 """
 
 from __future__ import annotations
@@ -66,10 +68,8 @@ class StateNode:
 class LazyGraph(StateGraph[StateNode]):
     """The visited part of a model's state graph.
 
-    Equal states share one `StateNode` until the cache is cleared.
-
-    A row is a state encoded as one integer per slot. A measure is a numeric function of the state
-    that guides the search.
+    Equal states share one `StateNode` until the cache is cleared. A *measure* is a numeric function
+    of the state that guides the search.
     """
 
     def __init__(
@@ -113,13 +113,16 @@ class LazyGraph(StateGraph[StateNode]):
         return node
 
     def busy_slots(self, node: StateNode) -> frozenset[Slot]:
-        """Return the slots that are not idle."""
+        """Return the slots that have pending work."""
         return self.rows.busy_slots(node.row)
 
     def transitions(
         self, node: StateNode, cases: Sequence[Case] | None = None
     ) -> Iterator[tuple[int, Row | None]]:
-        """As `MemoTables.transitions`. Raises HandlerRaised."""
+        """Yield each enabled step with its successor row, or with None if a constraint prunes it.
+
+        `cases` limits this to some of the actions. Raises HandlerRaised.
+        """
         try:
             yield from self.rows.transitions(node.row, node.quiescent, cases)
         except Exception as cause:
@@ -134,7 +137,10 @@ class LazyGraph(StateGraph[StateNode]):
         return {case[0].first: case for case in cases if case[4] is not NEVER_ENABLED}
 
     def outcomes(self, node: StateNode, action: Case) -> Iterator[tuple[int, Row]]:
-        """Yield one action's part of `choices`, and evaluate no other. Raises HandlerRaised."""
+        """Yield the step and successor row of each outcome of one action. Raises HandlerRaised.
+
+        The same steps are dropped as in `choices`. No other action is evaluated.
+        """
         for step, row in self.transitions(node, (action,)):
             if row is None or (self.model.steps[step].needs_effect and row == node.row):
                 continue
@@ -172,7 +178,7 @@ class LazyGraph(StateGraph[StateNode]):
         return super().pruned(node) if node.successors is None else node.pruned
 
     def is_step(self, node: StateNode, step: int, target: StateNode) -> bool:
-        """Return whether a transition counts: one that needs an effect must change the state."""
+        """Return whether a transition counts. A step with `needs_effect` must change the state."""
         return not self.model.steps[step].needs_effect or target.row != node.row
 
     def enabled(self, node: StateNode) -> list[int]:
@@ -203,9 +209,9 @@ class LazyGraph(StateGraph[StateNode]):
     def pending_rows(
         self, node: StateNode, is_wanted: Callable[[Step], bool]
     ) -> Iterator[Row | None]:
-        """Yield the target of each wanted step in `pending`; None if it is pruned or raises.
+        """Yield the successor of each enabled, wanted step; None if it is pruned or raises.
 
-        The first one usually decides a question, and the others are then not evaluated.
+        Steps are evaluated lazily, since callers can usually stop after the first.
         """
         cases = [case for case in self.rows.cases_in(node.row) if is_wanted(case[0].step)]
         try:
@@ -269,7 +275,7 @@ class LazyGraph(StateGraph[StateNode]):
         """
         if node.violations is None:
             violations = {}
-            # None also if the predecessor was never checked; then all predicates are evaluated.
+            # The predecessor's violations, or None if unknown. With None, all predicates run.
             previous = None if predecessor is None else predecessor.violations
             changed = () if predecessor is None else changed_slots(predecessor.row, node.row)
             for i, prop in enumerate(self.model.properties):

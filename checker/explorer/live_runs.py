@@ -1,11 +1,14 @@
-"""Sample the runs of a network with class nodes on live objects.
+"""Make random runs quickly, by calling handlers directly on the user's node objects.
 
-A step on the state graph costs a snapshot of its node. A step here costs one handler
-call, or a lookup if that call has been made before. But a live run only raises a suspicion: it is
-then followed through the graph, under the guards, and what `SampledRun` finds there is reported. A
-few runs without suspicion are followed too.
+These are *live objects*, which handlers change in place. A step costs one handler call, or a lookup
+if that call has been made before. On the state graph, each step also costs a frozen copy of its
+node.
 
-The graph samples the models that live objects would serve badly; see `Sampling` and `NeedsGraph`.
+But a live run lacks the *guards*, which verify that handlers are pure. So a live run that fails is
+*followed*: its steps are taken again on the graph, with the guards. Only what `SampledRun` finds
+there is reported. A few passing runs are followed too, as spot checks.
+
+If live objects suit a model badly, all its runs use the graph; see `Sampling` and `NeedsGraph`.
 """
 
 from __future__ import annotations
@@ -45,40 +48,48 @@ if TYPE_CHECKING:
     from roamcheck.model.classes.lowering import ClassNodes
 
 SPOT_CHECKS = frozenset(32**n for n in range(5))  # the numbers of the runs that are always followed
-# To compare a late state, a node gets all its inputs again, so the cost is quadratic in the length.
+# A spot check compares at most this many steps. To compare a state, a node is given all its earlier
+# inputs again, so the cost is quadratic in the length.
 MAX_SPOT_CHECK_STEPS = 1000
-# The graph takes over once the work beyond one handler call per step exceeds these.
+# The runs move to the graph once their extra work exceeds one of the next two limits.
 MAX_REPEATS_PER_STEP = 4  # inputs that are given again to bring an object back to an earlier state
-MAX_FOLLOWED_SHARE = 0.1  # of all runs
+MAX_FOLLOWED_SHARE = 0.1  # the fraction of runs that may be repeated on the graph
 GRACE_STEPS = 500
 GRACE_RUNS = 10
 MAX_REMEMBERED_RUNS = 100_000  # bounds `Memory.lengths`
 
 
 class Sampling:
-    """How one search samples a network of plain nodes. A `Runtime` may supply a subclass."""
+    """The policy for the random runs of one search, here for plain nodes.
+
+    The `Runtime` of other nodes, such as asyncio programs, may supply a subclass.
+    """
 
     @property
     def late_start_note(self) -> str:
-        """For a sweep, which samples only after a search has reached `{max_states}`."""
+        """A warning that random runs may start late, or "" if none is needed.
+
+        A sweep of many checks samples only after an exhaustive search has reached its state limit.
+        The text may use `{max_states}` for that limit.
+        """
         return ""
 
     def begin(
         self, system: System, options: SamplingOptions, on_violation: ViolationListener | None
     ) -> None:
-        """Prepare what the search does besides drawing runs. Here, that is nothing."""
+        """Prepare any work that the search does besides random runs. The base class has none."""
 
     def completed(self, result: Result) -> Result:
-        """Return the result of the drawn runs, with what else the search has found."""
+        """Return `result` of the random runs, plus any findings of a subclass's other work."""
         return result
 
     def live_runs(
         self, builder: NetworkBuilder, sampler: Sampler, memory: Memory
     ) -> LiveRuns | None:
-        """Return what samples a model with class nodes; None if the graph must."""
+        """Return an object that makes runs on live objects, or None if the graph must be used."""
         assert builder.compiler is not None
         assert builder.lowering is not None
-        # A step property compares two states of one node.
+        # An `every_step` property needs a node's old state, which a live object does not keep.
         if builder.system.network.every_step or not has_direct_steps(builder.compiler):
             return None
         if builder.system.network.converges_within is not None:  # an `Observer` keeps no time
@@ -95,8 +106,11 @@ class Sampling:
         return COMPARED_STATES
 
     def can_keep_models(self, system: BuildableNetwork) -> bool:
-        """Return whether each rebuild is asked for by one step, whatever has run before it."""
-        return not system.merges_dicts  # merged orders are refined by comparing all calls so far
+        """Return whether the builds of the model can be kept and reused for other runs.
+
+        That requires each rebuild to be caused by a single step, whatever has run before it.
+        """
+        return not system.merges_dicts  # merging dict orders depends on all calls so far
 
 
 def sampling_of(runtime: Runtime) -> Sampling:
@@ -114,13 +128,13 @@ class Ending(NamedTuple):
 
 @dataclass
 class Memory:
-    """What the attempts of one search share, so that a rebuild of the model repeats little."""
+    """The data that a search keeps when its model is rebuilt, so that it repeats little work."""
 
     sampling: Sampling = field(default_factory=Sampling)
-    is_suitable: bool | None = None  # see `has_predictable_code`
-    layout: object = None  # of the model to which `lengths` applies
-    lengths: dict[int, int] = field(default_factory=dict)  # of the runs without a finding, by seed
-    executors: dict[int, DirectExecutor] | None = None  # if they are kept: by address of the model
+    is_suitable: bool | None = None  # the cached result of `has_predictable_code`
+    layout: object = None  # the layout of the model to which `lengths` applies
+    lengths: dict[int, int] = field(default_factory=dict)  # by seed: a passing run's length
+    executors: dict[int, DirectExecutor] | None = None  # by `id` of the model; None: do not keep
 
 
 @dataclass
@@ -134,7 +148,7 @@ class Walk:
 
 
 def live_runs(builder: ModelBuilder, sampler: Sampler, memory: Memory) -> LiveRuns | None:
-    """Return what samples the builder's latest model on live objects; None if the graph must."""
+    """Return an object for live runs of the builder's latest model; None if it needs the graph."""
     if not isinstance(builder, NetworkBuilder) or not builder.lowering or not builder.compiler:
         return None
     if fails_to_start(sampler.model):
@@ -143,14 +157,15 @@ def live_runs(builder: ModelBuilder, sampler: Sampler, memory: Memory) -> LiveRu
 
 
 def fails_to_start(model: Model) -> bool:
-    """Return whether a node has raised while starting. The model's only step repeats that."""
+    """Return whether a node raised while starting. The model's only step then raises again."""
     return [step.action for step in model.steps] == ["start"]
 
 
 def has_predictable_code(classes: ClassNodes, serves_clocks: bool = False) -> bool:
-    """Return whether handlers may run without the guards, and with the interpreter's set order.
+    """Return whether the handlers can safely run on live objects, without the guards.
 
-    The graph tries the other orders of a set, and gives the same runs under every hash seed.
+    They must also not depend on the iteration order of a set. Only the graph tries the other
+    orders, and gives the same runs under every hash seed.
     """
     shared = classes.guards.shared
     traits = shared.traits.with_served_clocks() if serves_clocks else shared.traits
@@ -164,7 +179,7 @@ def has_predictable_code(classes: ClassNodes, serves_clocks: bool = False) -> bo
 
 
 class LiveRuns(ABC):
-    """Draws runs on live objects for a strategy. A subclass judges them, for its kind of nodes."""
+    """Makes random runs on live objects. A subclass judges the runs, for its kind of nodes."""
 
     def __init__(
         self, sampler: Sampler, memory: Memory, executor: DirectExecutor, observer: Observer
@@ -179,13 +194,16 @@ class LiveRuns(ABC):
 
     @abstractmethod
     def judge(self, seed: int, weigh: Weigh) -> bool:
-        """Do what `sample` says, once the budget allows it. Raises NeedsGraph."""
+        """Execute, count and record one run, and return whether it has found anything.
+
+        `sample` has already checked the budget. Raises NeedsGraph.
+        """
 
     def planner(self) -> Planner:
         return Planner(self.model)
 
     def finish(self) -> Ending:
-        """Deal with what is left when the sampling stops. Here, each run has been judged."""
+        """Finish any runs that await judgement when sampling stops. The base class has none."""
         return Ending()
 
     def sample(self, seed: int, weigh: Weigh) -> bool:
@@ -222,7 +240,7 @@ class LiveRuns(ABC):
             raise NeedsGraph from None
         except HandlerError:
             walk.failures = [NO_EXCEPTION]
-        except Exception:  # a mistake in the model, of which the graph gives the usual report
+        except Exception:  # a mistake in the model; the graph will report it as usual
             walk.is_doubtful = True
         walk.is_doubtful |= self.observer.has_cycle
         return walk
@@ -245,13 +263,17 @@ class LiveRuns(ABC):
                 return
 
     def advance(self, walk: Walk, untried: list[int], index: int | None, weights: Weights) -> bool:
-        """Try step `index`, and then others, and return whether one was enabled and was taken."""
+        """Take step `index`, or if it is disabled, another random step of `untried`.
+
+        Return whether a step was taken.
+        """
         observer = self.observer
         state = observer.state
         awaits_rest = observer.awaits_rest
         cut_off: list[int] = []
         while index is not None:
-            # Once the step is taken, the objects have left this state.
+            # Check the properties of quiescent states before the environment moves, since taking a
+            # step changes the objects in place.
             if awaits_rest and not self.is_node_step[index]:
                 awaits_rest = False
                 walk.failures = observer.failures_at_rest(state, untried, cut_off)
@@ -269,7 +291,10 @@ class LiveRuns(ABC):
         return False
 
     def take(self, state: State, index: int, cut_off: list[int]) -> State | None:
-        """Return the state after a step, if any. Add one that leaves the bounds to `cut_off`."""
+        """Return the state after step `index`, or None if it is disabled or exceeds a bound.
+
+        A step that exceeds one of the model's bounds is appended to `cut_off`.
+        """
         executor = self.executor
         after = executor.take(state, index)
         if after is None or not executor.is_bounded or executor.is_within_bounds(after):
@@ -279,7 +304,10 @@ class LiveRuns(ABC):
 
 
 class PlainRuns(LiveRuns):
-    """Follows each suspect run on the graph, and leaves the search to it if that is faster."""
+    """Live runs of plain nodes. Each suspect run is repeated on the graph.
+
+    If the graph would be faster, `judge` raises NeedsGraph to move all further runs there.
+    """
 
     def __init__(self, builder: NetworkBuilder, sampler: Sampler, memory: Memory) -> None:
         executors = {} if memory.executors is None else memory.executors
@@ -288,12 +316,13 @@ class PlainRuns(LiveRuns):
                 DirectExecutor, Random(0), trusts_properties=True
             )
         executor = executors[id(sampler.model)]
-        executor.layout.guards.texts = builder.guards.texts  # so that a `HoldsBut` is reported
+        # Share `texts` with the builder, so that a property's `HoldsBut` warning is reported.
+        executor.layout.guards.texts = builder.guards.texts
         super().__init__(
             sampler, memory, executor, Observer(executor, sampler.pending_properties())
         )
         self.builder = builder
-        self.followed = 0  # runs
+        self.followed = 0  # the number of runs repeated on the graph
 
     def make_observer(self) -> Observer:
         return Observer(self.executor, self.sampler.pending_properties())
@@ -304,7 +333,8 @@ class PlainRuns(LiveRuns):
         return (
             repeats > MAX_REPEATS_PER_STEP * (sampler.steps + GRACE_STEPS)
             or self.followed > MAX_FOLLOWED_SHARE * sampler.run_count + GRACE_RUNS
-            # A live run ends at an exception, whereas one on the graph takes another step.
+            # An exception is already known. A live run would end at each recurrence, whereas a run
+            # on the graph takes another step.
             or EXCEPTION not in sampler.pending
         )
 
@@ -333,7 +363,7 @@ class PlainRuns(LiveRuns):
         return True
 
     def count_clean(self, seed: int, walk: Walk) -> None:
-        """Count a run without a finding. A rebuild need not repeat it."""
+        """Count a run without a finding, and remember it so that it is skipped after a rebuild."""
         self.count(len(walk.taken))
         if len(self.lengths) < MAX_REMEMBERED_RUNS:
             self.lengths[seed] = len(walk.taken)
@@ -343,9 +373,14 @@ class PlainRuns(LiveRuns):
         return make_lockstep(self.builder, self.executor, self.sampler.graph)
 
     def report(self, walk: Walk, seed: int, weigh: Weigh, reason: str) -> None:
-        """Record the failures that the graph does not confirm, unless the user's code is why."""
+        """Record the failures of a live run that the graph did not confirm.
+
+        Two causes in the user's code are ruled out first: a changed global, and a property that
+        changes its arguments.
+        """
         self.builder.verify()  # a handler that changes a global is refused
-        # A property may change its arguments. Such a failure goes away if they are rebuilt.
+        # A property may have changed the objects that it was given. So run again with an executor
+        # that rebuilds them, and record only the failures that remain.
         self.executor = self.builder.make_executor(DirectExecutor, self.rng, False)
         self.observer = self.make_observer()
         for name in self.walk(seed, weigh).failures if walk.failures else ():

@@ -1,7 +1,9 @@
-"""Runtime monitor: check one execution of any length, state by state.
+"""Check a model's properties on one execution of any length, state by state.
 
-It applies the rules of `traces/violations.py` without keeping the execution. All that it remembers
-of the past is, for each `leads_to`, one state whose premise still awaits the goal.
+Simulations and the validation of logs use this. It applies the rules of
+`checker/core/traces/violations.py` without keeping the execution. A `leads_to` property requires
+that whenever its premise holds, its goal holds then or later. So for each, the monitor remembers
+one state whose premise still awaits the goal. It needs nothing else of the past.
 """
 
 from __future__ import annotations
@@ -38,8 +40,7 @@ class SampledOutcome(NamedTuple):
 class Monitor:
     """Collects each property's first finding. Call `observe` for every state, then `finish`.
 
-    A finding is a violation, or a reachability goal that was reached. A `leads_to` property
-    requires that whenever its premise holds, its goal holds then or later.
+    A finding is a violation, or a reachability goal that was reached.
     """
 
     def __init__(self, graph: LazyGraph) -> None:
@@ -68,7 +69,7 @@ class Monitor:
                 self.evaluated.add(prop.name)
                 if graph.first_violation(prop.predicates, node.row) is not None:
                     self.record_violation(prop, [node])
-        # Keep the state since which a premise has awaited its goal, unless `node` meets the goal.
+        # For each `leads_to`, keep the state in which its premise held, until its goal is met.
         for index, prop in enumerate(self.instances):
             since = self.waiting.pop(index, node)
             if has_unmet_premise(graph, prop, [since, node], loop=1):
@@ -90,7 +91,7 @@ class Monitor:
                 self.record_violation(prop, [last], cycle)
         for index, since in self.waiting.items():
             self.record_violation(self.instances[index], [since, last], cycle)
-        # A property about what recurs stays undecided while any step is still enabled.
+        # A property of recurring states stays undecided while any step is still enabled.
         return {
             prop.name
             for prop in properties
@@ -111,7 +112,7 @@ class Monitor:
         states = states + states[-1:] * len(cycle)
         # The last argument is the position at which the cycle starts, or None without a cycle.
         violations = find_violations(self.graph, prop, steps, states, stem if cycle else None)
-        # A string is the reason why there is no violation. Of a list, the first is reported.
+        # `violations` is a list, or a string that says why there are none.
         if not isinstance(violations, str):
             self.findings.setdefault(prop.name, SampledOutcome(self.length, violations[0], cycle))
 

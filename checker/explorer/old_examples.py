@@ -1,7 +1,8 @@
-"""Try the examples that releases up to 0.3 stored with `search --database`.
+"""Replay the failing runs that releases up to 0.3 stored with `search --database`.
 
-Such an example means a run only through the order of the draws below, so they must not change.
-Each round of a search ended at a new violation, and has a folder of its own.
+Each is a Hypothesis example: a record of random choices. It reproduces its run only if this file
+draws those choices in the same order, so the draws must not change. Those releases searched in
+*rounds*. Each round ended at a new violation, and has a folder of its own.
 """
 
 from __future__ import annotations
@@ -30,8 +31,8 @@ if TYPE_CHECKING:
     from .live_runs import LiveRuns
 
 WEIGHTS = (1, 4, 16, 64, 0)  # 0: taken only when nothing else is enabled
-# A run on live objects is stored as the bits of its weights, one per byte, and its seed. Three bits
-# select a weight, and they are read in a circle.
+# A run on live (ordinary, mutable) node objects is stored as WEIGHT_BITS bytes of 0 or 1, and then
+# its seed. Three of these bits select a step's weight. After the last bit, reading starts again.
 WEIGHT_BITS = 67
 WEIGHTS_BY_BITS = (1, 1, 4, 4, 16, 64, 0, 0)
 SEED_BYTES = 8
@@ -69,11 +70,11 @@ class RoundDatabase(ExampleDatabase):
 
 
 class EndRound(KeyboardInterrupt):
-    """Leaves Hypothesis at once, which would run a failing example again and explain it."""
+    """Ends a Hypothesis test at once. An ordinary failure would be rerun and explained first."""
 
 
 def retry_old_examples(folder: Path, sampler: Sampler, live: LiveRuns | None) -> None:
-    """Sample the examples, and delete those that no longer fail. Raises StopSampling."""
+    """Replay the stored examples, and delete those that no longer fail. Raises StopSampling."""
     for database in rounds(folder):
         retry_on_graph(database, sampler)
     if live is not None:
@@ -110,13 +111,13 @@ def retry_on_graph(database: RoundDatabase, sampler: Sampler) -> None:
         if run.violations:
             raise EndRound
 
-    # The last two are how Hypothesis says that no example fits the model.
+    # Hypothesis raises SkipTest or Unsatisfiable if no stored example fits the model.
     with suppress(EndRound, SkipTest, Unsatisfiable):
         retry()
 
 
 def draw_run(draw: st.DrawFn, sampler: Sampler) -> SampledRun:
-    """Draw a weight for each group of steps, and a choice among the enabled steps in each state."""
+    """Return a run whose step weights, and whose step in each state, are drawn by Hypothesis."""
     model = sampler.model
     run = SampledRun(
         sampler.graph, sampler.pending, draw_item(draw, range(len(model.initial_states)))

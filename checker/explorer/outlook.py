@@ -1,6 +1,7 @@
 """Look ahead from a state: can a property still be violated, and can it still be satisfied?
 
-`explore` marks each next step with the answers. The search is that of `core/traces/outlook.py`.
+The answers are the state's *outlook*. The interactive `explore` command shows them beside each step
+that the user can take next. The bounded search itself is in `checker/core/traces/outlook.py`.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from roamcheck.nodes.errors import RebuildModel
 
 from .lazy_graph import HandlerRaised, LazyGraph, StateNode
 
-MAX_STATES = 3_000  # per look-ahead
+MAX_STATES = 3_000  # the most states that one look-ahead visits
 
 
 class Prospect(StrEnum):
@@ -25,7 +26,7 @@ class Prospect(StrEnum):
     UNKNOWN = ""
     SAFE = "safe"
     SAFE_WITHIN_BOUNDS = "no failure within bounds"
-    MIGHT_FAIL = "might fail"  # in a widened model, perhaps at no real time
+    MIGHT_FAIL = "might fail"  # with rounded durations, but perhaps not with the exact ones
     CAN_FAIL = "can fail"
     MUST_FAIL = "must fail"
 
@@ -37,7 +38,7 @@ class Prospect(StrEnum):
 
 
 class Lookahead(OutlookSearch[StateNode]):
-    """Computes the outlook of one property on a memoized graph, which properties may share."""
+    """Computes the outlook of one property. Several properties may share one `graph`."""
 
     def __init__(
         self,

@@ -1,12 +1,15 @@
-"""The plan of a run: its weights, and the positions of its moves and faults.
+"""Turn a short list of digits, a *plan*, into the step probabilities of one random run.
 
-No kind of weights suits all bugs. One that needs many ordinary steps is found soonest by uniform
-runs, one that needs a slow link by a weight for each link, and one that needs a fault in the middle
-of an exchange by runs that hold the fault back. So plans mix them. The shares below were chosen on
-the hunts of `benchmarks/hunts.py`.
+A run picks each step with a probability proportional to its *weight*. The weights may change at
+planned *positions* (step counts), which divide the run into *periods*. A plan can also time the
+faults and the environment's moves. No single choice of weights suits all bugs, so plans mix them:
 
-A plan is a sequence of digits, each of which selects an entry of one of the tables below. Where a
-run needs more digits than its plan has, it draws them at random.
+* A bug that needs many ordinary steps is found soonest with equal weights.
+* A bug that needs a slow link is found with a weight for each link.
+* A bug that needs a fault in the middle of an exchange is found by holding the fault back.
+
+Each digit selects an entry of one of the tables below. The proportions in those tables were tuned
+on `benchmarks/hunts.py`. If a run needs more digits than its plan has, it draws them at random.
 """
 
 from __future__ import annotations
@@ -22,14 +25,14 @@ from .weights import NEVER, LazyWeights, Periods, Weights, constant
 
 T = TypeVar("T")
 DIGIT_BITS = 3
-# The first digit: which steps share a weight. A step is one action on one link or node.
+# The first digit selects which steps share a weight. A step is one action on one link or node.
 GROUPINGS = ("all", "all", "action", "step", "step", "step", "step", "step")
-# The second: what happens at the plan's positions.
+# The second digit selects what happens at the plan's positions.
 EVENTS = ("nothing", "nothing", "nothing", "new weights", "new weights", "move", "move", "move")
-GAPS = (1, 2, 3, 4, 6, 8, 12, 18)  # the next digits: the steps from one position to the next
+GAPS = (1, 2, 3, 4, 6, 8, 12, 18)  # the next digits select the steps between two positions
 PLANNED_GAPS = 6
-# The others: the weights, in the order in which the run meets their groups. The first two leave a
-# step until little else is enabled.
+# The remaining digits select weights, in the order in which the run meets the groups of steps. A
+# weight of 1e-4 delays a step until little else is enabled.
 WEIGHTS = (1e-4, 1e-4, 1 / 10, 1 / 4, 2 / 3, 3 / 2, 4, 10)
 PLANNED_WEIGHTS = 8
 PLAN_LENGTH = 2 + PLANNED_GAPS + PLANNED_WEIGHTS
@@ -60,11 +63,11 @@ class Planner:
         }
 
     def swarm_periods(self, weights: LazyWeights, rng: Random) -> Periods:
-        """Return the periods of a run for which swarm testing has drawn these weights."""
+        """Return a single period, in which the given random weights apply for the whole run."""
         return constant(weights)
 
     def periods(self, plan: Sequence[int], rng: Random) -> Periods:
-        """Yield the periods of the run that has this plan."""
+        """Yield the periods of a plan's run, as (step count at which the period ends, weights)."""
         groups = self.groups.get(GROUPINGS[plan[0]])
         event = EVENTS[plan[1]]
         gaps = entries(GAPS, plan[2:-PLANNED_WEIGHTS], rng)
@@ -75,7 +78,8 @@ class Planner:
 
         weights = new_weights()
         if event == "move":
-            # A move is also taken between the positions, if no node has a step.
+            # Moves and faults are held back between the positions, and favoured at them. A held
+            # move is still taken if no node has a step.
             held = ScaledMoves(weights, self.is_move, 1 / PRIORITY)
             due = ScaledMoves(weights, self.is_move, PRIORITY)
             start = 0

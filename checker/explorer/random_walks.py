@@ -1,4 +1,8 @@
-"""Unguided sampling strategies: uniform random walks and swarm testing."""
+"""Two strategies for testing a model with random runs: uniform walks and swarm testing.
+
+A run picks each step with a probability proportional to its *weight*. Neither strategy learns from
+earlier runs.
+"""
 
 from __future__ import annotations
 
@@ -45,15 +49,16 @@ def sample_forever(runs: Sampler | LiveRuns, seed: int, weigh: Weigh) -> None:
 
 
 def swarm_weight(rng: Random) -> float:
-    """Return 0 for a quarter of the groups. The rest are log-uniform between 1/16 and 16."""
+    """Return a random weight: 0 with probability 1/4, otherwise log-uniform from 1/16 to 16."""
     return 0.0 if rng.random() < 0.25 else 4.0 ** rng.uniform(-2, 2)
 
 
 def weight_groups(model: Model, choose: Callable[[Sequence[bool]], bool]) -> Sequence[Hashable]:
     """Return, for each step, the group whose weight it shares during one run.
 
-    Scenarios group steps by action. Most runs of a network weight each step separately, which
-    makes single links and timers slow or fast; `choose` decides that for each run.
+    The bundled protocols (scenarios) group steps by action. In most runs of a user's network, each
+    step has its own weight, which makes single links and timers slow or fast. `choose` decides that
+    for each run.
     """
     # Three in four runs of a network weight each step.
     if model.is_scenario or not choose((True, True, True, False)):

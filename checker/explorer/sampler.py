@@ -1,4 +1,9 @@
-"""Sampled runs, the sampling budget, and the verdicts that sampling can support."""
+"""Make random runs of a model within a budget, and turn what they find into verdicts.
+
+A `SampledRun` is one path through the state graph, with the properties checked along it.
+`RunLedger` counts the runs and keeps their counterexamples, and `Sampler` also executes them.
+Random runs can refute a property, but never prove it.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +53,7 @@ class SampledRun:
     def __init__(
         self, graph: LazyGraph, property_indices: Collection[int], initial: int = 0
     ) -> None:
-        """Start at initial state number `initial`, checking only `property_indices`."""
+        """Start at initial state number `initial`. Only the given properties are checked."""
         self.graph = graph
         self.property_indices = property_indices
         self.initial = initial
@@ -64,7 +69,7 @@ class SampledRun:
             (i, p) for i, p in properties if i in property_indices and p.kind in LIVENESS
         ]
         self._with_deadline = [(i, p) for i, p in self._liveness if p.deadline is not None]
-        self._undisturbed = 0.0  # microseconds; counted only for a deadline
+        self._undisturbed = 0.0  # microseconds since the last move or fault, for deadlines
         # A run whose initial state violates the state constraint takes no steps.
         self._is_admitted = graph.is_within(self.node)
         if self._is_admitted:
@@ -89,14 +94,15 @@ class SampledRun:
             return []
 
     def advance(self, weights: Weights, rng: Random, later_outcomes: dict[int, int]) -> bool:
-        """Take a random step, and return whether there was one.
+        """Take a random step, and return whether any was enabled.
 
-        Steps are drawn until one is enabled, and only their actions are evaluated. That gives each
-        enabled step the same chance as if all had been evaluated first.
+        Steps are drawn until one is enabled, and only the drawn steps are evaluated. That gives
+        each enabled step the same probability as if all had been evaluated first.
 
-        An action has a step for each outcome. `later_outcomes` maps those that have been enabled in
-        this search to their action's first step. The model's own list of them would not do: it
-        grows with each rebuild, which would change the runs and could lose a violation.
+        An action has one step for each outcome. Only its first step is drawn, and those further
+        steps that this search has seen enabled. `later_outcomes` maps each of these to its action's
+        first step. Drawing from all the model's steps would not do: a rebuild adds steps, which
+        would change the runs and could lose a violation.
         """
         graph = self.graph
         node = self.node
@@ -129,7 +135,7 @@ class SampledRun:
     def take(self, step: int, target: StateNode, is_checked: bool = True) -> None:
         """Append a step. If `is_checked`, evaluate the properties in the new state."""
         if self.graph.has_move_budget and not self.graph.fairness.is_internal[step]:
-            self._first_visit.clear()  # a scenario's cycle cannot contain a move
+            self._first_visit.clear()  # with a budget of moves, no cycle contains a move
         if self._with_deadline:
             model = self.graph.model
             before = self.graph.state(self.node)
@@ -153,7 +159,10 @@ class SampledRun:
         return target is not None
 
     def close_cycle(self, loop: int) -> None:
-        """Record what is violated if `steps[loop:]` repeat, although no state has; see `Model`."""
+        """Record the liveness properties that fail if `steps[loop:]` repeat forever.
+
+        The caller vouches that they can, although no state has recurred; see `Model.can_repeat`.
+        """
         for index, prop in self._liveness:
             violations = find_violations(self.graph, prop, self.steps, self.nodes, loop)
             if not isinstance(violations, str):
@@ -188,7 +197,7 @@ class SampledRun:
                 # Try the longest cycle through this state, and the shortest.
                 for start in dict.fromkeys((loop, self._previous_visit(loop))):
                     violations = find_violations(self.graph, prop, self.steps, self.nodes, start)
-                    # A string is the reason why there is no violation.
+                    # `violations` is a list, or a string that says why there are none.
                     if not isinstance(violations, str):
                         self.violations.setdefault(index, (violations[0], start))
 
@@ -216,7 +225,7 @@ class SamplingProgress:
     """A progress report. `examples` is the number of completed runs."""
 
     examples: int
-    max_examples: int | None  # None if only time limits a hunt
+    max_examples: int | None  # None if only time limits the search
     steps: int
     states: int
     traces: int
@@ -234,11 +243,11 @@ class StopSampling(KeyboardInterrupt):
 
 
 class NeedsGraph(StopSampling):
-    """Ends the runs on live objects. The rest of the budget goes to runs on the graph."""
+    """Ends the runs on the user's own node objects. The remaining runs use the state graph."""
 
 
 class RunLedger:
-    """What the runs on one build of a model have cost, and what they have found.
+    """The counts, time budget and counterexamples of the random runs on one model.
 
     A property is no longer checked after its first violation.
     """
@@ -271,13 +280,13 @@ class RunLedger:
         self.counterexamples: dict[str, SampledCounterexample] = {}  # by property name
         # The runs so far, their total number of steps, and the length of the longest.
         self.run_count = self.steps = self.max_depth = 0
-        self.live_runs = 0  # those of the runs that were on live objects
+        self.live_runs = 0  # the runs that used the user's own node objects, not the graph
         self.disagreements: dict[str, str] = {}  # by property, a failure that was not confirmed
         self.suspicions: dict[str, Suspected] = {}  # by property
         self.error: BaseException | None = None  # what stopped the search; the caller raises it
         self.start_time = monotonic()
         self._next_report = self.start_time + PROGRESS_INTERVAL
-        self._has_news = True  # an earlier attempt may have left some
+        self._has_news = True  # unpublished findings may remain from before a rebuild
 
     @property
     def max_runs(self) -> int | None:
@@ -293,9 +302,10 @@ class RunLedger:
         return inf if self.seconds is None else self.seconds - self.elapsed
 
     def indices(self, name: str) -> set[int]:
-        """Return the numbers of a property in `pending`; none once it has a trace.
+        """Return the indices in `pending` of the property `name`; none once it has a trace.
 
-        `no_exception` may have two: for a step that raises, and for a task's unretrieved error.
+        `no_exception` may have two: for a step that raises, and for an asyncio task whose exception
+        is never retrieved.
         """
         return {index for index in self.pending if self.names[index] == name}
 
@@ -308,9 +318,10 @@ class RunLedger:
         remaining = self.pending - {EXCEPTION} if self.can_finish else self.pending
         if not remaining or (self.max_runs is not None and self.run_count >= self.max_runs):
             raise StopSampling
-        # A hang that needs no deviation would recur, at great length, in most later runs.
+        # A suspected hang without any fault or unusual delay (deviation) counts like a
+        # counterexample here. It would recur in most later runs, and make each very long.
         hangs = {name for name, suspicion in self.suspicions.items() if suspicion.deviations == ()}
-        hangs.discard(NO_EXCEPTION)  # a dead task prolongs no run
+        hangs.discard(NO_EXCEPTION)  # a task that died of an exception makes no run longer
         if not self.stop_at.isdisjoint([*self.counterexamples, *hangs]):
             raise StopSampling
 
@@ -320,12 +331,12 @@ class RunLedger:
         self.recount(0, length)
 
     def recount(self, counted: int, length: int) -> None:
-        """Correct the length of a run that has gone on after it was counted."""
+        """Update the totals for a run that has grown from `counted` steps to `length`."""
         self.steps += length - counted
         self.max_depth = max(self.max_depth, length)
 
     def pause(self) -> None:
-        """Before a run, heed Ctrl-C and the time limit, and report violations and progress."""
+        """Check for Ctrl-C and the time limit, and report violations and progress, between runs."""
         check_interrupt()
         if self.seconds_left <= 0:
             raise StopSampling
@@ -355,7 +366,10 @@ class RunLedger:
         self._next_report = monotonic() + PROGRESS_INTERVAL
 
     def catching(self, function: Callable[..., T], *arguments: object) -> T:
-        """Call into the model; an error must not reach Hypothesis, which would shrink it."""
+        """Return `function(*arguments)`. If it raises, store the error and raise StopSampling.
+
+        The error must not reach Hypothesis, which would try to shrink it.
+        """
         try:
             return function(*arguments)
         except (Exception, SystemExit) as error:
@@ -370,7 +384,7 @@ class RunLedger:
     ) -> None:
         """Store the run's counterexamples if they are new or shorter than the stored ones.
 
-        `found_length` is that of the run from which this one was shrunk.
+        If `run` is the result of shrinking, `found_length` is the length of the original run.
         """
         for property_index in run.violations:
             name = self.names[property_index]
@@ -390,7 +404,7 @@ class RunLedger:
 
 
 class Sampler(RunLedger):
-    """Executes runs on the graph for a strategy, within a budget of runs."""
+    """Executes random runs on the state graph, up to a given number of runs."""
 
     def __init__(
         self,
@@ -421,7 +435,7 @@ class Sampler(RunLedger):
         self.examples = examples
         self.max_steps = max_steps
         self.later_outcomes: dict[int, int] = {}  # see `SampledRun.advance`
-        self.graph_from = examples  # the runs before the graph took over from live objects
+        self.graph_from = examples  # the run count at which runs moved to the graph
 
     @property
     def max_runs(self) -> int:

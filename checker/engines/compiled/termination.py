@@ -1,8 +1,11 @@
-"""Termination of a scenario, for the compiled and Spark engines.
+"""Check that a bundled protocol stops taking steps once the environment has made its moves.
 
-A scenario's search keeps no state vectors and labels no edges with steps, which halves its memory.
-Each engine therefore first finds the few states that may lie on a cycle of protocol steps. Only
-those are expanded again and passed to the liveness checker.
+The compiled and Spark engines use this for *scenarios*, the models of the bundled protocols.
+Termination fails if there is a fair cycle of protocol steps.
+
+To halve its memory, the search of a scenario keeps neither the states' values nor the step of each
+edge. So each engine first finds the few states that may lie on a cycle. Only those states are
+expanded again and passed to the liveness checker.
 """
 
 from __future__ import annotations
@@ -28,7 +31,7 @@ from .storage.store import Chunk
 
 
 class Cycles(NamedTuple):
-    """The counts of `Counts`, and the result of the liveness check."""
+    """The result of a termination check, with the SCC counts that `classify_cycles` defines."""
 
     unfair: int
     waiting: int
@@ -41,8 +44,8 @@ def no_cycles() -> Cycles:
 
 def check_termination(search: BatchExpander) -> Cycles:
     """Check termination: look for a fair cycle of protocol (not environment) steps."""
-    # Narrow the search to the edges whose effects can be undone. Failing that, trim the graph to a
-    # superset of the states on cycles.
+    # Only an edge whose effects can be undone can lie on a cycle. If those edges are not known,
+    # trim the whole graph to a superset of the states on cycles.
     alive = np.ones(len(search.degree), np.uint8)
     candidates = cycle_candidates.candidate_edges(search) if search.reduction is None else None
     if candidates is None:
@@ -104,8 +107,8 @@ def classify_cycles(
 def protocol_graph(search: BatchExpander, states: Chunk, is_spent: Mask) -> tuple[I32, EdgeArrays]:
     """Expand `states`, and return each edge's source and the graph, by index into `states`.
 
-    Every enabled step has an edge, because fairness counts it. The edge leads outside the graph
-    unless it is a protocol step to one of `states` that agrees on `is_spent`.
+    Every enabled step has an edge, because fairness depends on what is enabled. Its target is -1
+    unless it is a protocol step to one of `states` with the same value of `is_spent`.
     """
     is_protocol = np.array([step.kind is StepKind.PROTOCOL for step in search.model.steps])
     keys = sort_keys(states.fingerprints)
@@ -122,7 +125,7 @@ def protocol_graph(search: BatchExpander, states: Chunk, is_spent: Mask) -> tupl
         # Binary searches in ascending order stay in the cache, which more than repays the sort.
         ascending = np.argsort(wanted)
         rank = np.empty(len(wanted), np.int64)
-        # A successor that is not among `states` gets the rank of one with another key.
+        # A successor that is not among `states` gets a wrong rank, which `is_inside` detects.
         rank[ascending] = np.searchsorted(keys[:-1], wanted[ascending])
         target = order[rank]
         is_inside = (keys[rank] == wanted) & (is_spent[source] == is_spent[target])
@@ -133,7 +136,7 @@ def protocol_graph(search: BatchExpander, states: Chunk, is_spent: Mask) -> tupl
 
 
 def sort_keys(fingerprints: U64) -> U64:
-    """Return each fingerprint as one sortable item. NumPy orders a wide one by its bytes."""
+    """Return each fingerprint as one sortable item. Those of 128 bits sort by their bytes."""
     width = fingerprints.shape[1]
     item = np.dtype(np.uint64 if width == 1 else f"V{8 * width}")
     return np.ascontiguousarray(fingerprints).view(item).ravel()
@@ -144,7 +147,8 @@ def fair_sccs(
 ) -> tuple[I64, Mask]:
     """Return the least state of each SCC, and whether the SCC is fair.
 
-    It is, unless some slot is busy in all its states and served by none of its edges.
+    An SCC is unfair if a slot (state variable) has pending work in all its states, and no edge of
+    the SCC handles that work.
     """
     model = search.model
     count = int(label.max()) + 1
@@ -152,7 +156,7 @@ def fair_sccs(
     # By step: the slot whose pending work it handles, or -1.
     serves = [-1 if s.serves is None or s.serves >= slots else s.serves for s in model.steps]
     served = np.zeros((count, slots), np.uint8)
-    served[:, sorted(model.unfair_slots)] = 1  # fairness does not require them to be served
+    served[:, sorted(model.unfair_slots)] = 1  # fairness lets these slots starve
     first = np.empty(count, np.int64)
     is_fair = np.ones(count, bool)
     mark_fair_sccs(

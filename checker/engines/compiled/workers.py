@@ -1,4 +1,7 @@
-"""A thread pool for kernels, which release the GIL. Waiting threads help with queued work."""
+"""A thread pool for the search's native functions (*kernels*), which release the GIL.
+
+A thread that waits for a result helps with queued work meanwhile.
+"""
 
 from __future__ import annotations
 
@@ -13,14 +16,14 @@ from typing import Any, TypeVar
 
 T = TypeVar("T")
 
-MIN_PARALLEL_ROWS = 1 << 12  # fewer are not worth a second thread
-MIN_PARALLEL_CHEAP_ROWS = 1 << 13  # the same for kernels that do little per row
+MIN_PARALLEL_ROWS = 1 << 12  # fewer states are not worth a second thread
+MIN_PARALLEL_CHEAP_ROWS = 1 << 13  # the threshold for kernels that do little per state
 TASKS_PER_THREAD = 4  # for load balancing
 GIL_SWITCH_INTERVAL = 0.0005  # seconds
 
 
 class Workers:
-    """`count` threads, including the caller's."""
+    """A pool of `count` threads, including the caller's."""
 
     def __init__(self, count: int) -> None:
         self.count = count
@@ -33,14 +36,16 @@ class Workers:
     def split(self, n: int, min_rows: int | None = None) -> list[tuple[int, int]]:
         """Split [0, n) into ranges of decreasing size, so that the threads finish together.
 
-        Fewer than `min_rows` rows form a single range, and two ranges are of equal size.
+        If `n` is below `min_rows`, there is one range. If there are only two, their sizes are
+        equal.
         """
         # One range for every `min_rows` / 2 rows, up to `max_tasks`.
         pieces = min(self.max_tasks, max(1, 2 * n // (min_rows or MIN_PARALLEL_ROWS)))
         ends = [0]
         for remaining in range(pieces, 0, -1):
             rest = n - ends[-1]
-            # Of sizes in the ratio k : k - 1 : ... : 1, the first is 2 / (k + 1) of the sum.
+            # The k remaining sizes have the ratio k : k - 1 : ... : 1, so the next size is 2 / (k +
+            # 1) of the rest.
             size = rest * 2 // (remaining + 1) if pieces > 2 else rest // remaining
             ends.append(ends[-1] + size)
         return [*pairwise(ends)]
@@ -72,7 +77,7 @@ class Workers:
                 k = done.popleft()
                 on_result(k, results[k])
 
-        # One fewer than the threads needed, because the caller works too.
+        # The calling thread works too, so one helper fewer is needed.
         helpers = [self._enqueue(work) for _ in range(min(self.count, len(arguments)) - 1)]
         try:
             for _ in work():

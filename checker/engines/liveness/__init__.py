@@ -1,9 +1,11 @@
-"""Liveness checking under fairness, for every model and engine.
+"""Check liveness properties ("eventually ...") on the state graph, for every model and engine.
 
-Fairness is defined by enabled steps (`fairness.py`). A liveness property is violated by an
-execution that ends, or that stays in a fair strongly connected component (SCC) forever.
-`properties.py` reduces each property kind to that question, and `lasso.py` builds the shortest
-counterexample. The SCCs are found in Python (`graph.py`), or in the compiled engine's arrays.
-`early_cycles.py` runs the check on a part of the graph, while a search goes on or once it is
-stopped.
+Only fair executions count, and `fairness.py` defines those. A liveness property is violated by an
+execution that ends, or that stays forever in a fair strongly connected component (SCC), without
+meeting the property.
+
+* `properties.py` reduces each kind of property to a search for such an execution.
+* `graph.py` finds the SCCs in Python. The compiled engine finds them in its own arrays.
+* `lasso.py` builds the shortest counterexample.
+* `early_cycles.py` checks a part of the graph, while a search runs or after it was stopped.
 """

@@ -1,12 +1,14 @@
-"""Look for fair cycles before a network's search has ended, which it may never do.
+"""Look for liveness violations while a search is still running, since it may never end.
 
-A *look* checks the liveness properties on the first states, all of which have been expanded. Every
-step that is enabled in them has an edge, also if that leads to a later state, so a cycle that is
-fair there is fair in the whole graph. To find none proves nothing, and is not recorded.
+A *look* checks the liveness properties on the first n states, all of which have been expanded.
+Every step that is enabled in them has an edge, even if it leads to a later state. So a cycle that
+is fair among these states is fair in the whole graph. A look that finds nothing proves nothing, and
+is not recorded.
 
-Each look covers twice the states of the one before, so all of them cost twice the last. Most wait
-for the clock. Their paths are therefore provisional: they yield to those of the search's result,
-which stays the same on every machine.
+Each look covers twice as many states as the previous look, so all together cost twice the last.
+Most looks are scheduled by CPU time, which varies between machines. Their counterexamples are
+therefore provisional: those of the search's final result, which is the same everywhere, replace
+them.
 """
 
 from __future__ import annotations
@@ -24,29 +26,35 @@ from roamcheck.model.interface import Model
 from .graph import ListGraph, Search
 from .properties import LIVENESS, ExploredGraph, check_liveness
 
-GraphOf: TypeAlias = Callable[[int], ExploredGraph]  # the graph of the first so many states
+GraphOf: TypeAlias = Callable[[int], ExploredGraph]  # maps n to the graph of the first n states
 FIRST_LOOK_STATES = 64
-# Whatever the clock says, a search with this many expanded states looks at one in LAG of them.
+# From LONG_SEARCH_STATES expanded states on, a search looks at the first 1/LAG of them, however
+# much CPU time that takes.
 LONG_SEARCH_STATES = 10_000
 LAG = 32
-QUIET_CPU_SECONDS = 0.5  # a shorter check leaves its cycles to the end
-CPU_SHARE = 0.04  # of the search, for the looks that the clock allows
-LAST_LOOKS_CPU_SECONDS = 2.0  # whoever stops a search is waiting for its result
+QUIET_CPU_SECONDS = 0.5  # no look is scheduled by CPU time before a check has run this long
+CPU_SHARE = 0.04  # the fraction of the search's CPU time that looks may take
+LAST_LOOKS_CPU_SECONDS = 2.0  # for looks after a search is stopped, while the user waits
 
 
 class EarlyCycleSearch:
     """Decides when one search looks for cycles, and records what it finds."""
 
     def __init__(self, model: Model, findings: Findings, first: bool) -> None:
-        """With `first`, a cycle ends the search. To do so reproducibly, only counts decide."""
+        """Set up the schedule of looks. With `first`, a violation that is found may end the search.
+
+        To keep that end reproducible, looks are then scheduled by state counts only, not by CPU
+        time.
+        """
         self.findings = findings
         self.first = first
-        # A scenario must terminate only after its last move, so its cycles need the whole graph.
+        # A model with a budget of moves gets no looks. It must terminate only after its last move,
+        # and judging that needs the whole graph.
         is_wanted = (first or findings is not NO_FINDINGS) and not model.semantics.has_move_budget
         self.sought = {p.name for p in model.properties if p.kind in LIVENESS and is_wanted}
         self.found: set[str] = set()
         self.is_decided = False  # whether the search should end
-        self.seen = 0  # the states of the latest look
+        self.seen = 0  # the number of states that the latest look covered
         self.began = process_time()
         self.spent = self.latest_cost = 0.0  # CPU seconds
 
@@ -55,7 +63,11 @@ class EarlyCycleSearch:
         return max(FIRST_LOOK_STATES, 2 * self.seen)
 
     def is_due(self, expanded: int, starts_level: bool) -> bool:
-        """Return whether to look now. The engines have the same counts where a level starts."""
+        """Return whether to look now, with `expanded` states expanded.
+
+        The rule by counts applies only at the start of a BFS level, where all engines' counts
+        agree.
+        """
         if self.found == self.sought or expanded < self.next_size:
             return False
         if starts_level and expanded >= max(LONG_SEARCH_STATES, LAG * self.next_size):
@@ -80,7 +92,7 @@ class EarlyCycleSearch:
     def take_last_looks(self, graph_of: GraphOf, expanded: int) -> None:
         """Look at as many states as a short time allows, after Ctrl-C or a lack of resources."""
         deadline = process_time() + LAST_LOOKS_CPU_SECONDS
-        # No error may replace the reason for stopping, or have the search start again.
+        # An error here must not hide why the search stopped, or cause it to be restarted.
         with suppress(KeyboardInterrupt, Exception):
             while self.found != self.sought and self.seen < expanded:
                 if process_time() + 2 * self.latest_cost > deadline:
@@ -89,16 +101,19 @@ class EarlyCycleSearch:
 
 
 class ListLookout(EarlyCycleSearch):
-    """The lookout of a search in Python. It keeps no reference to that, which would be a cycle."""
+    """The early cycle search of the Python engines.
+
+    Its methods take the search as an argument, since storing it would create a reference cycle.
+    """
 
     def watch(self, search: Search, starts_level: bool) -> bool:
-        """Take the looks that are due, and return whether they decide the outcome."""
+        """Take the looks that are due, and return whether the search can end."""
         while not self.is_decided and self.is_due(len(search.expanded_states()), starts_level):
             self.look(partial(first_states, search), self.next_size)
         return self.is_decided
 
     def look_at_all(self, search: Search) -> bool:
-        """Look at every expanded state, and return whether that decides the outcome."""
+        """Look at every expanded state, and return whether the search can end."""
         if self.sought and (expanded := len(search.expanded_states())):
             self.look(partial(first_states, search), expanded)
         return self.is_decided

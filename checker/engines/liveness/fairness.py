@@ -1,10 +1,11 @@
-"""The definition of a fair cycle.
+"""Define which cycles of a state graph are fair, and so can refute a liveness property.
 
-Steps are grouped into fairness classes, such as the deliveries on one channel.
+Steps are grouped into *fairness classes*, such as the deliveries on one channel.
 
-* Weak fairness: a class that is enabled in every state of a cycle must be taken in it.
+* Weak fairness: a class that is enabled in every state of a cycle must be taken in the cycle.
 * Fair loss: a cycle that loses a message must also deliver it.
-* A transient step is on no fair cycle. It counts as a loss that nothing delivers.
+* A *transient* step may happen only finitely often, so it is on no fair cycle. It is treated as the
+  loss of a message that is never delivered.
 """
 
 from __future__ import annotations
@@ -19,13 +20,15 @@ NO_CLASS = -1
 
 
 class Fairness:
-    """The role of each step of a model in fairness.
+    """The fairness class and the fairness flags of each step of a model.
 
-    A fairness class is a numbered group of steps that share one obligation: if the class stays
-    enabled, one of its steps must be taken.
+    Classes are numbered. If a class stays enabled, one of its steps must be taken. These lists are
+    indexed by step:
 
-    By step: `static` is its class, unless it is in `dynamic`; `is_fair` says that it is weakly
-    fair; `is_loss` that it is a fair loss; `is_internal` that it is not the environment's.
+    * `static`: its class, unless the step is in `dynamic`.
+    * `is_fair`: whether it is weakly fair.
+    * `is_loss`: whether it is a fair loss or transient.
+    * `is_internal`: whether it is not a step of the environment.
     """
 
     def __init__(self, model: Model) -> None:

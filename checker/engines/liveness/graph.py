@@ -1,8 +1,12 @@
-"""The state graph of the Python engines, and its fair SCCs.
+"""Store the state graph of the Python engines, and find the parts where a fair run can cycle.
 
-Weak fairness needs one test per SCC: if the cycle through all of its edges starves a class, so does
-every other cycle in it. Fair loss needs refinement: the loss of a message that the SCC never
-delivers is removed, and the SCCs of the remaining edges are tested in turn.
+Those parts are strongly connected components (SCCs). Steps are grouped into *fairness classes*,
+such as the deliveries on one channel. Two rules apply:
+
+* Weak fairness: a class that is always enabled must be taken. One test per SCC suffices: if the
+  cycle through all its edges starves a class, so does every other cycle in it.
+* Fair loss: a cycle that loses a message must also deliver it. So the loss of a message that the
+  SCC never delivers is removed, and the SCCs of the remaining edges are tested in turn.
 """
 
 from __future__ import annotations
@@ -66,7 +70,7 @@ class Adjacency:
 
 
 class Search(Protocol):
-    """A breadth-first search in Python. `states` holds its own representation of each state."""
+    """What the liveness check needs from a search in Python. `states` may hold encoded states."""
 
     model: Model
     graph: Adjacency
@@ -89,11 +93,7 @@ class Search(Protocol):
 
 
 class ListGraph(ExploredGraph):
-    """The given fully expanded `states` of a search, with sets of states as Python sets.
-
-    A fairness class is a group of steps that share one fairness obligation, such as the deliveries
-    on one channel.
-    """
+    """The graph of some fully expanded `states` of a search. Sets of states are frozensets."""
 
     def __init__(self, search: Search, states: Collection[int]) -> None:
         self.search = search
@@ -140,11 +140,11 @@ class ListGraph(ExploredGraph):
     def shortest_paths(
         self, sources: frozenset[int], among: frozenset[int], bound: int
     ) -> ShortestPaths:
-        """Find the shortest paths from an initial state through `sources`, then within `among`.
+        """Find the shortest paths that reach one of `sources` and then stay within `among`.
 
-        Return each state's path length, which is UNREACHED from `bound` on, and a function that
-        gives its previous state and step. The search is breadth first; each source joins the
-        frontier at its own depth.
+        Return a list of each state's path length from an initial state, and a function that gives a
+        state's previous state and step. Lengths of `bound` or more are UNREACHED. The search is
+        breadth first, and each source joins the frontier at its own depth.
         """
         length = [UNREACHED] * self.count
         parents: dict[int, int] = {}
@@ -173,10 +173,9 @@ class ListGraph(ExploredGraph):
         return length, parent
 
     def classifier(self, index: int) -> Callable[[int], int]:
-        """Return a memoized function from a state to the fairness class of a step enabled in it.
+        """Return a function from a state to the fairness class that step `index` has in that state.
 
-        `index` is the step. Its class is either constant, or cached by the values of the slots that
-        decide it.
+        The step must be enabled there. A class that varies is cached by the values that decide it.
         """
         fairness = self.fairness
         search = self.search
@@ -189,7 +188,8 @@ class ListGraph(ExploredGraph):
         def exact_values(row: Any) -> Hashable:
             return ExactTuple([row[slot] for slot in slots])
 
-        # A row of value ids is its own exact key. Real values may be equal but differ in type.
+        # Value ids can be the cache key as they are. Raw values need `exact_values`, since equal
+        # values may differ in type, like 1 and True.
         is_interned = search.state(rows[0]) is not rows[0]
         project = itemgetter(*slots) if slots and is_interned else exact_values
 

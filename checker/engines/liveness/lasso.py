@@ -1,8 +1,12 @@
-"""Find a shortest lasso: a path into a fair SCC, then a fair cycle in it.
+"""Find a shortest counterexample to a liveness property: a path, then a cycle that repeats.
 
-The exact search is breadth first over pairs of a state and the obligations still pending. That is
-exponential at worst, so it has a work limit. Beyond it, or if fair loss rules the result out, a
-greedy cycle is used and the lasso is marked as not known to be the shortest.
+This is a *lasso*, and its path is the *stem*. The cycle must be fair. Steps are grouped into
+*fairness classes*. Weak fairness requires the cycle to take each class that is enabled in all its
+states. Fair loss requires it to deliver each message that it loses.
+
+The exact search is breadth first over pairs of a state and the classes still to be taken. That is
+exponential at worst, so it has a work limit. If it exceeds the limit, or its cycle breaks fair
+loss, a greedy cycle is used. The lasso is then marked as not known to be the shortest.
 """
 
 from __future__ import annotations
@@ -16,8 +20,8 @@ from typing import TypeVar
 
 from .region import Edge, FairRegion, Goal
 
-MAX_WORK = 1_000_000  # search nodes, and states of the SCCs that are prepared for the search
-MAX_SCALAR_STATES = 2_000  # a larger path search is repeated on arrays, if the region has them
+MAX_WORK = 1_000_000  # the limit on search nodes, and on the states prepared for the search
+MAX_SCALAR_STATES = 2_000  # beyond this many states, `path_to` switches to NumPy if it can
 Node = TypeVar("Node")
 
 
@@ -38,11 +42,11 @@ def shortest_lasso(
 ) -> Lasso | None:
     """Return the shortest fair lasso, or None if it is known that none is shorter than `bound`.
 
-    A lasso is a stem from an initial state, then a cycle. `distance` is the length of the stem to a
-    state, and each SCC of `region` must be sorted by it. Ties go to the nearest start.
+    `distance` gives the length of the stem to a state, and each strongly connected component (SCC)
+    of `region` must be sorted by it. Ties go to the shortest stem.
 
-    A greedy cycle gives the first candidate, which an exact search then improves. If that is too
-    costly, or finds a cycle that breaks fair loss, `lower_bound` may be below the length.
+    A greedy cycle is the first candidate, which an exact search then improves. If that search is
+    too costly, or its cycle breaks fair loss, the result's `lower_bound` may be below its length.
     """
     starts = [(distance(scc[0]), scc[0]) for scc in region.sccs]
     # A cycle has at least one step, so a lasso is at least one longer than its stem.
@@ -53,13 +57,13 @@ def shortest_lasso(
     best = Lasso(start, cycle, length=depth + len(cycle), lower_bound=depth + 1)
     # The + 1 lets the exact search also find a lasso as long as the greedy one.
     bound = min(bound, best.length + 1)
-    # By each SCC's nearest state: its states that are near enough to lie on a better lasso.
+    # For each SCC, keyed by its nearest state: the states near enough to lie on a shorter lasso.
     near = {
         start: scc[: bisect_left(scc, bound - 1, key=distance)]
         for scc, (depth, start) in zip(region.sccs, starts, strict=True)
         if depth + 1 < bound
     }
-    # Preparing this many states would take too large a share of the work limit.
+    # Preparing this many states for the exact search would use up too much of MAX_WORK.
     if sum(map(len, near.values())) > MAX_WORK // 4:
         return best
     search = CycleSearch(region)
@@ -80,7 +84,7 @@ def shortest_lasso(
                 return replace(best, lower_bound=int(min(shortest, depth + 1)))
             if cycle:
                 shortest = min(shortest, depth + len(cycle))
-                # Fair loss: the cycle must deliver each message that it loses. The 0 is a
+                # Fair loss: the cycle must deliver each message that it loses. `lower_bound=0` is a
                 # placeholder, replaced on return.
                 if not undelivered(cycle):
                     bound = depth + len(cycle)
@@ -100,8 +104,8 @@ def greedy_cycle(region: FairRegion, start: int) -> tuple[Edge, ...]:
     state = start
     # The fairness classes (groups of steps) enabled in every state so far, and not yet taken.
     pending = region.pending(start)
-    # Go on until the cycle is closed, owes no class a step, and delivers each message that it
-    # loses.
+    # Extend the path until it is back at `start`, no class is pending, and each message that it
+    # loses is delivered.
     while not cycle or state != start or pending or undelivered(cycle):
         for edge in path_to(region, state, Goal(pending, undelivered(cycle), start)):
             cycle.append(edge)
@@ -111,7 +115,7 @@ def greedy_cycle(region: FairRegion, start: int) -> tuple[Edge, ...]:
 
 
 def path_to(region: FairRegion, start: int, goal: Goal) -> tuple[Edge, ...]:
-    """Return a shortest path from `start` that ends with a goal edge, which must be reachable."""
+    """Return a shortest path from `start` whose last edge meets `goal`. One must exist."""
     parents: dict[int, tuple[int, Edge]] = {}
     queue = deque([start])
     while True:
@@ -137,11 +141,10 @@ def unwind(parents: Mapping[Node, tuple[Node, Edge]], node: Node) -> list[Edge]:
 
 
 class CycleSearch:
-    """Shortest weakly fair cycles among the states that have not been tried as a start.
+    """A search for shortest weakly fair cycles, from which each start is removed once it is tried.
 
-    A fairness class is a group of steps that share one obligation. A cycle is weakly fair if it
-    takes each class that is enabled in all its states. By state, `edges` holds the outgoing edges
-    and `pending` the enabled classes. `work` measures the effort of all searches, against MAX_WORK.
+    By state, `edges` holds the outgoing edges and `pending` the enabled fairness classes. `work`
+    counts the effort of all searches so far, up to MAX_WORK.
     """
 
     def __init__(self, region: FairRegion) -> None:
@@ -169,8 +172,8 @@ class CycleSearch:
         for state in states:
             self.out_degree[state] = len(self.successors[state])
             self.in_degree[state] = len(self.predecessors[state])
-        # A class that is enabled everywhere must be taken. The way to one of its edges and back
-        # is a lower bound, which spares most starts the exact search.
+        # A cycle must take any class that is enabled in all these states. The distance to one of
+        # its edges and back thus bounds a cycle's length, which rules out most starts cheaply.
         for required in frozenset.intersection(*(self.pending[state] for state in states)):
             pairs = [(s, e.target) for s in states for e in self.edges[s] if e.taken == required]
             there = distances((source for source, _ in pairs), self.predecessors)
@@ -203,7 +206,8 @@ class CycleSearch:
         to `start` with none open. Raises WorkLimitExceeded.
         """
         parents: dict[tuple[int, frozenset[int]], tuple[tuple[int, frozenset[int]], Edge]] = {}
-        # By state: the pending sets with which it was reached. A superset of one cannot do better.
+        # By state: the sets of pending classes with which it was reached. Reaching it again with a
+        # superset cannot give a shorter cycle.
         seen = {start: [self.pending[start]]}
         layer = [(start, self.pending[start])]
         length = 1
@@ -219,7 +223,7 @@ class CycleSearch:
                     if target == start and not pending:
                         return (*unwind(parents, node), edge)
                     earlier = seen.setdefault(target, [])
-                    # One unit for the edge, and one for every 16 of the subset tests below.
+                    # Count one unit of work for the edge, and one for every 16 subset tests below.
                     self.work += 1 + len(earlier) // 16
                     if not any(known <= pending for known in earlier):
                         earlier.append(pending)

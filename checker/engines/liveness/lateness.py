@@ -1,11 +1,16 @@
-"""Find the states that an execution can be in after a deadline, although no state has a clock.
+"""Find the states in which a timed model can be after a deadline has passed.
+
+A property may have to hold within a deadline after the last *disturbance*: a step for which the
+model sets no time, such as a move or a fault. Time passes only in *tick* steps, and no state
+records the time since a disturbance.
 
 Every state is reachable, so every path without a disturbance is the end of some execution. A state
-can thus be overdue exactly if the longest such path into it takes more time than the deadline. One
-pass in topological order finds those lengths, however long the deadline is.
+can thus be *overdue* exactly if the longest such path into it takes more time than the deadline.
+One pass in topological order finds these times, however long the deadline is.
 
-The deadline need not be a multiple of the tick. All bounds are closed and whole ticks, so the
-longest real time is a whole number of ticks too. Widening can only make it longer.
+The deadline need not be a multiple of the tick. All the model's time bounds are inclusive and whole
+ticks, so the longest real time is a whole number of ticks too. Rounding the bounds outwards to a
+coarser tick (*widening*) can only make that time longer.
 """
 
 from __future__ import annotations
@@ -42,18 +47,18 @@ class UndisturbedPaths:
         transitions: Callable[[int], Iterable[tuple[int, int]]],
         vector: Callable[[int], State],
     ) -> None:
-        """The two functions are those of an `ExploredGraph`."""
+        """Store the graph. `transitions` gives a state's edges, and `vector` gives its values."""
         self.model = model
         self.count = count
         self.transitions = transitions
         self.vector = vector
         self.disturbs = [*map(is_disturbance, model.steps)]
         self.takes_time = [*map(is_tick, model.steps)]
-        # On the common clock, the state decides how long a wait takes.
+        # The microseconds per tick, or None if time passes in WAIT steps of varying length.
         self.tick = None if model.steps[-1].action == WAIT else model_tick(model)
 
     def edges(self, state: int) -> list[TimedEdge]:
-        """Return the steps from a state that are no disturbance, and stay within the graph."""
+        """Return a state's edges, except disturbances and edges that leave the graph."""
         if not state % STATES_PER_INTERRUPT_CHECK:
             check_interrupt()
         edges: list[TimedEdge] = []
@@ -63,7 +68,8 @@ class UndisturbedPaths:
             has_tick |= takes_time
             if 0 <= target < self.count and not self.disturbs[step]:
                 edges.append((step, target, self.duration(step, state) if takes_time else 0))
-        # A graph lists a tick that must wait, but omits one that changes nothing but the time.
+        # The graph has an edge for a tick that is blocked, but none for a tick that leaves the
+        # state unchanged. Add that self-loop, since time passes in it.
         if self.tick and not has_tick:
             edges.append((len(self.model.steps) - 1, state, self.tick))
         return edges
@@ -75,9 +81,13 @@ class UndisturbedPaths:
 
     @cached_property
     def longest(self) -> Sequence[float]:
-        """By state, the microseconds of the longest path into it; infinite after a timed cycle."""
+        """By state: the microseconds of the longest undisturbed path into it.
+
+        The value is infinite if such a path can go round a cycle that takes time.
+        """
         states = range(self.count)
-        # The states of an SCC have one answer, so the least of them stands for all.
+        # All states of a strongly connected component (SCC) have the same result. Its least state,
+        # the leader, stands for them.
         sccs = cyclic_sccs(states, lambda state: [target for _, target, _ in self.edges(state)])
         members = {min(scc): scc for scc in sccs}
         leaders = array("i", states)
@@ -106,7 +116,7 @@ class UndisturbedPaths:
         return longest
 
     def overdue(self, deadline: int) -> Iterator[int]:
-        """Yield the states that can come after the deadline, and where no disturbance is owed."""
+        """Yield the overdue states, except those where fairness still requires a disturbance."""
         steps = enumerate(self.model.steps)
         owed = {index for index, step in steps if self.disturbs[index] and step.kind.is_fair}
         for state, time in enumerate(self.longest):
@@ -133,7 +143,7 @@ class UndisturbedPaths:
         return state, backwards[::-1]
 
     def previous_wait(self, end: int, left: float) -> tuple[int, list[int], float]:
-        """Go back to the nearest tick on a path into `end` that takes more than `left`.
+        """Walk back from `end` to the nearest tick on a path that takes more time than `left`.
 
         Return the state before that tick, the steps in reverse, and the tick's duration.
         """

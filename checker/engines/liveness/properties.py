@@ -1,11 +1,15 @@
-"""Reduce each kind of liveness property to terminal states and fair SCCs.
+"""Check each kind of liveness property on a state graph, and build its shortest counterexample.
+
+An execution either ends in a *terminal* state, where no fair step is enabled, or repeats a fair
+cycle forever. A path followed by such a cycle is a *lasso*. The cycles are sought in strongly
+connected components (SCCs).
 
 * Termination fails on a fair cycle without environment steps.
-* ◇□P fails in a terminal state without P, or on a fair cycle that visits a state without P.
-  With a deadline, it also fails in an overdue state without P; see `lateness.py`.
-* P leads to Q fails if, from a state with P, a path without Q ends or stays in a fair cycle.
+* "Eventually always P" fails if P is false in a terminal state, or in a state of a fair cycle. With
+  a deadline, it also fails if P can be false after the deadline; see `lateness.py`.
+* "P leads to Q" fails if, from a state with P, a path without Q ends or stays in a fair cycle.
 
-The reductions use only the set operations of `ExploredGraph`, so all engines share them.
+The checks use only the set operations of `ExploredGraph`, so all engines share them.
 """
 
 from __future__ import annotations
@@ -42,7 +46,7 @@ Path: TypeAlias = tuple[int, tuple[int, ...]]  # an initial state's index, and s
 # The length of the path to each state, and a function that returns its previous state and step.
 ShortestPaths: TypeAlias = tuple[Sequence[int], Callable[[int], tuple[int, int]]]
 UNREACHED = 1 << 62
-FIRST_BLOCK_STATES = 256  # where the search for a true premise starts
+FIRST_BLOCK_STATES = 256  # the number of states that `is_satisfiable` tries first
 LIVENESS = (
     PropertyKind.RUN,
     PropertyKind.TERMINATION,
@@ -52,14 +56,14 @@ LIVENESS = (
 
 
 class ExploredGraph(ABC):
-    """Fully expanded states, numbered in breadth-first order. Edges may lead out of them."""
+    """A graph of fully expanded states, numbered breadth first. Edges may lead to other states."""
 
     model: Model
     fairness: Fairness
     count: int  # exceeds every state id
-    states: States  # all of them
-    cyclic: States  # those on a cycle
-    terminal: States  # those in which no fair step is enabled
+    states: States  # all expanded states
+    cyclic: States  # the states on a cycle
+    terminal: States  # the states in which no fair step is enabled
     depth: Callable[[int], int]
     path: Callable[[int], Path]
 
@@ -90,9 +94,10 @@ class ExploredGraph(ABC):
 
     @abstractmethod
     def shortest_paths(self, sources: States, among: States, bound: int) -> ShortestPaths:
-        """Find the shortest paths from an initial state through `sources`, then within `among`.
+        """Find the shortest paths that reach one of `sources` and then stay within `among`.
 
-        Lengths from `bound` on are UNREACHED. Ties go to the least previous state, then step.
+        Lengths count from an initial state, and those of `bound` or more are UNREACHED. Ties go to
+        the least previous state, and then to the least step.
         """
 
     @abstractmethod
@@ -109,11 +114,14 @@ class LivenessResult:
 
     counterexamples: dict[str, Counterexample] = field(default_factory=dict)
     lower_bounds: dict[str, float] = field(default_factory=dict)  # on any counterexample's length
-    vacuous: set[str] = field(default_factory=set)  # `leads_to` whose premise never holds
+    vacuous: set[str] = field(default_factory=set)  # "P leads to Q" properties whose P never holds
     has_fair_execution: bool = True
 
     def merge_into(self, counterexamples: dict[str, Counterexample]) -> frozenset[str]:
-        """Add the new or shorter counterexamples; return the names of those not proved shortest."""
+        """Copy this result's paths into `counterexamples`, unless that has one at least as short.
+
+        Return the names of this result's properties whose path is not proved to be the shortest.
+        """
         for name, path in self.counterexamples.items():
             if name not in counterexamples or path.length < counterexamples[name].length:
                 counterexamples[name] = path
@@ -128,7 +136,10 @@ def check_liveness(
     is_constrained: bool = False,
     skipped: Container[str] = (),
 ) -> LivenessResult:
-    """Check the model's liveness properties. `is_constrained`: a state constraint pruned a step."""
+    """Check the model's liveness properties on `graph`, except those named in `skipped`.
+
+    `is_constrained` says that a state constraint has pruned a step.
+    """
     result = LivenessResult()
     # RUN and TERMINATION properties both require termination, so they share one search.
     refute_termination = cache(lambda: Refutation(graph).never_terminates())
@@ -170,7 +181,7 @@ def check_liveness(
 def undisturbed_paths(graph: ExploredGraph) -> UndisturbedPaths:
     from .lateness import UndisturbedPaths  # few checks need it
 
-    count = len(graph.members(graph.states))  # those of a network are the first so many
+    count = len(graph.members(graph.states))  # their ids are 0 to count - 1
     return UndisturbedPaths(graph.model, count, graph.transitions, graph.vector)
 
 
@@ -189,12 +200,12 @@ def is_satisfiable(graph: ExploredGraph, predicates: Sequence[Predicate]) -> boo
 
 
 class Refutation:
-    """The shortest counterexample to one property so far."""
+    """A search for counterexamples to one property, which keeps the shortest in `best`."""
 
     def __init__(self, graph: ExploredGraph) -> None:
         self.graph = graph
         self.best: Counterexample | None = None
-        self.lower_bound = inf  # on the length of any lasso or late path
+        self.lower_bound = inf  # on the length of any lasso, or path that misses a deadline
 
     @property
     def bound(self) -> int:
@@ -210,18 +221,22 @@ class Refutation:
         graph = self.graph
         active = graph.states ^ graph.terminal  # `^` removes the terminal states
         region = graph.fair_region(graph.states, active, internal=True)
-        # The graph may be a reduced one, in which depth need not grow with the id.
+        # Under partial-order reduction, a state's depth need not grow with its id.
         if graph.model.semantics.declares_independence:
             region = region.sorted_by(graph.depth)
         self.add_lasso(region, active)
         return self
 
     def fails_without_rest(self, prop: Property) -> Refutation:
-        """As `never_terminates`, for a cycle that visits a state in which a predicate is false."""
+        """Look for a fair cycle without environment steps, on which a predicate of `prop` fails.
+
+        The predicates need to fail in only one state of the cycle. Returns `self`.
+        """
         graph = self.graph
         region = graph.fair_region(graph.states, graph.states ^ graph.terminal, internal=True)
         if region.sccs:
-            # The predicates may raise in states that are merely on the way to rest.
+            # Evaluate the predicates only on these cycles: they may raise in states that the run
+            # merely passes through.
             restless = graph.subset(state for scc in region.sccs for state in scc)
             failing = graph.between(0, 0)
             for predicate in prop.predicates:
@@ -247,7 +262,11 @@ class Refutation:
         return self
 
     def cannot_rest(self, prop: Property) -> None:
-        """Look for a fair SCC that no step leaves, and in which the network is never at rest."""
+        """Look for a *trap*: a fair SCC that no step leaves, in which the network cannot rest.
+
+        Rest is the moment that `on_rest` waits for: nothing is pending, and non-periodic timers
+        have stopped. If `prop.traps` confirms the trap, a lasso into it is the counterexample.
+        """
         graph = self.graph
         model = graph.model
 
@@ -262,13 +281,13 @@ class Refutation:
                         exits.append((model.steps[step], state))
             if any(prop.traps.may_rest(model, graph.vector(state)) for state in scc):
                 return False
-            # A step that has to wait, such as a tick, has an edge to nowhere.
+            # An exit is harmless if a step constraint blocks it, as for a tick that must wait.
             if not all(failed_constraint(step, graph.vector(state)) for step, state in exits):
                 return False
             return bool(prop.traps.fails_in(model, [*map(graph.vector, scc)]))
 
         region = graph.fair_region(graph.states, graph.states)
-        # Each confirmation is slow, so the nearest trap will do. Its lasso need not be shortest.
+        # `is_trap` is slow, so stop at the nearest trap. Its lasso need not be the shortest.
         if (trap := next(filter(is_trap, region.sccs), None)) is not None:
             self.add_lasso(replace(region, sccs=[trap]), graph.states)
             self.lower_bound = 0
@@ -276,10 +295,10 @@ class Refutation:
     def misses_deadline(
         self, predicates: Sequence[Predicate], deadline: int, paths: UndisturbedPaths
     ) -> None:
-        """Refute "eventually always P" by an overdue state in which P is false."""
+        """Refute "eventually always P" by a state where P is false although `deadline` is past."""
         graph = self.graph
         if paths.tick and deadline // paths.tick >= self.bound:
-            return  # its ticks alone would be more steps than `best` has
+            return  # waiting for the deadline takes more steps than `best` has
         overdue = graph.subset(paths.overdue(deadline))
         late = [s for p in predicates for s in graph.members(graph.failing(p, overdue))[:1]]
         if late:
@@ -303,8 +322,8 @@ class Refutation:
         near = graph.between(0, bisect_left(range(graph.count), bound, key=graph.depth))
         waiting = graph.failing(goal, near)
         triggered = waiting ^ graph.failing(premise, waiting)  # the premise without the goal
-        # A stem is a path from an initial state on which the premise holds, and from there on the
-        # goal does not. It can end in a terminal state, or lead into a cycle.
+        # A stem is a path from an initial state that reaches the premise, and from there on never
+        # meets the goal. It can end in a terminal state, or lead into a cycle.
         stems = Stems(graph, triggered, waiting, bound)
         if ends and stems.length(end := min(ends, key=stems.length)) < bound:
             self.add(finite_counterexample(stems.path(end), graph.vector(end), ()))
@@ -314,9 +333,9 @@ class Refutation:
         self.add_lasso(replace(region, sccs=inside), triggered)
 
     def add_lasso(self, region: FairRegion, wanted: States, stems: Stems | None = None) -> None:
-        """Consider the shortest lasso whose cycle visits a `wanted` state.
+        """Find the shortest lasso whose cycle visits a `wanted` state; keep it if it beats `best`.
 
-        A lasso is a stem, then a fair cycle in `region`. `stems` supplies the stems; by default
+        A lasso is a stem, then a fair cycle in `region`. `stems` supplies the stems. By default
         they are the shortest paths from an initial state.
         """
         if not region.sccs:
@@ -327,7 +346,10 @@ class Refutation:
 
         @cache
         def pending(state: int) -> frozenset[int]:
-            """Add the visit as one more fairness obligation, which a `wanted` state discharges."""
+            """Return the state's enabled fairness classes, plus VISIT unless it is `wanted`.
+
+            A fair cycle can avoid starving VISIT only by passing through a wanted state.
+            """
             classes = region.pending(state)
             return classes if graph.contains(wanted, state) else classes | {VISIT}
 
@@ -372,6 +394,6 @@ def finite_counterexample(
 ) -> Counterexample:
     """Return `path` with the violation of the first predicate that is false in its last `state`."""
     violations = (p.check(tuple(state[slot] for slot in p.reads)) for p in predicates)
-    # With no false predicate, the failure is that the run ends. Its loop is None: it has no cycle.
+    # If no predicate is false, the failure is that the run ends. The None means "no cycle".
     default = Violation("the run ends here", describes_failure=True)
     return Counterexample(*path, None, next(filter(None, violations), default))

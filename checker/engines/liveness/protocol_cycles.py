@@ -1,4 +1,7 @@
-"""The cycles of node steps in a model whose environment has a budget of moves."""
+"""Find the cycles in which a protocol's nodes keep running without the environment.
+
+This serves the termination check of models whose environment has a limited number of moves.
+"""
 
 from __future__ import annotations
 
@@ -9,14 +12,14 @@ from .sccs import cyclic_sccs
 
 
 def count_cycles(search: Search) -> tuple[list[int], int, int]:
-    """Return the states on cycles where no move remains, `unfair_cycles` and `waiting_cycles`.
+    """Return the states on cycles of node steps where no move remains, and two counts of cycles.
 
-    A slot (a state variable, such as a channel) is *busy* while it holds pending work, and the
-    step that processes that work *serves* it. A *move* is a step of the environment.
-    A strongly connected component (SCC) of the nodes' steps *starves* a slot that is busy in
-    all its states and served by none of its steps. It adds to `unfair_cycles` if it starves one
-    and no move remains, and to `waiting_cycles` if it starves none and the remaining moves are
-    all disabled.
+    A *move* is a step of the environment. A slot (state variable) is *busy* while it holds pending
+    work. A strongly connected component (SCC) of node steps *starves* a slot that is busy in all
+    its states, if none of its steps processes (*serves*) that work. The counts are:
+
+    * `unfair_cycles`: the SCCs that starve a slot when no move remains.
+    * `waiting_cycles`: the SCCs that starve no slot, while moves remain but all are disabled.
     """
     edges = search.graph.edges
     steps = search.model.steps

@@ -1,4 +1,7 @@
-"""Properties of the states that recur as heartbeat periods pass."""
+"""Check properties of the states that a periodic protocol, such as heartbeats, keeps revisiting.
+
+Such a protocol never terminates, so these properties are about the cycles of its state graph.
+"""
 
 from __future__ import annotations
 
@@ -13,10 +16,10 @@ from .sccs import cyclic_sccs
 
 
 def check_recurrence(search: Search) -> dict[str, Counterexample]:
-    """Check the properties of states that lie on cycles; return counterexamples by name.
+    """Return the counterexamples to the RECURRENT and STABILIZATION properties, by name.
 
-    RECURRENT must hold in each such state that is quiescent. What STABILIZATION observes must not
-    change along a cycle. The search must be complete.
+    A RECURRENT property must hold in each quiescent state on a cycle. The predicates of a
+    STABILIZATION property must give the same result all along a cycle. `search` must be complete.
     """
     properties = [prop for prop in search.model.properties if prop.kind in RECURRENCE_KINDS]
     if not properties:

@@ -1,4 +1,9 @@
-"""The fair SCCs in which `lasso.py` looks for a cycle, as either engine presents them."""
+"""Describe the parts of a state graph in which `lasso.py` looks for a liveness counterexample.
+
+These are the strongly connected components (SCCs) that have a fair cycle. The Python engines and
+the compiled engine both present them through the types here. A *fairness class* is a group of
+steps, one of which a fair cycle must take if the class stays enabled.
+"""
 
 from __future__ import annotations
 
@@ -8,22 +13,22 @@ from typing import Any, NamedTuple
 
 from roamcheck.nodes.support.records import record
 
-VISIT = -2  # a pseudo class, pending until the cycle visits a wanted state
+VISIT = -2  # an artificial fairness class that forces the cycle through a wanted state
 
 
 class Edge(NamedTuple):
     step: int
     target: int
-    taken: int | None = None  # the fairness class that it discharges
+    taken: int | None = None  # the fairness class of the step, if it is a fair step
     lost: int | None = None  # the class that a cycle with this edge must also take
 
 
 class Goal(NamedTuple):
-    """What the next part of a fair cycle must achieve: any one obligation, or else `end`.
+    """The target of the next segment of a fair cycle that is being built.
 
-    A fairness class is a group of steps that share one obligation. A class in `pending` has been
-    enabled in every state of the cycle so far, and never taken. A class in `lost` delivers a
-    message that the cycle has lost. `end` is the state in which the cycle began.
+    The segment must settle one class in `pending` or `lost`. If both are empty, it must return to
+    `end`, the state in which the cycle began. A class in `pending` has been enabled in every state
+    so far, and never taken. A class in `lost` delivers a message that the cycle has lost.
     """
 
     pending: frozenset[int]  # classes to take or to disable
@@ -45,10 +50,10 @@ class Goal(NamedTuple):
 
 @record(frozen=True, slots=True)
 class FairRegion:
-    """Fair SCCs. Each has a fair cycle through all of its states and edges."""
+    """A set of SCCs, each of which has a fair cycle through all of its states and edges."""
 
     sccs: Sequence[Sequence[int]]  # each sorted by id, or by distance and then id
-    edges: Callable[[int], Sequence[Edge]]  # those that stay in the state's SCC
+    edges: Callable[[int], Sequence[Edge]]  # a state's edges within its SCC
     pending: Callable[[int], frozenset[int]]  # the classes that are enabled in a state
     vectorized_path: Callable[[int, Goal, Any], tuple[Edge, ...]] | None = None  # takes `wanted`
     wanted: Any = None  # the states in which VISIT is not pending

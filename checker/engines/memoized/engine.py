@@ -1,12 +1,16 @@
-"""The reference explorer's search, run on the memo tables of `memo_tables.py`.
+"""Explore all states of a model breadth first, in Python, with cached step results.
 
-It needs no NumPy and no batches, which makes it the fastest engine for small and mid-size models.
-It finds the same states in the same order as the reference explorer. Besides the memo tables, it
-saves work by checking in a new state only the predicates that read a slot which the last step may
-have changed: the parent has passed the others. If the extension is built, the inner loop is native.
+This engine needs no NumPy and no batches, which makes it the fastest for small and mid-size models.
+It finds the same states in the same order as the plain search in `checker/engines/reference.py`. A
+state is a *row*, with one value id per *slot* (state variable). Three things save time:
 
-At a *milestone*, a given number of states, a callback decides whether the search goes on or is
-handed over, to the partial-order reduction or the compiled engine.
+* Each step's results are cached in the tables of `memo_tables.py`.
+* A new state is checked only by the predicates that read a slot which the last step may have
+  changed. Its parent has passed the other predicates.
+* If the extension is built, the inner loop is native.
+
+At a *milestone*, a given number of states, a callback decides whether the search goes on. If not,
+it *hands over* to the partial-order reduction or the compiled engine.
 """
 
 from __future__ import annotations
@@ -32,14 +36,18 @@ if native.is_built():
 
 # A predicate in the inner loop; see `make_check`.
 Check = tuple[Callable[[Row], Hashable], set[Hashable], Callable[[Row], bool], PredicateMemo]
-Edges = tuple[list[int], list[int], bool]  # steps, targets, and whether a node leaves the state
+Edges = tuple[list[int], list[int], bool]  # steps, targets, whether a node step changes the state
 
 
 def make_check(memo: PredicateMemo) -> Check:
     """Return a predicate's `Check`, with which a row that is known to pass costs one lookup.
 
-    Its parts are a function from a row of value ids to the ids that the predicate reads, the set of
-    those known to pass, the full test, which adds to that set, and the memo, for the native loop.
+    A `Check` has four parts:
+
+    * `project`, which maps a row to the value ids that the predicate reads;
+    * `passed`, the set of those projections that are known to pass;
+    * `fails`, the full test, which adds to `passed`;
+    * `memo`, for the native loop.
     """
     project = projection(tuple(memo.predicate.observed))
     passed = set[Hashable]()
@@ -66,8 +74,7 @@ def written_slots(step: Step) -> frozenset[int | None]:
 class MemoizedSearch(MemoTables, reference.ReferenceSearch):
     """A breadth-first search over rows: states in which each slot's value is replaced by an id.
 
-    States are numbered in the order of discovery. At a *milestone*, a given number of states, a
-    callback decides whether the search goes on or is handed over to another engine.
+    States are numbered in the order of discovery.
     """
 
     def __init__(
@@ -95,13 +102,13 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         self.on_milestone: Callable[[MemoizedSearch], int | None] = lambda search: None
         self.milestone: int | None = None
         self.hands_over = False  # whether the search stopped so that another can take over
-        self.seeks_early_lasso = first  # at the first milestone
+        self.seeks_early_lasso = first  # look for fair cycles at the first milestone
         self.failed_state: int | None = None  # the state whose expansion raised
         # By step: the predicates to check again after it, since it may change what they read.
         self.constraint_checks: list[list[Check]] = []
         self.invariant_checks: list[list[Check]] = []
-        self.inner_loop: Callable[..., Edges] = self.fire_steps  # or its native twin
-        self.current_state = 0  # the last one that the inner loop has begun to expand
+        self.inner_loop: Callable[..., Edges] = self.fire_steps  # or its native version
+        self.current_state = 0  # the last state that the inner loop has begun to expand
 
     def explore(self, observe: Callable[[Progress], None] | None) -> Exploration:
         with gc_disabled():
@@ -110,8 +117,8 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
     def run(self, observe: Callable[[Progress], None] | None) -> None:
         """Search to the end. A resumed search first completes the level in which a step raised."""
         self.prepare_loop()
-        # The search was suspended in that state, and now has a model with more steps. The last
-        # entry of `levels` is the id at which the interrupted level ends.
+        # The search stopped while expanding `failed_state`, and the model has since gained steps.
+        # The last entry of `levels` is the id at which the interrupted level ends.
         if self.failed_state is not None:
             i = self.failed_state
             while i < self.levels[-1]:
@@ -126,7 +133,10 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
             self.inner_loop = SearchLoop(self, NEVER_ENABLED, BY_CHANNEL, PRUNED).fire_steps
 
     def index_invariants(self) -> None:
-        """List for each step the undecided invariants and goals that it may affect."""
+        """List, for each step, the invariants and reachability goals to recheck after it.
+
+        Properties that already have a counterexample are left out.
+        """
         self.invariant_checks = self.checks_by_step(
             predicate
             for prop in self.model.properties
@@ -152,7 +162,10 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         return row if self.canonical is None else self.canonical(row)
 
     def expand_from(self, i: int, end: int) -> int:
-        """Expand state i, and perhaps further ones before `end`. Raises StepFailed."""
+        """Expand state i, and perhaps further states before `end`; return the next state's id.
+
+        Raises StepFailed.
+        """
         # The loop returns only the edges of the last state that it expands.
         needs_all_edges = self.keeps_edges or self.admissions.awaited
         self.current_step = -1  # the loop sets it if the exception is a step's
@@ -167,7 +180,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
             error = self.reference_error(failed, self.states[i], cause)
             raise StepFailed(failed, self.current_step, *self.path(i), error) from cause
         i = self.current_state
-        # Even if edges are not kept, this call checks a state in which no node can act.
+        # `record_edges` also checks a quiescent state, so call it there even if no edges are kept.
         if self.keeps_edges or self.admissions.awaited or not is_active:
             self.record_edges(i, steps, targets, is_active)
         return i + 1
@@ -175,13 +188,14 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
     def fire_steps(self, i: int, end: int = 0) -> Edges:
         """Discover the successors of state i, and return its edges.
 
-        `SearchLoop` in native/memoized.pxi does the same, and must change with this and `discover`.
-        While all its lookups hit and a node is active, it goes on to the next state before `end`.
+        `SearchLoop` in `native/memoized.pxi` is a native copy of this method and `discover`, and
+        must change with them. Only that copy uses `end`. It goes on to the next state before `end`
+        as long as all lookups hit and a node step changes the state.
         """
         self.current_state = i
         fired, lookup, canonical = self.fired, self.ids.get, self.canonical  # locals are faster
         steps, targets = [], []
-        is_active = False  # whether a node's step leaves the state
+        is_active = False  # whether a node's step changes the state
         for step, after in self.transitions(self.states[i], self.quiescent[i] > 0):
             target: int | None
             # A step constraint has pruned the step.
@@ -206,18 +220,16 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         return steps, targets, is_active
 
     def discover(self, row: Row, origin: int, step: int) -> int:
-        """Add and check a successor, and return its id or PRUNED.
+        """Add and check a successor `row`, and return its id, or PRUNED if it breaks a constraint.
 
-        The parent passed every check, so only those that the step affects are repeated.
-
-        `origin` is the parent's id, and `step` leads from it to `row`. PRUNED means that the row is
-        outside the state constraint.
+        `step` leads to it from the state with the id `origin`. That state passed every check, so
+        only the checks that the step affects are repeated.
         """
         # `project` extracts the ids that a predicate reads, `passed` holds those known to satisfy
         # it, and `fails` is the full test.
         for project, passed, fails, _ in self.constraint_checks[step]:
             if project(row) not in passed and fails(row):
-                if not self.pruned:  # one suffices to mark the search as bounded
+                if not self.pruned:  # one pruned state suffices to mark the search as bounded
                     self.pruned.add(row)
                 return PRUNED
         i = len(self.states)
@@ -241,9 +253,9 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         return i
 
     def pass_milestone(self) -> None:
-        """Ask the callback for the next milestone. Raises StopSearch to hand over or to finish.
+        """Ask `on_milestone` for the next milestone. Raises StopSearch to hand over or to finish.
 
-        A network's search that stops at its first violation also looks for cycles at the first
+        A search that should stop at its first violation also looks for fair cycles at the first
         milestone, among all the states expanded so far.
         """
         if self.seeks_early_lasso:
@@ -274,7 +286,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         return self.predicates[predicate].violation(row)
 
     def is_at_limit(self) -> bool:
-        """Return whether a limit ended the search, which a hand-over is not."""
+        """Return whether a search limit ended the search. A hand-over does not count."""
         return super().is_at_limit() and not self.hands_over
 
     def is_idle(self, state: Row) -> bool:
@@ -303,6 +315,9 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
 
 
 def task(model: Model, context: SearchContext) -> tuple[object, ...]:
-    """Return a key for what is checked, which a rebuild that only adds steps leaves unchanged."""
+    """Return a key for the initial states, properties, constraints and symmetry of a search.
+
+    The key stays the same if the model is rebuilt with only more steps.
+    """
     parts = (*model.properties, *model.constraints, context.symmetry)
     return model.initial_states, *map(id, parts)

@@ -1,17 +1,19 @@
-"""Interned values and memoized steps, in pure Python.
+"""Compute the successors of states in pure Python, running each step once per distinct input.
 
-A state is a *row* of value ids. Each step and predicate is evaluated once per distinct combination
-of the values that it reads. Steps are indexed by their *trigger*, the slot whose value alone can
-disable them, so an empty channel costs one lookup however many steps serve it.
+A state is a *row*, with one value id per *slot* (state variable). An *action* is a group of steps,
+one for each outcome of a handler. Its *footprint* is the set of slots that it accesses. Actions are
+indexed by their *trigger*, the slot whose value alone can disable them. So an empty channel costs
+one lookup, however many steps receive from it.
 
 Finding a row's successors takes three lookups, each filled on its first miss:
 
-1. the trigger's value gives the *cases*: the actions that it may enable, with their footprints;
-2. the values that a case reads give its *reactions*, one for each outcome of the handler;
-3. a reaction lists new value ids, and for each slot that it appends to, a map from old id to new.
+1. The trigger's value gives the *cases*: the actions that it may enable, with their footprints.
+2. The values that a case reads give its *reactions*: the effect of each outcome.
+3. A reaction lists new value ids. For each slot that it appends to, it has a map from old id to
+   new.
 
 An exception raised while filling a table is postponed (`reraise`) until the search reaches its
-step, so that steps fail in the same order as in the reference explorer.
+step. Steps then fail in the same order as in the unoptimized reference search.
 """
 
 from __future__ import annotations
@@ -70,18 +72,19 @@ class Precondition(NamedTuple):
     """A step's conditions on slots outside its footprint."""
 
     may_be_busy: frozenset[Slot | None] | None  # if set, all other slots must be idle
-    # Each of the step's constraints, whether it applies by value id, and its predicate.
+    # For each of the step's constraints: the constraint, a cache of whether it applies (by value
+    # id), and its memoized predicate.
     guards: tuple[tuple[StepConstraint, dict[int, bool], MemoizedFunction], ...]
 
 
-# The records of the inner loop are plain tuples, which Python unpacks fastest.
-# One outcome of an action: its position, the slots that it overwrites with their new values,
-# and the slots that it appends to with a map from their old to their new values.
+# The records of the inner loop are plain tuples, which Python unpacks fastest. A `Reaction` is
+# (index of the outcome, writes, appends). A write is (slot, new value id). An append is (slot, map
+# from its old value id to its new one).
 Reaction = tuple[int, tuple[tuple[Slot, int], ...], tuple[tuple[Slot, ValueCache[int]], ...]]
 Reactions = dict[Hashable, tuple[Reaction, ...]]  # by the values read; empty if disabled
 # Placeholders for the table of a case.
-NEVER_ENABLED: Reactions = {}  # but its constraints are still checked
-BY_CHANNEL: Reactions = {}  # it depends on a channel that is not the trigger
+NEVER_ENABLED: Reactions = {}  # the action is disabled, but its constraints are still checked
+BY_CHANNEL: Reactions = {}  # the real table depends on a channel that is not the trigger
 NO_REACTION = Disabled("the action has this outcome")
 
 
@@ -93,9 +96,9 @@ class MemoizedAction:
     first: int  # the index of `step`, which stands for the group
     step: Step
     precondition: Precondition | None
-    budget: tuple[Slot, ValueCache[int | None]] | None  # what remains; None if it is too small
+    budget: tuple[Slot, ValueCache[int | None]] | None  # the budget left, or None if too low
     selector: tuple[Slot, Callable[[Any], Footprint | Disabled]] | None  # a dynamic footprint
-    last_case: Case | None = None  # the latest one that takes from no channel
+    last_case: Case | None = None  # the latest case that receives from no channel
     # The latest footprint, with its key function and its tables by message.
     last_tables: tuple[Footprint, Callable[[Row], Hashable], dict[str, Reactions]] | None = None
 
@@ -109,8 +112,9 @@ class MemoizedAction:
         return self.step.footprint.takes
 
 
-# An action as narrowed by its trigger's value: whether it has further conditions, its footprint,
-# the key function and table of its reactions, and the channel that it takes from with its tail.
+# A `Case` is an action for one value of its trigger. Its items are the action, whether it has
+# further conditions, its footprint, the key function and table of its reactions, its input channel,
+# and the id of that channel without its first message.
 Case = tuple[
     MemoizedAction, bool, Footprint, Callable[[Row], Hashable], Reactions, Slot | None, int
 ]
@@ -160,13 +164,7 @@ def make_precondition(step: Step) -> Precondition | None:
 
 
 class MemoTables(Translation):
-    """A model's interned values and memoized transitions.
-
-    A *row* is a state with each slot's value replaced by an id. An *action* is a group of steps,
-    one per outcome of a handler. Its *trigger* is the slot whose value alone can disable it. A
-    *case* is an action narrowed by that value, with a table of *reactions*: the outcomes' effects
-    on a row, keyed by the ids that the action reads.
-    """
+    """The value ids of one model, and the caches of its cases and reactions."""
 
     def __init__(self, model: Model) -> None:
         self.values: list[Any] = []  # by value id
@@ -177,23 +175,23 @@ class MemoTables(Translation):
         self.channels: dict[int, tuple[str, int]] = {}
         # (slot, identity of the appended messages) -> a map from the slot's old id to its new one.
         self.append_results: dict[tuple[Slot, str], AppendCache] = {}
-        # (action, accessed slots) -> a message's identity -> the table that such cases share.
+        # (action, accessed slots) -> identity of the received message -> table of reactions.
         self.reactions: dict[Hashable, dict[str, Reactions]] = {}
-        # (address of such a table, key) -> the effects, if one says that its step stays disabled.
-        # Reactions omit that, but the compiled engine's reduction needs it.
+        # (`id` of a table of reactions, key) -> the effects, if one outcome is disabled for good.
+        # Reactions omit that fact, but the compiled engine's partial-order reduction needs it.
         self.permanent_effects: dict[tuple[int, Hashable], Effects] = {}
         # (slots read, channels only tested for emptiness) -> a function from a row to a table key.
         self.key_functions: dict[Hashable, Callable[[Row], Hashable]] = {}
         self.index_steps(model)
 
     def index_steps(self, model: Model) -> None:
-        """Adopt the steps of `model`, which may have more per action than the previous one."""
+        """Rebuild the tables by step for `model`, which may have more steps than the last model."""
         self.model = model
         self.declares_quiescence = model.declares_quiescence
         self.evaluated = [0] * len(model.steps)  # by an action's first step: its evaluations
-        # Each run of actions with one trigger has its own table, which preserves the step order.
+        # Consecutive actions with the same trigger share a table, which preserves the step order.
         triggers: list[Slot] = []
-        # For each run: its trigger's value id -> the cases that the value may enable.
+        # For each such table: its trigger's value id -> the cases that the value may enable.
         self.cases: list[ValueCache[tuple[Case, ...]]] = []
         for trigger, actions in groupby(self.make_actions(), attrgetter("trigger")):
             triggers.append(trigger or 0)  # without a trigger, any slot will do
@@ -262,17 +260,18 @@ class MemoTables(Translation):
     def transitions(
         self, row: Row, quiescent: bool, cases: Iterable[Case] | None = None
     ) -> Iterator[tuple[int, Row | None]]:
-        """Yield the index and successor of each enabled step; None if a constraint prunes the step.
+        """Yield (step index, successor) for each enabled step; the successor is None if pruned.
 
-        A step's exception propagates, with the step's index in `current_step`. This is the
-        engine's innermost loop, so it avoids calls. `cases` restricts it to some of `cases_in`.
+        `cases` restricts the steps to a part of `cases_in(row)`. A step's exception propagates,
+        with the step's index in `current_step`. This is the engine's innermost loop, so it avoids
+        calls.
         """
         if cases is None:
             cases = self.cases_in(row)
         # `project` extracts the key of `table`. `takes` is the channel that the action consumes
         # from, and `tail` the id of that channel without its first message.
         for action, is_conditional, footprint, project, table, takes, tail in cases:
-            source = row  # with the step's cost deducted
+            source = row  # becomes the row with the step's cost deducted
             choice = 0
             try:
                 if is_conditional:
@@ -290,8 +289,8 @@ class MemoTables(Translation):
                         if (value := remaining[row[slot]]) is None:
                             continue
                         source = (*row[:slot], value, *row[slot + 1 :])
-                    # Two placeholder tables: the case exists only for its constraints, or it
-                    # depends on a channel other than the trigger and is completed here.
+                    # A NEVER_ENABLED case exists only to have its constraints checked. A BY_CHANNEL
+                    # case depends on a channel other than its trigger, and is completed here.
                     if table is NEVER_ENABLED:
                         continue
                     if table is BY_CHANNEL:
@@ -330,9 +329,7 @@ class MemoTables(Translation):
     def select_cases(self, actions: list[MemoizedAction], value_id: int) -> tuple[Case, ...]:
         """Return the cases of the actions that this value of their trigger may enable.
 
-        A case is the tuple (action, is conditional, footprint, key function, table of reactions,
-        channel taken from, id of that channel's rest). An exception is postponed until the search
-        reaches the action, so that steps fail in model order.
+        An exception is postponed until the search reaches the action, so that steps fail in order.
         """
         cases: list[Case] = []
         for action in actions:
@@ -376,11 +373,10 @@ class MemoTables(Translation):
         return action.last_case
 
     def make_case(self, action: MemoizedAction, footprint: Footprint, channel: int) -> Case | None:
-        """Return an action's case, or None if the channel that it takes from is empty.
+        """Return an action's case, or None if its input channel is empty.
 
-        `channel` is the id of that channel's value, and is unused if it takes from none. `tail` is
-        the id of the rest after the first message. Cases with the same first message share their
-        table.
+        `channel` is the value id of that channel, and is unused if the action has none. Cases with
+        the same first message share their table of reactions.
         """
         takes = footprint.takes
         tail = 0
@@ -438,10 +434,10 @@ class MemoTables(Translation):
         table: Reactions,
         key: Hashable,
     ) -> tuple[Reaction, ...]:
-        """Run an action on `row`; cache its enabled steps' reactions as `table[key]`.
+        """Run an action on `row`, and return its enabled steps' reactions, cached as `table[key]`.
 
-        Return them too. An outcome that raises becomes the last reaction, whose append to slot 0
-        raises the exception when it is applied. Such a result is not cached.
+        If an outcome raises, the result is not cached. That outcome becomes the last reaction, with
+        a dummy append to slot 0 that raises the exception when it is applied.
         """
         # The message that the action consumes: the first one in its channel.
         known = self.values
@@ -477,9 +473,10 @@ class MemoTables(Translation):
     def known_effects(
         self, group: StepGroup, footprint: Footprint, head: SlotItem | None, row: Row
     ) -> Effects | None:
-        """Return the memoized effects of `group` in state `row`, as values; None if there are none.
+        """Return the cached effects of `group` in state `row`, or None if they are not cached.
 
-        The reasons why outcomes are disabled may be lost, but not whether they are permanent.
+        The effects hold values, not ids. A disabled outcome may have lost its reason, but still
+        says whether it is permanent.
         """
         message = identity(footprint.message if footprint.takes is None else head)
         if not (table := self.reactions.get(tables_key(group, footprint), {}).get(message)):

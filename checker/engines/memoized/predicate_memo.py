@@ -1,7 +1,9 @@
-"""Memoize predicates on rows of value ids, by the parts of the values that they read.
+"""Cache the results of state predicates, such as invariants, during a search.
 
-A predicate often reads one field of a node, so many values of the slot look alike to it. Results
-are therefore keyed by equivalence classes of values rather than by their ids.
+A state is a *row*, with one value id per *slot* (state variable). A predicate often reads only a
+part of a value, such as one field of a node. A *projection* extracts that part, and values with
+equal projections form a *class*. Results are keyed by classes rather than by value ids, so that
+many states share one result.
 """
 
 from __future__ import annotations
@@ -12,7 +14,7 @@ from typing import Any
 from roamcheck.model.interface import Predicate, Projection, Slot, Value
 from roamcheck.nodes.violation import Violation
 
-MAX_RESULTS = 1 << 18  # memoized per predicate
+MAX_RESULTS = 1 << 18  # the most results that are cached per predicate
 
 
 class ValueClasses(dict[int, int]):
@@ -42,11 +44,10 @@ class ReadTracker:
 
 
 class PredicateMemo:
-    """One predicate's results, keyed by the value classes of the slots in `columns`.
+    """One predicate's cached results, keyed by the class of the value in each slot of `columns`.
 
-    A value class numbers the values of a slot that the predicate cannot tell apart. A `row` is a
-    state given by ids into `values`. For a predicate that reads lazily, slots move from `unread` to
-    `columns` as evaluations read them.
+    Some predicates read *lazily*, that is, only the slots that they need in a given state. Their
+    slots move from `unread` to `columns` as evaluations read them.
     """
 
     def __init__(self, memos: PredicateMemos, predicate: Predicate) -> None:
@@ -69,7 +70,7 @@ class PredicateMemo:
     def compute(self, row: Sequence[int], key: tuple[int, ...]) -> bool:
         """Evaluate the predicate, store the result, and add newly read slots to `columns`."""
         if self.predicate.reads_lazily:
-            # It indexes only the slots that it needs. The tracker records which.
+            # The predicate reads only the slots that it needs, and the tracker records which.
             state = ReadTracker(self.values, row)
             result = self.test(state)
             for slot in sorted(state.read_slots & self.unread.keys()):

@@ -1,4 +1,7 @@
-"""Continue a memoized search after its model has been rebuilt with a larger branch limit.
+"""Continue a search after its model has been rebuilt with more steps.
+
+A model has one step for each possible outcome of a handler call, up to a *branch limit*. If a call
+has more outcomes, the search is suspended and the model is rebuilt with a larger limit.
 
 The added steps are disabled in every state expanded so far, or the old limit would have been
 exceeded there. So the states and their order stay valid, and only the step indices change. A search
@@ -21,11 +24,10 @@ from .engine import MemoizedSearch, task
 
 
 def suspend(search: MemoizedSearch, failed: StepFailed) -> None:
-    """Keep the search for the rebuilt model, if a branch limit has ended it.
+    """Put the search in the cache for the rebuilt model, if it stopped at a branch limit.
 
-    A branch limit bounds the outcomes of one handler call. The search is put in the cache that
-    outlives a rebuild. The steps already counted in the failed state are subtracted. Without a
-    `failed_state`, the search will start afresh.
+    The state whose expansion failed will be expanded again, so its steps are subtracted from the
+    counts. If `failed_state` is None, the search will start afresh.
     """
     model = search.model
     if not isinstance(failed.cause, BranchLimitExceeded):
@@ -48,10 +50,10 @@ def suspend(search: MemoizedSearch, failed: StepFailed) -> None:
 def resume_or_start(
     model: Model, max_states: int | None, max_depth: int | None, first: bool, context: SearchContext
 ) -> MemoizedSearch:
-    """Return the suspended search if it had the same task, or else a new one.
+    """Return the suspended search, switched to `model`, or a new search if it cannot be reused.
 
-    A search is suspended when its model has to be rebuilt with more steps. It can resume only if
-    its steps all exist in `model`, unambiguously and in the same order.
+    It must have the same limits, initial states and properties. Its steps must all exist in
+    `model`, unambiguously and in the same order.
     """
     search = context.cache.pop(MemoizedSearch)
     if (
@@ -81,13 +83,13 @@ def adopt(search: MemoizedSearch, model: Model, context: SearchContext) -> bool:
 
 def renumber_steps(search: MemoizedSearch, model: Model, moved: list[int]) -> None:
     """Switch the search to `model`, in which its step k has the index `moved[k]`."""
-    # Hold on to the old counters: the next two calls replace all tables by step with new ones.
+    # Keep the old counts per step, since the next two calls replace those lists.
     counts = zip(moved, search.fired, search.evaluated, strict=True)
     search.index_steps(model)
     search.classify_steps()
     for step, fired, evaluated in counts:
         search.fired[step], search.evaluated[step] = fired, evaluated
-    # The step that discovered each state, and the step of each edge.
+    # Renumber the step that discovered each state, and the step of each edge.
     for steps in (search.arrival, search.graph.steps):
         steps[:] = array(steps.typecode, map(moved.__getitem__, steps))
     for name, path in search.counterexamples.items():

@@ -1,4 +1,4 @@
-"""The searches to which symmetry reduction does not apply."""
+"""Tell when a search must run without symmetry reduction, and why."""
 
 from __future__ import annotations
 

@@ -1,8 +1,12 @@
-"""Canonical forms of states, as table lookups on interned (slot, value) pairs.
+"""Compute one key for all states that differ only by a renaming of interchangeable nodes.
 
-A small group is enumerated, and the least image of a state is its canonical form. In a large one,
-the names are sorted by a signature that does not depend on the naming. Ties may then leave an
-orbit with several forms, which costs reduction but not soundness.
+Symmetry reduction stores this *canonical* key in the visited set. Each pair of a *slot* (state
+variable) and a value has an id, so renaming a state takes only table lookups. The result of a
+renaming is an *image*, and the set of all images is an *orbit*.
+
+If there are few renamings, all are *enumerated*, and the least image of a state is its key.
+Otherwise the names are sorted by a *signature*, a weight for the role that a name plays in the
+state. Ties may then leave an orbit with several keys, which costs reduction but not soundness.
 """
 
 from __future__ import annotations
@@ -22,16 +26,15 @@ from .structure import Automorphism
 
 Row = tuple[int, ...]
 RECENT_ROWS = 1 << 16
-MAX_ENUMERATED = 36  # permutations
+MAX_ENUMERATED = 36  # up to this many renamings are all tried
 SIGNATURE_BITS = 48  # so that sums fit in a machine word
 
 
 class Symmetry:
-    """The permutations of a network's interchangeable node names, acting on value ids.
+    """The renamings of a network's interchangeable nodes, as tables over value ids.
 
-    An id stands for a (slot, value) pair in `values`. A *generator* swaps two adjacent names of a
-    group. A value's *orbit* is the set of all its renamings. A small group is enumerated. In a
-    large one, names are sorted by *signatures*: weights for the role that each plays in a value.
+    An id stands for a (slot, value) pair in `values`. A *generator* swaps two adjacent names in a
+    group of interchangeable nodes.
     """
 
     def __init__(self, groups: Sequence[Sequence[str]], generators: Iterable[Automorphism]) -> None:
@@ -45,7 +48,7 @@ class Symmetry:
         self.name_images = [
             [self.names.index(each.swap(name)) for name in self.names] for each in self.generators
         ]
-        # Each permutation but the identity, as (an earlier one, the generator to apply to it).
+        # Each permutation but the identity, as (index of an earlier one, generator to apply to it).
         self.words = self.spanning_tree() if self.is_enumerated else []
         self.ids: dict[tuple[int, str], int] = {}  # (slot, the value's identity) -> id
         self.values: list[tuple[int, Any]] = []  # id -> (slot, value)
@@ -77,10 +80,10 @@ class Symmetry:
         return self.ids[key]
 
     def add_orbit(self, slot: int, value: Any) -> None:
-        """Give ids to a new value of `slot` and all its renamings, and extend the tables by id.
+        """Give ids to a new value of `slot` and to all its renamings, and extend the tables.
 
-        `swapped` gets each one's image under each generator. `permuted` gets its image under every
-        permutation if the group is enumerated; otherwise `signatures` gets its weights. The caller
+        `swapped` gets each new value's image under each generator. If all renamings are enumerated,
+        `permuted` gets its image under each. Otherwise `signatures` gets its weights. The caller
         holds the lock.
         """
         first = len(self.values)
@@ -117,14 +120,15 @@ class Symmetry:
         return images
 
     def add_signatures(self, orbit: range) -> None:
-        """Give each orbit of (value, name) pairs a random weight: the name's role in the value.
+        """Fill in `signatures` for the new value ids `orbit`, with a weight per value and name.
 
-        `orbit` holds the new value ids. A weight spreads to every pair that swaps can reach, so it
-        does not depend on the naming. Zero means that a pair has none yet.
+        The weight is random, and stands for the name's role in the value. It is copied to every
+        (value, name) pair that swaps can reach, so it does not depend on the naming. Zero means
+        that a pair has no weight yet.
         """
         signatures = self.signatures
         signatures += ([0] * len(self.names) for _ in orbit)
-        # Every pair is a renaming of one that has the first value, so these starts cover all.
+        # Each (value, name) pair is a renaming of a pair with `orbit[0]`, so start only from those.
         for start in range(len(self.names)):
             weight = 1 + self.random.getrandbits(SIGNATURE_BITS)
             stack = [(orbit[0], start)]
@@ -142,7 +146,7 @@ class Symmetry:
             # the state's images under all permutations.
             images = zip(*map(self.permuted.__getitem__, ids), strict=True)
             return tuple(min(map(sorted, images)))
-        # A name's rank is the sum of its roles in all values.
+        # A name's rank is the sum of its weights in all values of the state.
         ranks = [*map(sum, zip(*map(self.signatures.__getitem__, ids), strict=True))]
         # Sort each group by insertion, and apply every swap of two names to the state as well.
         for start in range(len(ranks)):
@@ -159,10 +163,9 @@ class Symmetry:
         return self.canonical([self.intern(slot, value) for slot, value in enumerate(state)])
 
     def representatives(self, values: Sequence[Any]) -> Callable[[Row], Row]:
-        """Return a function from indices into `values` to the first such row of their orbit.
+        """Return a function that maps all renamings of a state to the first of them that it saw.
 
-        A row is a state with one such index per slot. All renamings of a state map to whichever of
-        them was passed first.
+        The function takes and returns a row: a state with one index into `values` per slot.
         """
         first_rows: dict[Row, Row] = {}  # a canonical key -> the first row that had it
         translate = cache(lambda slot, index: self.intern(slot, values[index]))

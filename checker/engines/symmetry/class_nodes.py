@@ -1,4 +1,8 @@
-"""Swap node names in the snapshots and packets of class nodes."""
+"""Swap two node names inside a user's mutable objects, for symmetry reduction.
+
+The search stores these objects frozen: a node as a *snapshot*, and a message as a *packet*. Both
+hold a *form*, which encodes the object as nested tuples. A renamed value is called an *image*.
+"""
 
 from __future__ import annotations
 
@@ -18,15 +22,15 @@ from .structure import UNIFORM_HINT
 
 
 class SnapshotRenamer:
-    """Swaps node names in a snapshot (a frozen mutable node) or a packet (a frozen message).
+    """Swaps node names in snapshots and packets, and caches the results.
 
-    Both hold a *form*, the object encoded as nested tuples. The form is renamed, thawed into an
-    object, and frozen again, so that its sets are back in canonical order.
+    The form is renamed, thawed into an object, and frozen again, so that its sets are back in
+    canonical order.
     """
 
     def __init__(self, lowering: Lowering) -> None:
         self.nodes = lowering.nodes
-        # Wraps a node's state in a snapshot, which states that differ only in dict order may share.
+        # `merger` makes snapshots. Node states that differ only in dict order may share a snapshot.
         self.merger = lowering.merger
         # (swap, a value's digest) -> the renamed value.
         self.images: dict[tuple[Swap, str], Any] = {}
@@ -73,7 +77,10 @@ class SnapshotRenamer:
             raise SymmetryUnavailable(f"a renamed value cannot be rebuilt: {error}") from None
 
     def counterpart(self, swap: Swap, definition: NodeDefinition) -> NodeDefinition:
-        """Return the renamed node's definition, by preference one with the renamed arguments."""
+        """Return the class and constructor arguments of the node with the swapped name.
+
+        If that node has several definitions, prefer the one whose arguments are the renamed ones.
+        """
         name = swap(definition.name)
         kind = definition.kind
         candidates = self.definitions.get((name, kind))

@@ -1,8 +1,11 @@
-"""A compiler that verifies each call of a handler, query or function move on its whole orbit.
+"""Verify during a search that the user's code treats interchangeable nodes alike.
 
-The reduced search visits only one state of each orbit, so user code that favours a name could go
-unnoticed. Each new input is therefore also run under all its renamings, and the results compared.
-An exception is a result like any other.
+Symmetry reduction visits only one of the states that differ by a renaming of nodes. So code that
+favours one name could go unnoticed. Each new input is therefore also run under all its renamings,
+and the results are compared. An exception is a result like any other.
+
+This covers handlers, the `timers` and `actions` queries, and *function moves*: moves of the
+environment that the user has written as functions.
 """
 
 from __future__ import annotations
@@ -30,17 +33,16 @@ MoveCall = tuple[Callable[[Any], object], object]  # a function move, and its ar
 
 
 class SymmetricCompiler(NetworkCompiler):
-    """Builds the same steps as its base class, but they raise ModelError at an asymmetry.
+    """A network compiler whose steps raise ModelError if user code favours one symmetric name.
 
-    Each new input of user code is also run with the symmetric node names swapped, and the results
-    are compared. `with_clocks()` first removes a state's timer clocks from that input.
+    The steps are otherwise the same as those of the base class.
     """
 
     def prepare(self, objects: ObjectRenamer | None) -> None:
-        """Verify the network's structure. This must precede the first call of a handler.
+        """Verify that the network's structure is symmetric. Call this before any handler runs.
 
-        `objects` renames the states and messages of class nodes; it is None if all nodes are
-        frozen. Swaps of adjacent names generate all permutations of a group.
+        `objects` renames the states and messages of nodes that are mutable objects. It is None if
+        all nodes are immutable. Swaps of adjacent names generate all permutations of a group.
         """
         if self.cuts is not None:  # the states within a handler are not compared
             raise SymmetryUnavailable("atomic_handlers=False does not support it")
@@ -138,7 +140,10 @@ class HandlerCheck(Equivariance):
         }
 
     def sends_key(self, node: str, sends: Sequence[Any], rename: Callable[[Any], Any]) -> Hashable:
-        """Return a key for the renamed sends: their failure, or the sends in normal order."""
+        """Return a key for the renamed sends of a call, which ignores any unobservable order.
+
+        If the call raised, the key describes only the exception.
+        """
         # A Raised entry stands for an exception, and then only that failure is compared.
         for send in sends:
             if type(send) is Raised:
@@ -151,13 +156,14 @@ class HandlerCheck(Equivariance):
             raise SymmetryUnavailable(
                 "a monitor or a synchronous link sees that IN_RANGE sends in the order of names"
             )
-        # A monitor can see how its notes interleave with observed sends, so that order is kept.
+        # A monitor can see the order of its `Note`s among the sends that it observes, so that order
+        # is kept.
         is_interleaved = order.observed and any(
             type(send) is Note and send.to in compiler.monitors for send in sends
         )
         if is_interleaved or len(sends) < 2:
             return identity(sends)
-        # Sort the sends. True keeps the order of those that take effect one by one.
+        # Sort the sends. The argument True keeps the order of sends that take effect one by one.
         return identity(order.normalize(sends, True))
 
 
@@ -213,7 +219,7 @@ class QueryCheck(Equivariance):
 
 
 class MoveCheck(Equivariance):
-    """Compares the change that a function move makes with that of its counterpart."""
+    """Verifies that a function move and its counterpart under a swap make matching changes."""
 
     def __init__(self, compiler: SymmetricCompiler) -> None:
         super().__init__([*compiler.automorphisms])
@@ -265,7 +271,7 @@ def unchanged(value: Any) -> Any:
 
 
 def failure_key(result: Any) -> tuple[Any, ...] | None:
-    """Return what tells exceptions apart in a report, or None for any other result."""
+    """Return the type and location of a handler's exception, or None for any other result."""
     if not isinstance(result, HandlerError):
         return None
     return type(result.error), getattr(result, "place", None)

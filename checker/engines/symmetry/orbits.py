@@ -1,4 +1,8 @@
-"""Verify that a function commutes with a group, one orbit of inputs at a time."""
+"""Verify that renaming nodes in a function's input renames them in its result.
+
+Symmetry reduction is sound only if the user's code has this property. Each new input is tested with
+its whole *orbit*, the set of all its renamings. A renamed value is called an *image*.
+"""
 
 from __future__ import annotations
 
@@ -37,8 +41,7 @@ def require_small_orbit(size: int) -> None:
 class Equivariance(ABC):
     """Checks f(swap(x)) == swap(f(x)) for each swap of two names and each x in an orbit.
 
-    An input's orbit is the set of all its renamings. The swaps generate the group, so this covers
-    every permutation.
+    Every renaming is a sequence of these swaps, so all renamings are covered.
     """
 
     def __init__(self, swaps: Sequence[Swap]) -> None:
@@ -47,7 +50,7 @@ class Equivariance(ABC):
 
     @abstractmethod
     def key(self, argument: Any) -> Hashable:
-        """Return the identity of an input."""
+        """Return a key that only identical inputs share."""
 
     @abstractmethod
     def rename(self, swap: Swap, argument: Any) -> Any:

@@ -1,8 +1,12 @@
-"""Predicates that verify, for each new input, that all its renamings give the same result.
+"""Verify during a search that properties treat interchangeable nodes alike.
 
-Verifying every combination of whole values would be slow, so inputs are compared by what the
-predicates observe of them. That is sound only if each swap maps such a class of values to a class.
-If one does not, the model is rebuilt, and the property then observes whole values.
+Symmetry reduction needs this. Each predicate is wrapped, so that it tests whether all renamings of
+a new input (its *orbit*) give the same result.
+
+Testing every combination of whole values would be slow. So values that look the same to the
+predicates form a *class*, and each combination of classes is tested once. That is sound only if
+each swap of two names maps all members of a class into one class. If a swap does not, the model is
+rebuilt, and that property is then tested on whole values.
 """
 
 from __future__ import annotations
@@ -28,16 +32,15 @@ CLASS_HINT = "annotate its parameters with a class, so that it treats all nodes 
 NAME_HINT = "it must not depend on the names or their order"
 NodeChange = tuple[str, NodeState, NodeState]  # a name, and its node before and after a step
 Scope = frozenset[Slot]  # the slots that a predicate reads
-Input = tuple[Scope, list[int]]  # with the ids of the observed values
+Input = tuple[Scope, list[int]]  # a scope, and the ids of the values observed in it
 
 
 class PredicateCheck(Equivariance):
     """Verifies that one property, or the state constraint, ignores swaps of symmetric names.
 
-    A *scope* is the set of slots that a predicate reads. The conjunction of the predicates on one
-    scope must agree with that on the renamed scope. An input is a scope with the ids of its values.
-    A *class* numbers the values that the predicates cannot tell apart. `filler` supplies the values
-    of slots that cannot affect the result.
+    A *scope* is the set of slots (state variables) that a predicate reads. The predicates on one
+    scope must together give the same result as the predicates on the renamed scope. `filler`
+    supplies the values of the slots that cannot affect the result.
     """
 
     def __init__(
@@ -74,9 +77,9 @@ class PredicateCheck(Equivariance):
         self.predicates = tuple(map(self.verifying, predicates))
 
     def observe_images(self) -> None:
-        """Add to `projections` every slot to which a swap maps an observed one.
+        """Add to `projections` every slot to which a swap maps an observed slot.
 
-        If an earlier build found the classes too coarse, whole values are observed (`None`).
+        If an earlier build of the model found the classes too coarse, whole values are observed.
         """
         slots = [*self.projections]
         for slot in slots:  # the list grows during the loop
@@ -106,8 +109,8 @@ class PredicateCheck(Equivariance):
             self.verify((scope, [intern(slot, values[n]) for slot, n in positions.items()]))
             return function(values)
 
-        # Engines cache results by projection. With classes as projections, an input that needs
-        # verifying is never answered from such a cache.
+        # Engines cache a predicate's results by the projections of its input. The class is used as
+        # the projection, so that such a cache never answers an input that still needs verifying.
         def project(slot: Slot, value: Any) -> int:
             return self.class_of(intern(slot, value))
 
@@ -119,17 +122,17 @@ class PredicateCheck(Equivariance):
         )
 
     def class_of(self, value_id: int) -> int:
-        """Return the number that a value shares with those that look the same to the predicates."""
+        """Return the number of a value's class, which all values share that look the same."""
         if value_id not in self.classes:
             with self.symmetry.lock:
                 self.classify_orbit(value_id)
         return self.classes[value_id]
 
     def classify_orbit(self, value_id: int) -> None:
-        """Classify a value's renamings. Requests a rebuild if a swap splits a class.
+        """Assign classes to a value and all its renamings.
 
-        A class is split if a swap maps two of its members to different classes. The rebuilt model
-        then observes whole values.
+        Raises RebuildWith if a swap maps two members of one class to different classes. The rebuilt
+        model then observes whole values.
         """
         swapped = self.symmetry.swapped
         classes = dict[int, int]()  # value id -> class, for this orbit
@@ -184,9 +187,10 @@ class PredicateCheck(Equivariance):
 
 
 class StepPropertyCheck(Equivariance):
-    """Verifies that a change of a node and its renaming violate the same step properties.
+    """Verifies that a change of a node's state and its renaming violate the same properties.
 
-    `PredicateCheck` is not enough, because it never sees the changes that pass.
+    This is for properties that compare a node before and after a step. `PredicateCheck` is not
+    enough for them, because it never sees the changes that pass.
     """
 
     def __init__(self, checks: StepChecks) -> None:

@@ -1,4 +1,8 @@
-"""Give a search a verified symmetry, and account for it in its result."""
+"""Set up symmetry reduction for a search, and adjust the search's result afterwards.
+
+The reduction visits only one of the states that differ by a renaming of interchangeable nodes. The
+handlers and properties are wrapped to verify that they really treat those nodes alike.
+"""
 
 from __future__ import annotations
 
@@ -26,10 +30,10 @@ if TYPE_CHECKING:
 def symmetric_compiler(
     lowering: Lowering | None, selected: Collection[str], *arguments: Any
 ) -> NetworkCompiler:
-    """Return a verifying `NetworkCompiler(*arguments)`. Raises ModelError, SymmetryUnavailable.
+    """Return a `NetworkCompiler(*arguments)` that also verifies the symmetry of user code.
 
-    `lowering` holds the frozen form of class nodes, and is None without them. `selected` names the
-    properties to check.
+    `lowering` holds the frozen form of nodes that are mutable objects, or is None. `selected` names
+    the properties to check. Raises ModelError or SymmetryUnavailable.
     """
     compiler = SymmetricCompiler(*arguments)
     require_applicable(compiler, selected)
@@ -43,7 +47,7 @@ def symmetric_compiler(
 
 
 class VerifiedSymmetry(NamedTuple):
-    """A model's group, with its properties and constraints wrapped to verify their symmetry."""
+    """A model's renamings, with its properties and constraints wrapped to verify their symmetry."""
 
     group: Symmetry
     properties: tuple[Property, ...]
@@ -53,9 +57,10 @@ class VerifiedSymmetry(NamedTuple):
 def with_symmetry(
     model: Model, context: SearchContext, compiler: NetworkCompiler
 ) -> tuple[Model, SearchContext]:
-    """Return the model with predicates that verify themselves, and the context with its group.
+    """Return the model with predicates that verify their symmetry, and a context that enables it.
 
-    Both outlive a rebuild that only adds steps, as the engines' tables do.
+    The predicates and the `Symmetry` are cached. Like the engines' tables, they are reused if the
+    model is rebuilt with only more steps.
     """
     assert isinstance(compiler, SymmetricCompiler)
     if (verified := context.cache.get(VerifiedSymmetry)) is None:
@@ -76,8 +81,8 @@ def with_symmetry(
 def as_reduced(exploration: Exploration, model: Model, symmetry: SymmetryGroup) -> Exploration:
     """Mark a result as reduced by symmetry, and correct its list of steps that never fired.
 
-    The search visits one renaming of each state, so a step counts as fired if one that differs only
-    in symmetric names has.
+    The search visits only one renaming of each state. So a step counts as fired if the same step
+    with other symmetric names has fired.
     """
     # Longest first, so that the pattern matches "s10" rather than its prefix "s1".
     names = sorted(symmetry.names, key=len, reverse=True)
@@ -85,7 +90,7 @@ def as_reduced(exploration: Exploration, model: Model, symmetry: SymmetryGroup) 
     unfired = {*exploration.unfired}
 
     def shape(step: Step) -> str:
-        """Describe a step without the symmetric names, so that its images look the same."""
+        """Return a step's text without the symmetric names, so that its renamings look the same."""
         if step.action == "partition":  # its groups are sorted, and may be exchanged
             return step.action
         # "move" is the move's position in its list, which differs between counterparts.

@@ -1,4 +1,8 @@
-"""Swap two node names throughout an immutable value."""
+"""Swap two node names throughout an immutable value, for symmetry reduction.
+
+The result is called the value's *image*. Values that cannot be safely copied are *opaque*, and are
+left as they are.
+"""
 
 from __future__ import annotations
 
@@ -21,12 +25,12 @@ ObjectRenamer = Callable[["Swap", Any], Any]  # for the snapshots and packets of
 
 
 class Swap:
-    """The transposition of two of the names in `nodes`. Opaque values are left as they are."""
+    """A callable that exchanges two of the names in `nodes` within a value."""
 
     def __init__(
         self, first: str, second: str, nodes: Collection[str], objects: ObjectRenamer | None
     ) -> None:
-        """`objects` renames the states and messages of class nodes; it is None without them."""
+        """Create the swap. `objects` renames frozen copies of mutable objects, if there are any."""
         self.names = {first: second, second: first}
         self.objects = objects
         self.rename_compound = memoize(self.rebuild)
@@ -77,10 +81,10 @@ class Swap:
         return value if base is None else self.rebuild_record(value, base)
 
     def rebuild_record(self, value: Any, base: Any) -> Any:
-        """Copy an instance of a user's class, without running its constructor.
+        """Return a renamed copy of an instance of a user's class, without running its constructor.
 
-        Its attributes are renamed. `base` is tuple, frozenset or object; the items of the first two
-        are renamed as well. A plain object in which nothing changes is returned as it is.
+        `base` is tuple, frozenset or object. The attributes are renamed, and so are the items of a
+        tuple or frozenset. A plain object in which nothing changes is returned as it is.
         """
         stored = attributes(value)
         parts = [*map(self, stored.values())]

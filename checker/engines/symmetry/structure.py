@@ -1,4 +1,8 @@
-"""The action of a swap on a network's slots and moves, which must be invariant under it."""
+"""Verify that swapping two node names maps a network to itself, and apply the swap to states.
+
+Symmetry reduction needs both. Every link, move, fault budget, *slot* (state variable) and initial
+state must have a counterpart with the names swapped, its *image*.
+"""
 
 from __future__ import annotations
 
@@ -33,14 +37,15 @@ class Automorphism:
     """A swap, applied to whole states. Raises ModelError unless it maps the network to itself."""
 
     def __init__(self, layout: NetworkLayout, swap: Swap) -> None:
-        """Match each link, move, fault counter, slot and initial state with its renamed one.
+        """Match each link, move, fault counter, slot and initial state with its image.
 
-        `moves`, `accounts` (by budget) and `slots` map an index to that of its image.
-        `origins` does so for the initial states to which restarted nodes return.
+        `moves`, `slots` and each list in `accounts` (one per fault budget) map an index to the
+        index of its image. `origins` does so for the initial states to which restarted nodes
+        return.
         """
         self.layout = layout
         self.swap = swap
-        self.functions: dict[int, Any] = {}  # by the address of a function move: its image
+        self.functions: dict[int, Any] = {}  # `id` of a move's function -> its image
         self.origins: dict[RestartOrigin, RestartOrigin] = {}
         # The channels that may reorder messages, and so are stored sorted.
         self.unordered = set() if layout.policy.is_fifo else {*layout.channels}
@@ -82,7 +87,7 @@ class Automorphism:
         return append_unordered((), image) if name in self.unordered else image
 
     def state(self, state: Sequence[Any]) -> tuple[Any, ...]:
-        """Return the image of a state. Its last slot, the origin, may be left out."""
+        """Return the image of a state, which may lack its last slot, ORIGIN."""
         # A swap is its own inverse, so `slots` also says where each new value comes from.
         return tuple(self.value(slot, state[slot]) for slot in self.slots[: len(state)])
 
@@ -107,15 +112,15 @@ class Automorphism:
                     raise asymmetry(self.swap, example, UNIFORM_HINT)
 
     def match_accounts(self, budget: FaultBudget) -> list[int]:
-        """Return the permutation of a budget's counters.
+        """Return, for each counter of a fault budget, the index of its counterpart.
 
         Raises SymmetryUnavailable if the budget tells the swapped nodes apart.
         """
         if not budget.is_keyed:
             return [0]
         limits = budget.limits
-        # A zero counter stays in place, since its image may be absent. Such a key only makes places
-        # reliable, so those are compared instead.
+        # A counter with limit 0 maps to itself, since its image may be absent. It only forbids
+        # faults on some nodes or links, so the limit of each node or link is compared instead.
         images = [budget.key(self.swap(key)) if limit else key for key, limit in limits.items()]
         places = product(self.layout.nodes, repeat=1 if budget.name == "crashes" else 2)
         if [*map(limits.get, images)] != [*limits.values()] or any(
@@ -155,9 +160,10 @@ class Automorphism:
         return permutation
 
     def move_key(self, move: Any) -> Any:
-        """Describe a move. For a function this is a guess, which its calls then verify.
+        """Return a key by which a move is matched with its image.
 
-        The guess consists of the node that the function reads and the node names bound into it.
+        For a move that is a function, the key is the node that it reads and the node names bound
+        into it. That is only a guess, which is verified whenever the function is called.
         """
         # A partition is given by the directed links that it cuts, whatever its groups' order.
         if isinstance(move, Partition):
@@ -190,8 +196,8 @@ class Automorphism:
     def initial_mismatch(self, state: Sequence[Any], image: Sequence[Any]) -> Exception:
         """Return the error for an initial state whose image is not an initial state.
 
-        Class nodes that differ only in the order of their dicts are not the user's mistake, so the
-        search then goes on without the reduction.
+        If two nodes differ only in the order of their dicts, that is not the user's mistake. The
+        error is then SymmetryUnavailable, so that the search goes on without the reduction.
         """
         # The first slot in which the state differs from its image.
         slot = [*map(is_same, state, image)].index(False)

@@ -1,1 +1,1 @@
-"""Keeps a released import path of `roamcheck.checker.hunts` working."""
+"""An old import path of `roamcheck.checker.hunts`, kept so that users' code still works."""

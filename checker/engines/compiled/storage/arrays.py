@@ -15,5 +15,5 @@ I32: TypeAlias = NDArray[np.int32]
 I64: TypeAlias = NDArray[np.int64]
 Mask: TypeAlias = NDArray[np.bool_]
 Integers: TypeAlias = NDArray[np.integer[Any]]  # of any width
-# [state, slot]: value ids, 16 bits wide while they fit and 32 bits after that
+# One row per state, with the id of each state variable's value. Ids have 16 bits, or 32 if needed.
 StateVectors: TypeAlias = NDArray[np.unsignedinteger[Any]]

@@ -1,4 +1,9 @@
-"""Buffers for the successors of a batch, before they are looked up in the visited set."""
+"""Buffers for the successors of a batch of states, before the search knows which are new.
+
+A *row* is a state of the batch. A *candidate* is a step that is enabled in a row, with the
+fingerprint (hash) of its successor. A *range* is a run of consecutive rows that one thread expands.
+Native *kernels* fill the buffers from tables of memoized steps.
+"""
 
 from __future__ import annotations
 
@@ -19,12 +24,10 @@ MAX_MISSES = 1 << 12
 
 
 class Candidates:
-    """The candidates of a batch, with capacity for `per_row` per row plus `per_range` per range.
+    """The candidates of one batch, in parallel arrays.
 
-    Row r has size[r] candidates from index start[r] on, in step order.
-
-    A *candidate* is an enabled step of a state (a row of the batch), with the fingerprint of its
-    successor. A *range* is a run of consecutive rows that one thread expands.
+    Row r has size[r] candidates from index start[r] on, in step order. The arrays have room for
+    `per_row` candidates per row, plus `per_range` per range.
     """
 
     def __init__(
@@ -55,12 +58,13 @@ class Candidates:
         # By row:
         self.start = np.empty(rows, np.uint32)
         self.size = np.zeros(rows, np.uint16)
-        self.enabled_flags = np.zeros(rows, np.uint8)  # the union of its steps' flags
-        # The rows in which a step constraint pruned each step; the rows and indices of the
-        # candidates that leave the state constraint.
+        self.enabled_flags = np.zeros(rows, np.uint8)  # the OR of its enabled steps' flags
+        # `pruned` maps a step to the rows in which a constraint cut it off. `outside` has the rows
+        # and indices of the candidates whose successor violates the state constraint.
         self.pruned: dict[int, Integers] = {}
         self.outside: list[tuple[Integers, Integers]] = []
-        # In the order of `by_row`, if a step may change a state and yet have its normal form.
+        # Whether each candidate changes the state, in the order of `by_row`. It is set only if a
+        # changed state can have the same normal form, and so fingerprint, as its parent.
         self.has_effect: Mask | None = None
 
     @classmethod
@@ -110,7 +114,7 @@ class Candidates:
     def by_row(self, rows: int) -> tuple[I64, I64]:
         """Return the parent and the buffer index of each successor of the first `rows` states."""
         size = self.size[:rows].astype(np.int64)
-        # The buffer has gaps: a row's candidates lie this much later than they would without them.
+        # For each row, the number of unused buffer entries before its first candidate.
         gap = self.start[:rows].astype(np.int64) - (np.cumsum(size) - size)
         index = np.repeat(gap, size) + np.arange(size.sum())
         return np.repeat(np.arange(rows), size), index
@@ -126,7 +130,7 @@ def aligned_zeros(shape: tuple[int, ...], dtype: DTypeLike) -> NDArray[Any]:
 
 
 class LookupCache:
-    """One task's most recent lookups, and the keys that it found missing from the tables."""
+    """One task's cache of recent lookups in the memo tables, and its log of failed lookups."""
 
     def __init__(self, keys: int) -> None:
         """Allocate a cache of `keys` lookups. A key of -1 marks an unused entry."""
@@ -144,7 +148,7 @@ class LookupCache:
             self.keys.fill(-1)
 
     def new_log(self) -> MissLog:
-        """Return the log through which one kernel call fills `misses`."""
+        """Return a `MissLog`, through which one kernel call records failed lookups in `misses`."""
         return MissLog(self.misses, self.seen)
 
     def take_misses(self, count: int) -> I64:
@@ -155,10 +159,10 @@ class LookupCache:
 
 @dataclass(slots=True)
 class ExpandedBatch:
-    """A batch whose candidates have been computed but not yet committed."""
+    """A batch whose candidates are computed, but not yet looked up in the visited set."""
 
     batch: Chunk
-    full: U8  # [row] whether it was fully expanded
+    full: U8  # by row: whether partial-order reduction left out no step
     candidates: Candidates
     fired: I64  # [step] transition counts
     fired_by_range: I64  # [range, step]

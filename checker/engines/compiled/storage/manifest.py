@@ -1,4 +1,7 @@
-"""The manifest of a checkpoint: the inputs of its search and the progress made."""
+"""Read and write `checkpoint.json`, from which an interrupted search resumes.
+
+This file, the *manifest*, records the inputs of the search and the progress made.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ from roamcheck.nodes.errors import EngineSetupError
 from .store import StoreError, as_store_error
 
 MANIFEST = "checkpoint.json"
-FOLDERS = ("frontier", "visited", "tables")  # of the Spark engine
+FOLDERS = ("frontier", "visited", "tables")  # where the Spark engine keeps its checkpoint data
 
 
 class CheckpointError(EngineSetupError):
@@ -32,7 +35,7 @@ class Manifest:
 
     def __init__(self, folder: Path, about: Mapping[str, Any], resume: bool = False) -> None:
         self.folder = folder
-        self.about = json.loads(json.dumps(about))  # in the form in which a stored one is read
+        self.about = json.loads(json.dumps(about))  # as JSON would return it, for comparison
         self.resume = resume
 
     def prepare(self) -> None:
@@ -64,7 +67,7 @@ class Manifest:
         try:
             marker, body = read_checkpoint(path)
             stored = body["about"]
-            # The same release with another format means that another engine wrote it.
+            # If this release wrote the file in another format, another engine wrote it.
             if marker != self.format_name and stored.get("version") == self.about.get("version"):
                 raise CheckpointError(
                     f"{path}: not a checkpoint of {self.owner_description}: expected format"
@@ -129,7 +132,7 @@ def read_checkpoint(path: Path) -> tuple[object, dict[str, Any]]:
         is_intact = checksum(dumps(body)) == manifest["checksum"]
     except (ValueError, KeyError, TypeError, AttributeError):
         is_intact = False
-    # This comes first: a newer release's manifest may only look damaged.
+    # Check the release first: a newer release's manifest may only look damaged.
     reject_newer(path, marker, release)
     if not is_intact:
         raise FileError(f"{path}: damaged; start again in another folder")

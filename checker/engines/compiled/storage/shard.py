@@ -1,4 +1,7 @@
-"""The memory of one shard of the visited set: allocation, growth and spilling to disk."""
+"""Allocate, grow and spill to disk one part (shard) of the hash table of visited states.
+
+The table maps a state's fingerprint (hash) to its id. Native kernels access it by raw address.
+"""
 
 from __future__ import annotations
 
@@ -16,14 +19,14 @@ from .store import anonymous_file, read, write
 MAX_LOAD_FACTOR = 0.75
 INITIAL_SHARD_CAPACITY = 1 << 9
 DOUBLING_LIMIT = 1 << 17  # a shard doubles up to this many entries, and grows by half after that
-BUCKET_ENTRIES = 8  # their keys fill one cache line
+BUCKET_ENTRIES = 8  # the keys of one bucket fill one cache line
 
 
 class Shard:
     """One shard of the visited set: an open-addressing table from fingerprints to state ids."""
 
     def __init__(self, width: int, folder: Path | None = None) -> None:
-        """`width` is the number of 64-bit words in a fingerprint. A spill goes to `folder`."""
+        """Create an empty shard for fingerprints of `width` 64-bit words. It spills to `folder`."""
         self.folder = folder
         self.width = width
         self.count = 0  # entries in use
@@ -31,7 +34,7 @@ class Shard:
         self.is_spilled = False
         self.data = self._allocate()
         self.file: BinaryIO | None = None
-        # Table positions, and the state ids to write there.
+        # Pairs (positions, state ids) that `fetch` must write when it next loads the shard.
         self._deferred_ids: list[tuple[U32, U32]] = []
         self._is_dirty = False  # whether loading applied ids that the file lacks
 
@@ -79,7 +82,8 @@ class Shard:
             # Grow a large table by only half, to save memory. Round down to whole buckets.
             self.capacity = capacity * 3 // 2 // BUCKET_ENTRIES * BUCKET_ENTRIES
         try:
-            # Count entries per bucket: a vector load right after a store to it is slow.
+            # The kernel counts each bucket's entries here. Scanning the bucket instead would be
+            # slow, as is any vector load right after a store to the same memory.
             filled = np.zeros(self.capacity // BUCKET_ENTRIES, np.uint8)
             self.data = self._allocate()
         except MemoryError:

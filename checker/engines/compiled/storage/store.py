@@ -1,6 +1,7 @@
-"""Storage that can spill to disk: append-only logs and frontier chunks.
+"""Containers for a search's data that can move (spill) to disk when memory is short.
 
-Spill files are anonymous unless they belong to a checkpoint, so nothing is left behind however the
+There are append-only logs of integers, and chunks of the states that wait to be expanded. Spill
+files are anonymous unless they belong to a checkpoint, so nothing is left behind however the
 process ends.
 """
 
@@ -78,7 +79,7 @@ class SpillableLog:
     """
 
     def __init__(self, dtype: DTypeLike, folder: Path | None = None, block: int = 1 << 19) -> None:
-        """`block` is the number of items in a block. The spill file is created in `folder`."""
+        """Create an empty log with `block` items per block. Its spill file goes in `folder`."""
         self.dtype = np.dtype(dtype)
         self.folder = folder
         self.block_size = block
@@ -86,7 +87,7 @@ class SpillableLog:
         self.blocks: list[NDArray[Any] | None] = [np.empty(self.block_size, self.dtype)]
         self.length = 0
         self.written = 0  # how many items are in the file
-        self.checksum = 0  # of those items
+        self.checksum = 0  # the CRC of the items in the file
         self.file: BinaryIO | None = None
 
     def __len__(self) -> int:
@@ -103,9 +104,9 @@ class SpillableLog:
         return self.length - self.block_size * (len(self.blocks) - 1)
 
     def reserve(self, count: int) -> NDArray[Any]:
-        """Return a buffer for `count` items, which must be the next argument of `extend`.
+        """Return a buffer for `count` items. The caller must fill it and pass it to `extend` next.
 
-        The buffer is usually their final location, which saves a copy.
+        The buffer is usually the items' final location, which saves a copy.
         """
         offset = self._last_block_length
         block = self.blocks[-1]
@@ -119,7 +120,7 @@ class SpillableLog:
         while done < len(values):
             offset = self._last_block_length
             if offset == self.block_size:
-                # takes no memory before it is written to
+                # The new block takes no memory until it is written to.
                 self.blocks.append(np.empty(self.block_size, self.dtype))
                 offset = 0
             block = self.blocks[-1]
@@ -154,7 +155,7 @@ class SpillableLog:
     def take(self, indices: Integers) -> NDArray[Any]:
         """Return the items at the sorted `indices`."""
         block_ends = np.arange(self.block_size, self.length + self.block_size, self.block_size)
-        ends = np.searchsorted(indices, block_ends).tolist()  # of each block's part of `indices`
+        ends = np.searchsorted(indices, block_ends).tolist()  # where each block's indices end
         arrays = [
             self._block(block_index)[indices[lo:hi] - block_index * self.block_size]
             for block_index, (lo, hi) in enumerate(pairwise([0, *ends]))
@@ -212,7 +213,7 @@ class Chunk:
 
     rows: StateVectors  # [state, slot]
     fingerprints: U64  # [state, word]
-    busy: U16  # [state] how many slots are not idle
+    busy: U16  # [state] how many slots (state variables) have pending work
     first: int  # the id of the first state
 
     @classmethod
@@ -232,7 +233,7 @@ class Chunk:
         return Chunk(self.rows[lo:hi], self.fingerprints[lo:hi], self.busy[lo:hi], self.first + lo)
 
     def fetch(self) -> Chunk:
-        """Return this chunk; the counterpart of `SpilledChunk.fetch`."""
+        """Return this chunk, so that callers can treat it like a `SpilledChunk`."""
         return self
 
     def __len__(self) -> int:

@@ -1,10 +1,15 @@
-"""The visited set, which maps fingerprints to state ids. See `native/kernels/visited.pxi`.
+"""The set of states that a search has seen: a hash table from fingerprints to state ids.
 
-New states must get their ids in the order of the batch's candidates. While all shards are in
-memory, one thread inserts in that order. Once shards have spilled, a batch is inserted in several
-passes, so that only one spilled shard is loaded at a time. A new state then first gets a
-*provisional* id, from the rank of its earliest candidate, and a last pass makes the ids
+The search inserts the successors (*candidates*) of a whole batch of states at once. New states must
+get consecutive ids in the order of the candidates. The table is split into *shards*, which can
+spill to disk.
+
+While all shards are in memory, one thread inserts the candidates in order. Otherwise there are
+several passes, so that only one spilled shard is loaded at a time. A new state first gets a
+*provisional* id, from the position of its earliest candidate. A last pass makes the ids
 consecutive.
+
+The native code is in `native/kernels/visited.pxi`.
 """
 
 from __future__ import annotations
@@ -48,9 +53,10 @@ class VisitedSet:
         return not any(shard.is_spilled for shard in self.shards)
 
     def _insert_resident(self, candidates: Candidates, rows: int, base: int) -> int:
-        """Insert on one thread, which is less than half the work of a concurrent insertion.
+        """Insert the successors of the first `rows` states, and return how many are new.
 
-        Returns how many successors of the first `rows` states are new. Their ids start at `base`.
+        New ids start at `base`. All shards must be in memory. One thread does the insertion, which
+        is less than half the work of a concurrent one.
         """
         candidates.is_provisional = False
         row = new_count = 0
@@ -149,10 +155,10 @@ class VisitedSet:
         selected = np.zeros(kernels.SHARDS, np.uint8)
         selected[shard_ids] = 1
         rehashed = np.zeros(kernels.SHARDS, np.uint8)
-        row = [lo for lo, _ in ranges]  # by task: the next one to insert
+        row = [lo for lo, _ in ranges]  # by task: the next row to insert
         while todo := [task for task, (_, hi) in enumerate(ranges) if row[task] < hi]:
             addresses = shard_addresses(self.shards)
-            # Each task gets an equal share of the vacancies, so they need no shared counter.
+            # The tasks split each shard's free entries equally, so they need no shared counter.
             share = [shard.vacancies // len(todo) for shard in self.shards]
             before = np.array([share] * len(todo))
             vacancies = before.copy()
@@ -228,9 +234,9 @@ class VisitedSet:
         )
 
     def _count_and_grow(self, additions: I64, full: Mask) -> list[int]:
-        """Add to the shards' counts, grow the `full` ones, and return the indices of all that grew.
+        """Update the shards' counts, grow the `full` ones, and return the indices that grew.
 
-        Shards fill at the same rate, so the nearly full ones grow too, in parallel with those.
+        Shards fill at the same rate, so nearly full shards are grown too, in parallel.
         """
         growing = []
         for index, (shard, added) in enumerate(zip(self.shards, additions.tolist(), strict=True)):

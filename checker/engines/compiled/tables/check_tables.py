@@ -1,10 +1,17 @@
-"""Memo tables of the safety predicates, for `native/kernels/predicates.pxi`.
+"""Cache the results of safety predicates in tables that the native search code can read.
 
-An invariant that held in a state's parent can fail only if the step changed a slot that it reads.
-Each reaction therefore lists the checks that it *triggers*, and only those are looked up.
+A state has a value id for each *slot* (state variable). A *check* is a predicate with a trie of its
+results. A lookup follows one value id for each slot that the predicate reads, and ends in 1 if it
+fails, or 0 if it holds. A *bundle* is one check for several predicates on the same slots.
 
-A *check* is a path through the lookup trie, with one value id per slot that it reads. Values that
-no multi-slot check can tell apart share their trie nodes and their bit in `LookupTrie.holds`.
+Two things save lookups:
+
+* An invariant that held before a step can fail only if the step changed a slot that it reads. So
+  each memoized effect of a step (a *reaction*) lists the checks that it *triggers*.
+* Values of a slot that no multi-slot check can tell apart form a *class*. They share their trie
+  nodes, and their bit in `LookupTrie.holds`.
+
+`native/kernels/predicates.pxi` makes the lookups.
 """
 
 from __future__ import annotations
@@ -24,7 +31,7 @@ from .column import Column
 from .lookup import LookupTrie
 
 SlotSet = frozenset[Slot]
-BUDGET_SPENT = Violation("the budget is spent")  # lets the budget be memoized like a predicate
+BUDGET_SPENT = Violation("the budget is spent")  # lets `Model.spent` be cached as a check
 
 
 class CheckGroup(NamedTuple):
@@ -38,25 +45,24 @@ class CheckGroup(NamedTuple):
 
 
 class AffectedChecks(NamedTuple):
-    """The invariants that read any slot of some set."""
+    """The invariants to check again after a given set of slots has changed."""
 
-    leading_slots: list[Slot]  # those with which a lookup of a multi-slot check can start
+    leading_slots: list[Slot]  # the slots with which a multi-slot lookup can start
     several: list[tuple[int, tuple[Slot, ...]]]  # each multi-slot check, and the slots it reads
     single: list[tuple[int, ...]]  # the single-slot checks, as rows of `CheckTables.triggered`
 
 
 class CheckTables:
-    """The memoized safety predicates of one model.
-
-    A *check* is a predicate with a trie, which maps the value ids that it reads to 1 if it fails
-    and to 0 if it holds. A *bundle* is one check for several predicates on the same slots. Values
-    of a slot that no multi-slot check can tell apart form a *class*.
+    """The checks and bundles of one model.
 
     `add_value` must be called for each value id in turn.
     """
 
     def __init__(self, model: Model, memos: PredicateMemos, lookup: LookupTrie, lock: Lock) -> None:
-        """`memos` holds the values and earlier results. `lock` guards the shared trie `lookup`."""
+        """Register a check for each predicate of the model.
+
+        `memos` holds the values and earlier results. `lock` guards the shared trie `lookup`.
+        """
         self.values = memos.values
         self.lookup = lookup
         self._lock = lock
@@ -76,14 +82,15 @@ class CheckTables:
         self._memos = memos
         self._groups: list[CheckGroup] = []  # by check, followed by the bundles
         self._affected: dict[SlotSet, AffectedChecks] = {}  # by set of changed slots
-        # The results of `trigger`: by changed slots, and the new values of the leading slots.
+        # The cached results of `trigger`, by changed slots and newly written values.
         self._trigger_ranges: dict[tuple[SlotSet, tuple[int, ...]], tuple[int, int, int]] = {}
         # By slot: the checks and bundles of the invariants that read it.
         self._invariants_by_slot: dict[Slot, list[int]] = {}
-        self._single: list[list[Predicate]] = [[] for _ in model.layout.slots]  # on one slot
+        # By slot: the invariants that read only that slot.
+        self._single: list[list[Predicate]] = [[] for _ in model.layout.slots]
         self._constant: list[int] = []  # invariants that read no slot
         self._add_properties(model)
-        # A pseudo-predicate of no property, which "fails" where the environment has no moves left.
+        # This check belongs to no property. It "fails" if the environment has no moves left.
         has_budget = Predicate(
             model.budget, lambda values: BUDGET_SPENT if model.spent(values) else None
         )
@@ -91,7 +98,7 @@ class CheckTables:
         self._index_invariants()
         # By slot: the functions that extract the parts of its value that multi-slot checks use.
         self._projections = common_projections(self.predicates)
-        # By slot and projected key: the index of that class of values, and its first value.
+        # For each slot, maps a class's key to the class's index and first value id.
         self._classes: list[dict[Hashable, tuple[int, int]]] = [{} for _ in model.layout.slots]
         self._aliases: dict[int, int] = {}  # maps the later values of a class to its first
 
@@ -140,8 +147,8 @@ class CheckTables:
     ) -> int:
         """Add the row of a check or bundle whose trie starts at `node`, and return its id.
 
-        `prop` is the index of its property, or -1 if it has no single one. `members` is a bundle's
-        range in `self.members`, and empty for a plain check.
+        `prop` is the index of the check's property, or -1 if there is no single property. `members`
+        is a bundle's range in `self.members`, and empty for a plain check.
         """
         slots = predicates[0].reads
         reversed_node = -1
@@ -153,7 +160,7 @@ class CheckTables:
         return self.table.append((node, lo, hi, prop, *members))
 
     def add_value(self, slot: Slot, value_id: int) -> None:
-        """Fill in the columns of a newly interned value."""
+        """Record a new value's class, and whether the value may violate a single-slot invariant."""
         value = self.values[value_id]
         classes = self._classes[slot]
         projections = self._projections.get(slot)
@@ -162,7 +169,7 @@ class CheckTables:
         index, first = classes.setdefault(key, (len(classes), value_id))
         if first != value_id:
             self._aliases[value_id] = first
-        # The number of the value's class among those of its slot.
+        # `index` numbers the value's class among the classes of its slot.
         self.index_in_slot.append(index)
         self.may_violate.append(self._may_violate(slot, value_id))
 
@@ -177,10 +184,10 @@ class CheckTables:
             return True
 
     def trigger(self, touched: set[Slot], new_ids: dict[Slot, int]) -> tuple[int, int, int]:
-        """Store the invariants to recheck after a step changes the state variables `touched`.
+        """Append to `triggered` the invariants to recheck after a step changes the slots `touched`.
 
-        Returns (start, middle, end) in `triggered_checks`; those from `middle` on read only one
-        variable. `new_ids` holds the new value ids that are known in advance.
+        Returns the indices (start, middle, end) of these rows. The checks from `middle` on read
+        only one slot. `new_ids` has the written value ids that are known in advance.
         """
         slots = frozenset(touched)
         if slots not in self._affected:
@@ -218,11 +225,14 @@ class CheckTables:
     def _specialize_check(
         self, check: int, reads: tuple[Slot, ...], touched: SlotSet, new_ids: dict[Slot, int]
     ) -> tuple[int, int, int, int, int]:
-        """Precompute the start of an invariant's trie lookup from the values that a step writes.
+        """Return a row of `triggered`: an invariant's lookup, advanced by a step's written value.
 
-        Returns (check, trie node, start and end of the variables left to look up, the other
-        variable of a half-known pair or -1). If no value is known and only one of two variables is
-        touched, the other is looked up first, because adjacent states often share it.
+        The row has the check, the trie node to continue from, and the range of `self.slots` left to
+        look up. Its last item is the remaining slot of a two-slot check with one known value, or
+        -1.
+
+        If no value is known and the step touches only one of two slots, the untouched slot is
+        looked up first, because adjacent states often share its value.
         """
         node, lo, hi, *_ = self.table[check]
         reversed_node = self._groups[check].reversed_node
@@ -238,14 +248,14 @@ class CheckTables:
         return check, node, lo, hi, -1
 
     def trigger_all(self) -> tuple[int, int, int]:
-        """Store the invariants to check in an initial state, which are all of them.
+        """Append all invariants to `triggered`, to check an initial state.
 
-        Returns (start, middle, end) in `triggered`; those from `middle` on read only one slot.
+        Returns the indices (start, middle, end). The checks from `middle` on read only one slot.
         """
         all_slots = set(range(len(self._single)))
         first, middle, last = self.trigger(all_slots, new_ids={})
-        # Copy the range: a step that changes every slot shares it.
-        # Invariants that read no slot go first: the check, its result, an empty range and no slot.
+        # The rows are copied, since a step that changes every slot also uses the originals.
+        # Invariants that read no slot go first, as (check, result, empty range, -1).
         constant = [(check, *self.table[check][:3], -1) for check in self._constant]
         start, end = self.triggered.extend(constant + self.triggered.items[first:last])
         return start, end - (last - middle), end
@@ -259,7 +269,7 @@ class CheckTables:
             result = self.lookup.get(node, last)
             if result is None:
                 result = int(self._fails(predicates, row))
-                # A single-slot check may tell apart the values that share a bit.
+                # A single-slot check may give different results for the values of one class.
                 covers_class = bool(path) or slots[0] not in self._projections
                 self._store(node, last, result, covers_class)
             # A check of two slots has a second trie, which takes them in reverse order.
@@ -270,7 +280,8 @@ class CheckTables:
         """Return whether a state fails any of the predicates, which read the same slots."""
         for predicate in predicates:
             memo = self._memos[predicate]
-            # Another state with the same projections, or the memoized search, may have decided it.
+            # `memo` may know the result, from a state with the same projections (the parts that the
+            # predicate reads) or from the Python engine's earlier search.
             if predicate.projections is not None or memo.results:
                 fails = memo.fails(row)
             else:  # the memo would only duplicate the trie
@@ -285,7 +296,7 @@ class CheckTables:
         Missing nodes are created. All values of one class lead to the same node.
         """
         lookup = self.lookup
-        # `_aliases` maps a value to the first of its class. If it is empty, no two share a class.
+        # `_aliases` maps a value to the first value of its class. It is empty if no class has two.
         if not self._aliases:
             return lookup.walk(node, path)
         for value in path:
@@ -299,11 +310,11 @@ class CheckTables:
         return node
 
     def _store(self, node: int, value: int, result: int, covers_class: bool) -> None:
-        """Store a result in the trie and, if it holds for the value's class, in the bit mask.
+        """Store a check's result in the trie, and in the node's bit mask if a whole class passes.
 
-        `result` is 1 if the check fails. `covers_class` says that all values of the class have this
-        result. The node's mask has a bit for each of the slot's first HOLDS_BITS classes, which is
-        set if the check is known to pass.
+        `result` is 1 if the check fails. `covers_class` says that all values in the class of
+        `value` have this result. The mask has a bit for each of the slot's first HOLDS_BITS
+        classes.
         """
         if self.lookup.get(node, value) is None:
             self.lookup.put(node, value, result)
@@ -312,9 +323,10 @@ class CheckTables:
 
 
 def common_projections(predicates: list[Predicate]) -> dict[Slot, list[Projection]]:
-    """Return the multi-slot checks' projections, for each slot that none reads as a whole.
+    """Return, by slot, the projections through which the multi-slot checks read that slot.
 
-    A projection is a function that extracts the part of a slot's value that a predicate uses.
+    A projection is a function that extracts the part of a value that a predicate uses. A slot is
+    left out if one of these checks reads its whole value.
     """
     by_slot: dict[Slot, set[Projection | None]] = {}  # None stands for the whole value
     for predicate in predicates:

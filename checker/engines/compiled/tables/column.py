@@ -1,4 +1,4 @@
-"""Growable Python lists that are mirrored in NumPy arrays for the kernels."""
+"""Growable Python lists with a NumPy copy, which the native search code can read."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class Column:
     """A growable list with a lazily synchronized array copy."""
 
     def __init__(self, dtype: DTypeLike, width: int | None = None) -> None:
-        """Items are tuples of `width` numbers, or plain numbers if `width` is None."""
+        """Create an empty column of tuples of `width` numbers, or of numbers if `width` is None."""
         self.width = 1 if width is None else width
         self.items: list[Any] = []  # numbers, or tuples of them
         shape = (INITIAL_CAPACITY,) if width is None else (INITIAL_CAPACITY, width)

@@ -1,4 +1,9 @@
-"""Memoize, by reaction, whether a step leaves the state constraint."""
+"""Cache whether a step leads to a state that violates a state constraint (a search bound).
+
+A *reaction* is the memoized effect of a step on one combination of inputs. It changes some *slots*
+(state variables). Often the reaction alone decides whether the successor is inside the constraints,
+so they need not be evaluated in each state.
+"""
 
 from __future__ import annotations
 
@@ -12,33 +17,32 @@ from roamcheck.model.interface import Predicate, Slot
 from .column import Column
 from .predicates import BatchPredicates
 
-# Where a reaction leads from a state inside the constraint. UNDECIDED: the values that it writes
-# decide that, but it has not fired yet. VARIES: it depends on the rest of the state.
+# The outcome of a reaction: where it leads from a state inside the constraints. UNDECIDED means
+# that its written values decide the outcome, but the reaction has not fired yet. VARIES means that
+# the outcome depends on the rest of the state.
 INSIDE, OUTSIDE, UNDECIDED, VARIES = range(4)
 
 
 class ConstraintTable:
-    """A model's state constraints, and the outcome of each reaction.
-
-    A *reaction* is a memoized effect of a step. Its outcome says whether it leads from a state
-    inside the constraints to one outside.
-    """
+    """A model's state constraints, and for each reaction whether its successors violate them."""
 
     def __init__(self, constraints: Sequence[Predicate], batch: BatchPredicates) -> None:
         self.constraints = constraints
         self.batch = batch
         self.outcomes = Column(np.uint8)
-        self.reported: set[int] = set()  # the reactions that `CutOffs` knows to stay inside
-        self._read_with: dict[Slot, set[Slot]] = {}  # by slot: all that its constraints read
+        self.reported: set[int] = set()  # reactions already reported to `CutOffs` as inside
+        # Maps a slot to all slots that are read by the constraints on that slot.
+        self._read_with: dict[Slot, set[Slot]] = {}
         for constraint in constraints:
             for slot in constraint.observed:
                 self._read_with.setdefault(slot, set()).update(constraint.observed)
 
     def add_reaction(self, touched: Iterable[Slot], overwritten: Iterable[Slot]) -> None:
-        """Register the next reaction, which changes the slots `touched`.
+        """Append the outcome of a new reaction, which changes the slots `touched`.
 
-        It sets the `overwritten` ones to fixed values. If the affected constraints read only those,
-        all its successors have the same outcome, which is UNDECIDED until the first is seen.
+        The reaction sets the slots `overwritten` to fixed values. If the affected constraints read
+        only overwritten slots, all successors have the same outcome. That outcome is UNDECIDED
+        until the first successor is seen.
         """
         needed = {read for slot in touched for read in self._read_with.get(slot, ())}
         if not needed:
@@ -49,7 +53,7 @@ class ConstraintTable:
             self.outcomes.append(VARIES)
 
     def outside(self, rows: StateVectors) -> Mask:
-        """Return which states violate a constraint. Each is evaluated where earlier ones hold."""
+        """Return which states violate a constraint. Each is tested until one constraint fails."""
         outside = np.zeros(len(rows), bool)
         for constraint in self.constraints:
             outside |= self.batch.failing(constraint, rows, ~outside)

@@ -1,7 +1,8 @@
-"""Zobrist hashing with keys derived from the content of each slot value.
+"""Compute a hash key for each value of a state variable, from which states get fingerprints.
 
-Keys have 128 bits and do not depend on the process or on discovery order. A state's fingerprint is
-the XOR of its values' keys, so a step updates it only for the slots that it changes.
+A state's fingerprint is the XOR of its values' keys (Zobrist hashing), so a step updates it only
+for the variables that it changes. A key has 128 bits and is derived from the value's content, so it
+does not depend on the process or on the order of discovery.
 """
 
 from __future__ import annotations
@@ -23,8 +24,8 @@ def keys(slot_name: str, value: Value) -> tuple[int, int]:
 class Fingerprints:
     """Gives each distinct value of one search a distinct key.
 
-    Two lambdas, or two classes of one name, have the same canonical encoding. Only the keys of such
-    values depend on the order in which they turn up.
+    Different values can have the same encoding, such as two lambdas or two classes of one name. A
+    later one then gets a rehashed key. Only those keys depend on the order of discovery.
     """
 
     def __init__(self) -> None:

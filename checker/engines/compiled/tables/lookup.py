@@ -1,4 +1,8 @@
-"""A trie of memoized results, stored as a dict for Python and a hash table for the kernels."""
+"""A trie that maps the inputs of steps and predicates, as value ids, to their cached results.
+
+Python code fills the trie, which is a dict. The native search code (the *kernels*) reads array
+copies of it, called *views*.
+"""
 
 from __future__ import annotations
 
@@ -14,10 +18,10 @@ from .column import INITIAL_CAPACITY, Column
 
 
 class LookupView:
-    """A kernel-side copy of the trie.
+    """A copy of the trie as a hash table in an array, for the kernels.
 
-    Expansion and commit run concurrently, so each has a copy that is updated only between its own
-    kernel calls.
+    One batch of states is expanded while the successors of another are stored and checked. Each of
+    these two jobs has its own copy, which is updated only between that job's kernel calls.
     """
 
     def __init__(self) -> None:
@@ -25,11 +29,11 @@ class LookupView:
         # Shifting a 64-bit hash right by this much gives a position in `table`.
         self.shift = np.uint64(64 - (INITIAL_CAPACITY.bit_length() - 1))
         self.synced = 0  # how much of the trie's pending list has been copied
-        self.size: tuple[int, ...] = ()  # of the memo tables, when `arrays` was built
+        self.size: tuple[int, ...] = ()  # the memo tables' lengths when `arrays` was built
         self.arrays: TableArrays | None = None  # cached while the tables have this `size`
 
     def update(self, entries: array[int], total: int) -> None:
-        """Insert the unseen (key, result) pairs of `entries`, resizing for `total` entries.
+        """Copy the new (key, result) pairs of `entries` into `table`, resized for `total` pairs.
 
         `entries` alternates keys and results. Its first `synced` numbers are in the table already.
         """
@@ -100,7 +104,7 @@ class LookupTrie:
         self._new = array("q", chain.from_iterable(self.entries.items()))
 
     def sync(self, view: LookupView) -> None:
-        """Copy new entries to `view`, a kernel's copy of the trie; unqueue those that all have."""
+        """Copy the queued entries to `view`, and empty the queue once every view has them."""
         if view.synced < len(self._new):
             view.update(self._new, len(self.entries))
             if all(other.synced == len(self._new) for other in self.views):

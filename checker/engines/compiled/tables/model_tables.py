@@ -1,7 +1,8 @@
-"""Memo tables of interned values, reactions and predicate results, as arrays for the kernels.
+"""Gather the cached results of a model's steps and predicates into arrays for the search.
 
-The tables grow on demand: a kernel reports the row and the step or check of each lookup miss, and
-the model's pure function is then evaluated here, once. The stored results must equal those of
+The search's native code (the *kernels*) cannot call the model, and only looks results up. So the
+tables grow on demand. A kernel reports the state and the step or predicate of each failed lookup,
+and Python then evaluates the model's function, once. The stored results must equal those of
 `roamcheck.model.interface.fire`. `TableArrays` documents the columns.
 """
 
@@ -15,7 +16,7 @@ from .lookup import LookupView
 from .step_tables import StepTables
 from .value_table import Memos
 
-COMMIT_VIEW = 1  # used by the committing thread while others expand
+COMMIT_VIEW = 1  # the trie copy of the thread that stores and checks new states
 
 
 class Tables(StepTables):
@@ -87,15 +88,17 @@ class Tables(StepTables):
 
 
 def tables_for(model: Model, cache: Cache, memos: Memos | None, wide: bool, views: int) -> Tables:
-    """Return new tables, or those of the search that ended because a branch limit had to grow.
+    """Return the tables for `model`, reusing the previous search's if the model only gained steps.
 
-    The branch limit is the number of outcomes that an action has steps for. `cache`
-    outlives a rebuild of the model, and keeps the latest tables. `wide` selects 128-bit
-    fingerprints, and `views` is the number of the kernels' copies of the trie. New tables adopt
-    `memos`, those of the search that has handed over.
+    A model has one step for each outcome of an action. If a search finds more outcomes, the model
+    is rebuilt with more steps. `cache` outlives that rebuild, and keeps the latest tables.
+
+    `wide` selects 128-bit fingerprints, and `views` is the number of array copies of the trie. New
+    tables start from `memos`, the results of the Python engine if it began the search.
     """
     tables = cache.pop(Tables)
-    # `widen` discards failures, so a single failed outcome would come to look disabled.
+    # `widen` discards cached failures. If only one outcome of an action failed, that outcome would
+    # then look disabled, so such tables are not reused.
     if (
         tables is not None
         and not tables.has_failed_outcome
@@ -112,7 +115,7 @@ def tables_for(model: Model, cache: Cache, memos: Memos | None, wide: bool, view
 def only_has_more_steps(model: Model, old: Model) -> bool:
     """Return whether `model` is `old` with further steps, so that the tables of `old` stay valid.
 
-    Sharing a cache does not imply that: either model may have been derived for another task.
+    Two models that share a cache may differ in more: either may have been derived for another task.
     """
     steps = {(step.action, step.arguments) for step in model.steps}
     old_steps = {(step.action, step.arguments) for step in old.steps}

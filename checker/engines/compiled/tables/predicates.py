@@ -1,4 +1,8 @@
-"""Evaluate a predicate on many states, once per distinct projection onto the slots it reads."""
+"""Evaluate a predicate on a whole array of states, calling it as rarely as possible.
+
+A state is a *row* with one value id per *slot* (state variable). A predicate reads only a few
+slots, so it is called once for each distinct combination of their values, and the result is cached.
+"""
 
 from __future__ import annotations
 
@@ -15,11 +19,11 @@ from roamcheck.checker.engines.memoized.predicate_memo import (
 )
 from roamcheck.model.interface import Predicate, Slot, Value
 
-MAX_CODE_BITS = 31  # so that one more multiplication cannot overflow
-CONVERSION_ROWS = 1 << 10  # converted to Python lists at a time
-MAX_TABLE_BITS = 22  # log2 of the bytes of one dense table
-MAX_TOTAL_BITS = 26  # roughly the same for all tables together
-BLOCK_ROWS = 1 << 16  # looked up at a time, which bounds the temporary arrays
+MAX_CODE_BITS = 31  # `group_rows` keeps codes this short, so that multiplying cannot overflow
+CONVERSION_ROWS = 1 << 10  # the number of rows converted to Python lists at a time
+MAX_TABLE_BITS = 22  # log2 of the largest size of one predicate's result table, in bytes
+MAX_TOTAL_BITS = 26  # log2 of the approximate limit for all result tables together
+BLOCK_ROWS = 1 << 16  # rows looked up at a time, which bounds the temporary arrays
 UNEVALUATED = 255
 
 
@@ -32,15 +36,15 @@ class BatchFunction:
         reads: tuple[Slot, ...],
         function: Callable[[tuple[Value, ...]], int],
     ) -> None:
-        """`function` takes the values in the slots `reads`. `values` lists all values by id."""
+        """Wrap `function` of the values in the slots `reads`. `values` lists all values by id."""
         self.values = values
         self.reads = reads
         self.function = function
-        self._by_value = np.empty(0, np.uint8)  # if it reads one slot
-        self._by_projection: dict[tuple[int, ...], int] = {}  # otherwise
+        self._by_value = np.empty(0, np.uint8)  # the results, if `reads` is one slot
+        self._by_projection: dict[tuple[int, ...], int] = {}  # the results for several slots
 
     def __call__(self, rows: StateVectors, among: Mask) -> U8:
-        """Return the result for each row; 0 outside `among`, where it is not evaluated."""
+        """Return the function's result for each row in `among`, and 0 for the other rows."""
         if len(self.reads) == 1:
             return self._look_up_values(rows[:, self.reads[0]], among)
         results = np.zeros(len(rows), np.uint8)
@@ -72,21 +76,21 @@ class BatchFunction:
 
 
 class BatchPredicates:
-    """Evaluates predicates on arrays of states, memoized across batches.
+    """Evaluates predicates on arrays of states, and caches the results across batches.
 
-    Results are looked up by value class in a dense table. Where that misses or would be too large,
-    one state of each group goes to the `PredicateMemo`. `lock` is held while user code may run.
-
-    A *class* is a set of a slot's values that the predicate cannot tell apart.
+    A *class* is a set of a slot's values that a predicate cannot tell apart. Results are looked up
+    by class in a dense table. If an entry is missing, or the table would be too large, the
+    `PredicateMemo` evaluates one state per combination of classes. `lock` is held while user code
+    may run.
     """
 
     def __init__(self, memos: PredicateMemos, lock: Lock | None = None) -> None:
         self.memos = memos
         self._lock = lock or Lock()
-        # The class number of each value id, or -1 if it is not known yet.
-        self._numbers: dict[int, Integers] = {}  # by the address of the ValueClasses that it copies
+        # For each `ValueClasses`, an array of the class number of each value id; -1 if unknown.
+        self._numbers: dict[int, Integers] = {}  # keyed by the `id` of the `ValueClasses`
         # The results of each predicate, indexed by the concatenated bits of its class numbers.
-        self._tables: dict[PredicateMemo, tuple[list[int], U8]] = {}  # with each column's bits
+        self._tables: dict[PredicateMemo, tuple[list[int], U8]] = {}  # (bits per slot, table)
 
     def failing(self, predicate: Predicate, rows: StateVectors, among: Mask | None = None) -> Mask:
         """Return which states violate the predicate. It is not evaluated outside `among`."""
@@ -113,7 +117,7 @@ class BatchPredicates:
     def _look_up(
         self, memo: PredicateMemo, rows: StateVectors, among: Mask, first: bool
     ) -> U8 | None:
-        """Return each state's result, or None if the predicate has read a slot that is new.
+        """Return each state's result, or None if the predicate read a slot for the first time.
 
         A result is 1 if the predicate fails, and 0 if it holds or the state is not in `among`. With
         `first`, states after the first failing one may stay UNEVALUATED.
@@ -129,7 +133,7 @@ class BatchPredicates:
             chosen = missing[np.sort(first_of_each_code)]  # in the order of the states
             for code, row in zip(codes[chosen].tolist(), rows_as_lists(rows, chosen), strict=True):
                 fails = memo.fails(row)
-                # `memo.columns` has one entry per slot read so far. A new one voids `codes`.
+                # `memo.columns` lists the slots read so far. If it grew, `codes` is out of date.
                 if len(memo.columns) > width:
                     return None
                 table[code] = fails

@@ -1,8 +1,12 @@
-"""*Reactions*: the effects of steps, in terms of interned values.
+"""Store the effects of steps as integer tables, which the native search code applies to states.
 
-A reaction depends only on what its step reads. A step does not read the channels that it appends
-to, so the reaction cannot name their new values. It names a trie node instead, which maps a
-channel's old contents to its new ones. Budget costs work the same way.
+A state has one value id per *slot* (state variable). A *reaction* is the effect of a step on one
+combination of the values that it reads.
+
+A step does not read the channels to which it appends messages, so a reaction cannot name their new
+values. It names a trie node instead, which maps a channel's old contents to its new contents. A
+step that spends from a budget, such as the number of faults left, updates the budget in the same
+way.
 """
 
 from __future__ import annotations
@@ -27,29 +31,34 @@ from .value_table import Memos, Row, ValueTable
 
 
 class Causes(dict[int, Exception]):
-    """The first exception by step. A step can also fail on an entry that another one stored."""
+    """Maps a step's index to the first exception that the step raised.
+
+    A step can also fail on a table entry that another step stored. A missing index therefore gives
+    the earliest exception of any step.
+    """
 
     def __missing__(self, step: int) -> Exception:
         return next(iter(self.values()))
 
 
 class InternedReactions(ValueTable):
-    """The reactions of one model, and the results of their appends and budget costs.
-
-    A *reaction* is the effect of a step on one combination of inputs, in terms of value ids.
-    """
+    """The reactions of one model, and the results of their appends and budget costs."""
 
     def __init__(self, model: Model, memos: Memos, wide: bool, views: int) -> None:
-        """`wide` selects 128-bit fingerprints. `views` counts the kernels' copies of the trie."""
+        """Create the tables, with no reactions yet.
+
+        `wide` selects 128-bit fingerprints. `views` is the number of array copies of the trie.
+        """
         super().__init__(model, memos, wide)
         self.lookup = LookupTrie(views)
         # By step: the first exception that it raised.
         self.causes = Causes()
         self._unchanged = (0,) * self.width  # the fingerprint change of a step that writes nothing
-        # By reaction: its input channel or -1, the start and end of its rows in `change`, the same
-        # for `appended`, and the start, middle and end of its rows in `checks.triggered`.
+        # A reaction's row has its input channel or -1, and then its ranges of rows in three tables:
+        # (start, end) in `change` and in `appended`, and (start, middle, end) in
+        # `checks.triggered`.
         self.reactions = Column(np.int32, 8)
-        self.delta = Column(np.uint64, self.width)  # by reaction: its writes' fingerprint change
+        self.delta = Column(np.uint64, self.width)  # by reaction: XORed into the fingerprint
         self.change = Column(np.uint32, 2)  # a slot, and the id of its new value
         self.appended = Column(np.uint32, 2)  # a slot, and the trie node that gives its new value
         self._initial_reaction: int | None = None
@@ -59,10 +68,12 @@ class InternedReactions(ValueTable):
             self.checks.add_value(slot, value_id)
         self.batch = BatchPredicates(memos.predicates, self.lock)
         self.constraints = ConstraintTable(model.constraints, self.batch)
-        # Trie nodes that map a slot's old value to its new one: by slot and messages, and by group.
+        # The trie nodes that map a slot's old value to its new value. An append has a node per slot
+        # and messages, and a budget cost has a node per `StepGroup`.
         self._append_nodes: dict[tuple[Slot, str], int] = {}
         self._cost_nodes: dict[Hashable, int] = {}
-        # By such a node: the function that computes the new value, and its further arguments.
+        # For each of these trie nodes: the function that computes the new value, and its further
+        # arguments.
         self._updates: dict[int, tuple[Callable[..., Value], tuple[object, ...]]] = {}
 
     def _add_value(self, slot: Slot, value: Value) -> int:
@@ -71,7 +82,10 @@ class InternedReactions(ValueTable):
         return value_id
 
     def initial_reaction(self) -> int:
-        """Return the id of a dummy step effect that makes initial states check every invariant."""
+        """Return the id of a dummy reaction that changes nothing but has every invariant checked.
+
+        It is used for the initial states.
+        """
         if self._initial_reaction is not None:
             return self._initial_reaction
         self.delta.append(self._unchanged)
@@ -87,11 +101,11 @@ class InternedReactions(ValueTable):
         """Store the effect of a step of `group`, and return its reaction id.
 
         `takes` is the channel that the step receives from, if any. `old` has the value id in each
-        slot that it read.
+        slot that the step read.
 
-        Unchanged values are omitted, except in the input channel, where they undo the receive. An
-        append to a written slot is applied here. Other appends, and the budget cost, are looked up
-        later by the slot's current value.
+        A write of an unchanged value is omitted, except in the input channel, where it puts the
+        received message back. An append to a written slot is applied here. Other appends, and the
+        budget cost, are looked up later by the slot's current value.
         """
         new_ids: dict[Slot, int] = {}
         looked_up: list[tuple[Slot, int]] = []  # with the trie node that yields the new value
@@ -114,7 +128,7 @@ class InternedReactions(ValueTable):
         delta = self._unchanged  # what the writes XOR into the fingerprint
         keys = self.key.items
         for slot, new_id in new_ids.items():
-            # The kernel accounts for the receive itself, so start from the channel's tail.
+            # The native code dequeues the message itself, so start from the rest of the channel.
             old_id = self.tail[old[slot]] if slot == takes else old[slot]
             delta = tuple(map(xor, delta, map(xor, keys[old_id], keys[new_id])))
         touched = {*new_ids, *dict(looked_up)}
@@ -135,7 +149,7 @@ class InternedReactions(ValueTable):
         return node
 
     def _append_node(self, slot: Slot, messages: tuple[SlotItem, ...]) -> int:
-        """Return the trie node that maps a channel's contents to those with `messages` appended."""
+        """Return the trie node that memoizes appending `messages` to the channel in `slot`."""
         key = slot, identity(messages)
         if key not in self._append_nodes:
             append = self.model.layout.slots[slot].append
@@ -145,7 +159,7 @@ class InternedReactions(ValueTable):
         return self._append_nodes[key]
 
     def _memoize_appends(self, row: Row, reaction: int, index: int) -> None:
-        """Memoize the channels and the budget after a reaction of step `index` in state `row`."""
+        """Memoize the new channel and budget values when step `index` has `reaction` in `row`."""
         # The input channel, and the reaction's rows in `appended`.
         taken, _, _, lo, hi = self.reactions.items[reaction][: APPENDS + 2]
         for slot, node in self.appended.items[lo:hi]:

@@ -1,8 +1,12 @@
-"""A `Renumbering` as tables, which are applied to whole batches of states.
+"""Renumber the counters, such as sequence numbers, in whole batches of states.
 
-Which normal forms a state has depends only on the set of its numbers, and few such sets occur. So
-each number has a bit, and each value a mask. The union of a state's masks selects its *mappings*,
-one for each form, and a mapping is memoized on each value.
+States that differ only in the sizes of their numbers can count as one, if each is rewritten to a
+*normal form*. A `Renumbering` defines these forms, and a state may have several. A *mapping* gives
+each old number its new number in one form.
+
+A state's mappings depend only on the set of its numbers, and few such sets occur. So each number
+gets a bit, and each value in a state gets a bit mask of its numbers. The union of a state's masks
+selects the cached mappings. The result of applying a mapping to a value is cached too.
 """
 
 from __future__ import annotations
@@ -24,11 +28,12 @@ class RenumberingTables:
         self.bits: dict[Hashable, int] = {}  # by number
         self.numbers: list[tuple[Hashable, ...]] = []  # by value
         self.masks = np.zeros((0, 1), np.uint64)  # [value, word], with spare rows
-        self.slots: list[int] = []  # those that have held a number
+        self.slots: list[int] = []  # the state variables that have ever held a number
         self.mappings: list[Mapping[Hashable, Hashable]] = []
         self.spans: dict[int, tuple[int, int]] = {}  # by mask: its first mapping, and how many
-        self.by_mapping: dict[int, int] = {}  # the key has a mapping above the 32 bits of a value
-        # Mappings often agree on one value's numbers, and to rebuild a node is slow.
+        self.by_mapping: dict[int, int] = {}  # (mapping index << 32 | value id) -> new value id
+        # Maps a value id and its new numbers to the new value id. Different mappings often give a
+        # value the same numbers, and rebuilding a node's value is slow.
         self.by_numbers: dict[tuple[int, tuple[Hashable, ...]], int] = {}
 
     def add_values(self) -> None:
@@ -49,7 +54,7 @@ class RenumberingTables:
                 self.masks[value, word] |= np.uint64(1 << bit)
 
     def masks_of(self, rows: StateVectors) -> U64:
-        """Return the set of numbers in each state."""
+        """Return the set of numbers in each state, as a bit mask."""
         self.add_values()
         total = np.zeros((len(rows), self.masks.shape[1]), np.uint64)
         for slot in self.slots:
@@ -60,7 +65,7 @@ class RenumberingTables:
         return frozenset(number for value in values.tolist() for number in self.numbers[value])
 
     def mappings_of(self, rows: StateVectors) -> tuple[Integers, Integers]:
-        """Return each state's first mapping, and how many it has."""
+        """Return the index of each state's first mapping, and each state's number of mappings."""
         masks = self.masks_of(rows)
         words = masks.shape[1]
         items = masks if words == 1 else masks.view(f"V{8 * words}")
@@ -76,7 +81,7 @@ class RenumberingTables:
         return spans[group, 0], spans[group, 1]
 
     def apply(self, rows: StateVectors, mappings: Integers) -> None:
-        """Renumber each state in place, by one of its own mappings."""
+        """Renumber each state in place, by the mapping whose index `mappings` gives for it."""
         values = rows[:, self.slots]
         keys = mappings.astype(np.int64)[:, None] << 32 | values
         is_numbered = self.masks.take(values, 0).any(axis=2)  # most channels are empty

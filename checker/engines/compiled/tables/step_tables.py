@@ -1,8 +1,17 @@
-"""The tables from which the kernels find a step's reaction in a state.
+"""Cache what each step of a model does, so that the native search code need not call Python.
 
-A lookup tests the step's budget, selects a *case* (an outcome of an action, with the slots that it
-accesses), and follows the case's trie along the message and the values read. One miss fills in all
-outcomes of the action. Cases do not refer to step indices, so they outlive a growing branch limit.
+A state has one value id per *slot* (state variable). An *action* with several possible outcomes has
+one step for each, and these steps form a `StepGroup`. A *case* is one outcome together with a
+*footprint*, the slots that it accesses. A *reaction* is the cached effect of a case on given
+inputs.
+
+To fire a step, the native code (a *kernel*) first tests that the budget, such as the number of
+faults left, allows it. It then selects a case, and follows the case's trie along the received
+message and the values read. If an entry is missing, one evaluation fills in all outcomes of the
+action.
+
+Cases do not refer to step indices. So they stay valid if the model is rebuilt with more steps per
+action.
 """
 
 from __future__ import annotations
@@ -45,10 +54,8 @@ class CaseGroup(NamedTuple):
 class StepTables(InternedReactions):
     """The memoized steps of one model.
 
-    An action with several outcomes has one step for each; together they are a `StepGroup`. A *case*
-    is an outcome with one footprint (the slots that it accesses). Each case has a trie, which maps
-    the ids of its inputs to a *reaction*: the id of the memoized effect. A negative code in place
-    of an id means that the step is disabled or raises.
+    Each case has a trie, which maps the ids of its inputs to the id of a reaction. A negative code
+    in place of that id means that the step is disabled or raises.
     """
 
     def __init__(self, model: Model, memos: Memos, wide: bool, views: int) -> None:
@@ -65,11 +72,11 @@ class StepTables(InternedReactions):
         self.takes = Column(np.int32)  # the channel that it receives from, or -1
         self.start = Column(np.int32)  # the root of its trie, or its result if it has no input
         self.read_range = Column(np.int32, 2)  # the start and end of its rows in `read_slots`
-        # A row has a slot, and the id of its empty value if only emptiness matters to the case,
-        # otherwise WHOLE_VALUE.
+        # A row is (slot, WHOLE_VALUE). If the case only tests whether the slot is empty, the row is
+        # (slot, id of the empty value).
         self.read_slots = Column(np.uint32, 2)
         self.cases: list[CaseGroup] = []  # by case
-        # By action, footprint and the identity of the footprint's message.
+        # The cases, keyed by action, footprint and the identity of the footprint's message.
         self._case_groups: dict[tuple[Hashable, Footprint, str], CaseGroup] = {}
         self.evaluated = [0] * len(model.steps)  # by step: the number of evaluations
         self.has_failed_outcome = False  # one outcome of an action failed, and not all of them
@@ -157,7 +164,7 @@ class StepTables(InternedReactions):
         )
 
     def _add_selector(self, group: StepGroup) -> None:
-        """Give each step of an action its only case, or a trie that selects one by a slot."""
+        """Record each step's only case, or a trie that selects its case by one slot's value."""
         # This hint names a slot whose value decides which slots the action accesses.
         dynamic = self.model.hints.dynamic_footprints.get((group.step.action, group.step.arguments))
         if dynamic is None:
@@ -177,7 +184,7 @@ class StepTables(InternedReactions):
         return value_id
 
     def _mark_blocked(self, slot: Slot, value_id: int) -> None:
-        """Disable the steps that find this value to be an empty channel or too small a budget."""
+        """Mark the steps that this value disables, as an empty channel or too low a budget."""
         if slot in self._receivers and self.head[value_id] < 0:
             self._mark_disabled(value_id, self._receivers[slot])
         if steps := self._guarded.get(slot):
@@ -223,7 +230,7 @@ class StepTables(InternedReactions):
     def run_constraint(
         self, index: int, prunes: Callable[[tuple[Value, ...]], bool], values: tuple[Value, ...]
     ) -> int:
-        """Return the CONSTRAINT_* code of `prunes(values)`, a test of a constraint of the step."""
+        """Test a constraint of step `index` by `prunes(values)`; return a CONSTRAINT_* code."""
         with self.lock:  # a constraint may run a handler
             try:
                 return CONSTRAINT_PRUNES if prunes(values) else CONSTRAINT_PASSES
@@ -252,7 +259,7 @@ class StepTables(InternedReactions):
             self.cases.append(cases)
             self.takes.append(-1 if footprint.takes is None else footprint.takes)
             self.read_range.append(self.read_slots.extend(cases.reads))
-        # A case without input has one result, so evaluate it now; again if it failed before.
+        # A case without input has a single result. Evaluate it now if it is new or has failed.
         has_input = footprint.takes is not None or footprint.reads
         if not has_input and (is_new or self.start[cases.ids[0]] == FAILED):
             codes = self._evaluate(group, footprint, message=-1, row=())
@@ -336,9 +343,10 @@ class StepTables(InternedReactions):
     def _evaluate(
         self, group: StepGroup, footprint: Footprint, message: int, row: Row
     ) -> list[int]:
-        """Run an action, unless the memoized search has, and return each step's reaction or code.
+        """Return the reaction id or negative code of each step of an action in the state `row`.
 
-        `message` is the id of the received message, or -1. `row` holds the state's value ids.
+        The action is run, unless the Python engine has already cached its effects. `message` is the
+        id of the received message, or -1.
         """
         self.evaluated[group.first] += 1
         old = {slot: row[slot] for slot in footprint.reads}
@@ -388,5 +396,8 @@ def disabled_code(outcome: Disabled) -> int:
 
 
 def surplus_code(first: int) -> int:
-    """Return the code of a step beyond an action's last outcome, given that of its first step."""
+    """Return the "disabled" code for a spare step of an action that has fewer outcomes than steps.
+
+    `first` is the code of the action's first step.
+    """
     return first if first == PERMANENTLY_DISABLED else DISABLED

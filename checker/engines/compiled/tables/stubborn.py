@@ -1,18 +1,20 @@
-"""Static dependency relations for stubborn sets: conflicts and necessary enabling sets.
+"""Compute which steps of a model depend on each other, for partial-order reduction.
 
-A set T of steps is *stubborn* in a state if it contains:
+In each state, the reduced search fires only the enabled steps of a *stubborn set* T. A state
+consists of *slots* (state variables), and a slot is *busy* if it has pending work. T contains:
 
 * for each enabled member, every step that conflicts with it;
 * for each disabled member, every step that could enable it;
-* for some busy slot, every step that serves it or could make it idle.
+* for some busy slot, every step that handles its work or could make it idle.
 
-Any path to a quiescent state, and any fair infinite execution, must take a step of T, and the first
-such step commutes to the front. Exploring only T's enabled steps therefore reaches every quiescent
-state at the same depth. The cycle proviso keeps any step from being postponed forever.
+Any path to a quiescent state (no slot is busy) must take a step of T, and so must any fair infinite
+execution. The first such step can be moved to the front. So the reduced search reaches every
+quiescent state at the same depth. The *cycle proviso*, that each cycle has a fully expanded state,
+keeps any step from being postponed forever.
 
-Equivalent paths give each slot the same sequence of values, which preserves single-slot invariants.
-If an invariant reads several slots and its violation can be transient, steps that touch different
-ones of those slots are treated as conflicting.
+Reordering gives each slot the same sequence of values, which preserves single-slot invariants. It
+could hide a brief violation of an invariant that reads several slots. So steps that touch
+different slots of such an invariant count as conflicting.
 """
 
 from __future__ import annotations
@@ -44,7 +46,7 @@ class SlotAccess(NamedTuple):
     takes: frozenset[Slot]
     writes: frozenset[Slot]
     appends: frozenset[Slot]
-    selects: frozenset[Slot]  # the written slots that select its footprint
+    selects: frozenset[Slot]  # slots whose value decides which other slots it accesses
 
     @property
     def changes(self) -> frozenset[Slot]:
@@ -56,11 +58,11 @@ MAX_VARIANTS = 256
 
 
 class Reduction:
-    """The dependency relations of a model.
+    """Which steps of a model conflict with or enable each other, as bit masks.
 
-    Variant 0 holds in every state. A hint may bound the steps' appends by the value of one
-    *narrowing* slot. Each such value gets a sharper variant, used once the slot can no longer
-    change.
+    The relations come in *variants*. Variant 0 holds in every state. A model may declare that the
+    value of one *narrowing* slot limits where steps can append. Each value of that slot then gets a
+    variant with fewer dependencies, which is used once the slot can no longer change.
     """
 
     def __init__(self, model: Model) -> None:
@@ -69,7 +71,7 @@ class Reduction:
         narrowing = {slot for slot, _ in model.hints.append_bounds.values()}
         # The narrowing slot, or -1 unless all hints name the same one.
         self.slot = narrowing.pop() if len(narrowing) == 1 else -1
-        # The steps that may change that slot.
+        # The steps that may change the narrowing slot.
         changers = [j for j, access in enumerate(self.accesses) if self.slot in access.changes]
         self.commutes: Commutes = cache(  # reused for every variant
             lambda slot, i, j: model.hints.commute(slot, model.steps[i], model.steps[j])
@@ -77,7 +79,7 @@ class Reduction:
         conflicts, enablers = relations(model, self.accesses, self.commutes)
         # By value id: its variant, or -1 if that is not computed yet. It grows on demand.
         self.variant_by_value = np.full(64, -1, np.int32)
-        # By step: the slot whose pending work it handles, or -1 if none that fairness covers.
+        # By step: the slot whose pending work it handles; -1 if none, or if that slot is unfair.
         serves = [
             -1 if step.serves is None or step.serves in model.unfair_slots else step.serves
             for step in model.steps
@@ -102,9 +104,9 @@ class Reduction:
         return mask(len(steps), members)
 
     def add_variant(self, value_id: int, value: Value) -> None:
-        """Compute sharper stubborn-set relations for one value of the variable that limits sends.
+        """Add the variant of the relations for the states in which the narrowing slot has `value`.
 
-        Beyond MAX_VARIANTS values, the general relations are used.
+        Once there are MAX_VARIANTS variants, further values use the general variant 0.
         """
         if value_id >= len(self.variant_by_value):
             self.variant_by_value = np.concatenate(
@@ -128,7 +130,7 @@ class Reduction:
 
 
 def relations(model: Model, accesses: list[SlotAccess], commutes: Commutes) -> tuple[Masks, Masks]:
-    """Return the conflicts and the necessary enabling sets, as bit masks over the steps."""
+    """Return each step's conflicting steps and possible enablers, as bit masks over the steps."""
     return conflict_masks(model, accesses, commutes), enabler_masks(model, accesses, commutes)
 
 
@@ -167,9 +169,9 @@ def conflict_masks(model: Model, accesses: list[SlotAccess], commutes: Commutes)
 def enabler_masks(model: Model, accesses: list[SlotAccess], commutes: Commutes) -> Masks:
     """Return, for each step and each reason to be disabled, the steps that may enable it.
 
-    The result is indexed by step, reason and word of a bit mask. `commutes(slot, i, j)` says
-    whether steps i and j commute on that slot. The reasons are that no footprint is selected, that
-    the budget is too small, that the input channel is empty, and anything else.
+    The result is indexed by step, reason and word of a bit mask. There are four reasons: the value
+    of a `selects` slot rules the step out, its budget is too small, its input channel is empty, or
+    anything else. `commutes(slot, i, j)` says whether steps i and j commute on that slot.
     """
     steps = range(len(model.steps))
     changers: dict[Slot, list[int]] = {}
@@ -189,7 +191,7 @@ def enabler_masks(model: Model, accesses: list[SlotAccess], commutes: Commutes) 
         access = accesses[i]
         enabling_sets[i, NO_FOOTPRINT] = enablers(i, access.selects)
         enabling_sets[i, GUARD_FALSE] = enablers(i, budget_slots)
-        # The steps that change its input channel. They count even if they commute with it.
+        # Any step that changes step i's input channel may enable it, even if the two commute.
         senders = mask(len(steps), (j for slot in access.takes for j in changers.get(slot, ())))
         enabling_sets[i, OTHER_REASON] = enablers(i, access.writes) | senders
         enabling_sets[i, CHANNEL_EMPTY] = senders
@@ -234,8 +236,8 @@ def is_order_visible(
     steps modify the slots in `shared`.
     """
     observed = [first[k] | second[k] for k in first.keys() & second.keys()]
-    # Through several slots, the two orders pass through different combinations of values. Through
-    # one, the order matters only if both steps change it.
+    # If the steps affect a predicate through several slots, the two orders give it different
+    # combinations of values. With one slot, the order matters only if both steps change that slot.
     return any(len(slots) > 1 or slots <= shared for slots in observed)
 
 

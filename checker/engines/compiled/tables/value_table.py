@@ -1,4 +1,9 @@
-"""Interned slot values and messages, with the columns that the kernels read for each value."""
+"""Give each value of a state variable (*slot*), and each message, an integer id.
+
+The compiled engine stores a state as a *row* of these ids. Its native code (the *kernels*) cannot
+inspect Python objects. So arrays indexed by id hold what it needs, such as a value's hash key and a
+channel's first message.
+"""
 
 from __future__ import annotations
 
@@ -20,10 +25,10 @@ Row = Sequence[int]  # the id of each slot's value
 
 
 class Memos(NamedTuple):
-    """The tables of the memoized search, on which those of the compiled engine are built.
+    """The caches of the Python (memoized) engine, on which the compiled engine builds its tables.
 
-    Both engines use the same value ids. So after a hand-over, what the first has evaluated is only
-    looked up.
+    Both engines use the same value ids. So if the compiled engine takes over a search, it need not
+    repeat the Python engine's evaluations.
     """
 
     steps: MemoTables  # it also interns the values
@@ -46,7 +51,7 @@ class ValueTable:
         self.values = memos.steps.values
         self.value_ids = memos.steps.value_ids  # by slot and identity
         self.slots: list[Slot] = []  # by value
-        self._by_address: dict[int, int] = {}  # a memoized handler returns the very same object
+        self._by_address: dict[int, int] = {}  # by `id()`: memoized handlers reuse objects
         self.fingerprints = Fingerprints()
         self.messages: list[SlotItem] = []
         self._message_ids: dict[tuple[Slot, str], int] = {}
@@ -56,7 +61,7 @@ class ValueTable:
         self.head = Column(np.int32)  # the id of a channel's first message, or -1
         self.tail = Column(np.int32)  # the id of the channel without that message, or -1
         self.pop_delta = Column(np.uint64, self.width)  # the fingerprint change of a receive
-        self.input_slots: set[Slot] = set()  # those from which some step receives
+        self.input_slots: set[Slot] = set()  # the channels from which some step receives
         slots = {i: slot for slot, ids in enumerate(self.value_ids) for i in ids.values()}
         for value_id, value in enumerate(self.values):
             slot = slots[value_id]
@@ -80,7 +85,7 @@ class ValueTable:
 
     def _add_value(self, slot: Slot, value: Value) -> int:
         """Intern a new value of a state variable, fill in its table columns, and return its id."""
-        key = self._assign_key(slot, value)  # it may raise, so no column has grown yet
+        key = self._assign_key(slot, value)  # first, so that no column has grown if it raises
         # Only a non-empty channel from which some step receives has a first message and a rest.
         head = tail = -1
         if isinstance(value, tuple) and value and slot in self.input_slots:
@@ -95,9 +100,10 @@ class ValueTable:
         return self.fingerprints.assign(self.model.layout.slots[slot].name, value)[: self.width]
 
     def _add_columns(self, slot: Slot, key: tuple[int, ...], head: int, tail: int) -> None:
-        """Append the entries of the first interned value that has none yet."""
+        """Append one entry to each column, for the next value id."""
         steps = self.memos.steps
-        # The kernels must not find a network quiescent, since that shows only on expansion.
+        # If the model does not define `idle`, only firing its steps shows that a state is
+        # quiescent. All its values then count as busy, so that the kernels never assume quiescence.
         self.busy.append(steps.is_busy[len(self.slots)] or not steps.model.declares_quiescence)
         self.slots.append(slot)
         self.key.append(key)

@@ -1,4 +1,8 @@
-"""How a step accesses the slots of one state, as a bit mask with one bit per slot and mode."""
+"""Work out which state variables (*slots*) a step accesses in a given state, and how.
+
+Partial-order reduction uses this to tell which steps conflict. An *access* is a slot and a mode,
+such as READ or APPEND. A set of accesses is a bit mask.
+"""
 
 from __future__ import annotations
 
@@ -21,10 +25,11 @@ from roamcheck.model.interface import (
     extend,
 )
 
-# TAKE and APPEND use opposite ends of a FIFO channel, and nothing else of it. WAIT finds it empty.
+# TAKE dequeues from a FIFO channel, and APPEND adds to its other end. Neither reads the rest of the
+# channel. WAIT is the access of a step that finds its input channel empty.
 READ, WRITE, TAKE, APPEND, WAIT = MODES = range(5)
-# By mode, the accesses that a step must not overtake. A waiting step is disabled, so it is on no
-# path and cannot be overtaken: nothing depends on whether WAIT has been recorded.
+# For each mode, the modes whose order relative to it matters. WAIT is in none of the tuples: a
+# waiting step is disabled, so it is on no path that could be reordered.
 CONFLICTS = {
     READ: (WRITE, TAKE, APPEND),
     WRITE: (READ, WRITE, TAKE, APPEND),
@@ -55,10 +60,11 @@ class Accesses(NamedTuple):
 
 
 class AccessTable:
-    """One step's accesses, memoized by the slots that can disable it before its handler runs.
+    """A cache of one step's accesses, keyed by the values of its gates.
 
-    Those *gates* are its budget, the slot from which `selector` computes its footprint, and the
-    channel that it takes from. A `row` is a state given by ids into `values`.
+    The *gates* are the slots that can disable the step before its handler runs. They are its
+    budget, its input channel, and the slot from which `selector` computes the slots that it may
+    use. A `row` is a state given by ids into `values`.
     """
 
     def __init__(self, model: Model, step: Step, values: Sequence[Value]) -> None:
@@ -79,10 +85,11 @@ class AccessTable:
         return accesses
 
     def compute(self, row: Row) -> Accesses:
-        """Follow the stages of a step (cost, footprint, dequeue) until one disables it.
+        """Return the accesses that the step makes in `row` before its handler runs.
 
-        Return the bit mask of what it has accessed by then. If no stage disables it, add for each
-        slot the access that a change of it would imply. WAIT means that the channel is empty.
+        The gates are tested in order: budget, selector, input channel. If one disables the step,
+        only the accesses so far are returned. Otherwise `outputs` adds, for each slot, the access
+        that a change of that slot would imply.
         """
         reads = set()
         footprint = self.step.footprint
@@ -133,7 +140,7 @@ class Visibility:
         for memo in self.lazy:
             # `columns` lists the slots read so far, and evaluating the predicate extends it.
             known = len(memo.columns)
-            # The search reports an exception, unless it no longer evaluates the predicate.
+            # Ignore an exception here. The search reports it if it still evaluates this predicate.
             with suppress(Exception):
                 memo.fails(row)
             has_grown |= len(memo.columns) > known
@@ -142,12 +149,13 @@ class Visibility:
         return has_grown
 
     def find_changes(self, slot: Slot, before: int, after: int) -> int:
-        """Return the writes to pseudo slots that a change between two value ids implies.
+        """Return the writes to pseudo slots when `slot` changes from value id `before` to `after`.
 
-        The pseudo slots are numbered after the real ones. `classes` gives equal numbers to the
+        The pseudo slots are numbered after the real slots. `classes` gives equal numbers to the
         values that a predicate cannot tell apart.
         """
-        # A step need not read a FIFO channel to change it, so the result must not depend on it.
+        # A step can change a FIFO channel without reading it, and its accesses may depend only on
+        # what it reads. So every change of such a channel counts as visible.
         is_fifo = self.slots[slot].append is extend
         observers = (
             pseudo_slot

@@ -1,12 +1,17 @@
-"""Decide, in a paused search, whether partial-order reduction pays; if so, finish with it.
+"""Decide whether partial-order reduction is worth using on a model, and if so, search with it.
 
-Each stage costs more than the one before and can end the attempt: stubborn sets of a few known
-states, a reduced search to the depth reached so far, and a complete one. All limits count states,
-so the decision is the same on every machine.
+The ordinary, unreduced search pauses at a given number of states (a *milestone*). The attempt then
+has three stages. Each costs more than the one before, and can end the attempt:
 
-A reduced search that outgrows its allowance is *postponed*: the kernels may well finish the whole
-model sooner. If they run out of states or memory instead, only the reduction can still give a
-verdict, and `finish_reduced` runs it up to the user's limits.
+1. Count how many steps the reduction would skip in a few known states.
+2. Run a reduced search to the depth reached so far.
+3. Run a complete reduced search.
+
+All limits count states, so the decision is the same on every machine.
+
+A reduced search that exceeds its allowance of states is *postponed*, since the compiled engine may
+well finish the unreduced model sooner. If that engine runs out of states or memory, only the
+reduction can still give a verdict. `finish_reduced` then runs it up to the user's limits.
 """
 
 from __future__ import annotations
@@ -25,21 +30,21 @@ from .reduced_search import enabled_steps, search_to_fixed_point
 from .stubborn import StubbornSets
 
 SAMPLE_STATES = 48
-MAX_EXPLORED_RATIO = 0.7  # of the sample's transitions
+MAX_EXPLORED_RATIO = 0.7  # the reduction must keep less than this fraction of sampled transitions
 MIN_GAIN = 4  # unreduced states per reduced state, up to the same depth
-# A state costs far more here than in the kernels, so only a large gain justifies a long search.
+# A reduced search may visit this many states per unit of gain. A state costs far more here than in
+# the compiled engine, so only a large gain justifies a long search.
 STATES_PER_GAIN = 2_500
 MAX_REDUCED_STATES = 200_000
-MAX_SHORTENING_STATES = 100_000  # of the unreduced search, while it looks for shorter traces
-SHORTENING_INTERVAL = 1_000  # states between its milestones
+MAX_SHORTENING_STATES = 100_000  # the limit for the unreduced search as it seeks shorter traces
+SHORTENING_INTERVAL = 1_000  # the states between two milestones of that search
 
 
 class ReductionAttempt:
-    """Tries partial-order reduction when the unreduced search `full` pauses at a milestone.
+    """A callback that tries partial-order reduction when the unreduced search `full` pauses.
 
-    A milestone is a number of states. If the reduction does not pay, the callback `fallback` takes
-    over. `reduced` is the reduced search's result, once that is usable. `max_states` further limits
-    that search.
+    If the reduction does not pay, the callback `fallback` decides instead. `reduced` is the reduced
+    search's result, once that is usable. `max_states` further limits the reduced search.
     """
 
     def __init__(
@@ -84,8 +89,8 @@ class ReductionAttempt:
     def not_shortest(self, full: MemoizedSearch) -> frozenset[str]:
         """Return the properties whose trace is not known to be a shortest one.
 
-        A trace of the unreduced search is shortest. So is one to a quiescent state from a complete
-        reduced search, which finds those states at their true depth.
+        Every trace of the unreduced search is shortest. A complete reduced search also gives
+        shortest traces to quiescent states, since it finds those states at their true depth.
         """
         assert self.reduced is not None
         return frozenset(
@@ -111,7 +116,7 @@ class ReductionAttempt:
 
 
 def is_decided(full: MemoizedSearch, result: Exploration) -> bool:
-    """Return whether `result` answers all that `full` was asked."""
+    """Return whether `result` is complete, or has the violation at which `full` would stop."""
     return result.complete or (full.first and is_outcome_decided(full.model, result.paths))
 
 
@@ -130,11 +135,11 @@ def is_too_large(unreduced: Exploration, max_states: int | None) -> bool:
 def finish_reduced(
     tables: MemoizedSearch, unreduced: Exploration, observe: Callable[[Progress], None] | None
 ) -> Exploration:
-    """Run a postponed reduction, since the search that gave `unreduced` was too large.
+    """Run the postponed reduced search, after the search behind `unreduced` proved too large.
 
     `tables` is a search that has not started. It supplies the memo tables and the user's limits.
     """
-    tables.counterexamples.update(unreduced.paths)  # a decided property no longer hinders it
+    tables.counterexamples.update(unreduced.paths)  # so decided properties add no conflicts
     limit = tables.max_states or sys.maxsize
     with gc_disabled():
         sets = stubborn_sets(tables)
@@ -151,14 +156,14 @@ def stubborn_sets(full: MemoizedSearch) -> StubbornSets:
 
 
 def estimate_gain(full: MemoizedSearch, sets: StubbornSets) -> float:
-    """Return the factor by which the reduction shrinks the levels that `full` has completed."""
+    """Return the ratio of unreduced to reduced states, up to the depth that `full` has reached."""
     # Skip the reduced search if a cheap sample shows little reduction. A factor of 1 is no gain.
     if not prunes_sample(full, sets):
         return 1
     # `levels` holds the first state of each depth. The reduced search stops as soon as it is too
     # large for the minimum gain.
     states = full.levels[-1]
-    depth = len(full.levels) - 2  # that of the level being expanded
+    depth = len(full.levels) - 2  # the depth of the level being expanded
     result = search_to_fixed_point(full, sets, states // MIN_GAIN + 1, depth)
     # The reduced search has caught Ctrl-C, which must end the unreduced one too.
     if result.interrupted:
@@ -167,7 +172,7 @@ def estimate_gain(full: MemoizedSearch, sets: StubbornSets) -> float:
 
 
 def prunes_sample(full: MemoizedSearch, sets: StubbornSets) -> bool:
-    """Return whether stubborn sets postpone enough steps in evenly spaced, expanded states."""
+    """Return whether the reduction skips enough steps in an even sample of the expanded states."""
     # All states before the level that is being expanded.
     expanded = full.levels[-2]
     rows = full.states[: expanded : expanded // SAMPLE_STATES + 1]

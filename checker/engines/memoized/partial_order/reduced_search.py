@@ -1,4 +1,9 @@
-"""A breadth-first search that explores only a stubborn set of steps in each state."""
+"""Search breadth first with partial-order reduction, repeating the search until it is sound.
+
+In each state, only a *stubborn set* of steps is explored, and the independent steps are postponed.
+The dependencies between steps are learned during the search. So a *pass* over the model counts only
+if it learns no new dependency.
+"""
 
 from __future__ import annotations
 
@@ -15,15 +20,15 @@ from roamcheck.nodes.violation import Violation
 
 from .stubborn import StubbornSets
 
-MAX_UNREDUCED_STATES = 10_000  # states that explore several steps and postpone none
-MAX_FULL_PASSES = 4  # bounds the states of all passes together
+# A pass gives up after this many states that skip none of their steps.
+MAX_UNREDUCED_STATES = 10_000
+MAX_FULL_PASSES = 4  # all passes together may visit about this many times `max_states`
 
 
 class ReducedSearch(ReferenceSearch):
-    """One pass over a network, on the memo tables of `full`, a paused, unreduced search.
+    """One pass of the reduced search, on the memo tables of the paused, unreduced search `full`.
 
-    In each state it explores only a stubborn set: steps whose order the others cannot affect.
-    `sets` learns the dependencies between steps on the way, and its `version` then increases.
+    `sets` selects the stubborn sets. Its `version` increases whenever it learns a dependency.
     """
 
     def __init__(
@@ -34,7 +39,7 @@ class ReducedSearch(ReferenceSearch):
         max_depth: int | None,
         may_give_up: bool = True,
     ) -> None:
-        """With `may_give_up`, the pass stops if it too often postpones nothing."""
+        """Set up a pass. With `may_give_up`, it stops if too many states allow no reduction."""
         super().__init__(full.model, max_states, max_depth, full.first, full.context)
         self.is_reduced = True
         self.may_give_up = may_give_up
@@ -43,7 +48,7 @@ class ReducedSearch(ReferenceSearch):
         self.began = full.began
         self.counterexamples.update(full.counterexamples)
         self.initial_version = sets.version  # the pass is complete only if this stays current
-        # Counts of the states expanded, and of those that had several steps and postponed none.
+        # `unreduced_states` counts the expanded states that had several steps and postponed none.
         self.expanded = self.unreduced_states = 0
 
     def encode(self, state: State) -> Row:
@@ -56,10 +61,11 @@ class ReducedSearch(ReferenceSearch):
         return self.full.evaluate(predicate, row)
 
     def successors(self, i: int) -> Iterator[tuple[int, Row]]:
-        """Yield the steps of a stubborn set, or all if it leads only to expanded states.
+        """Yield the step and successor for each step of a stubborn set of state i.
 
-        That is the cycle proviso, which keeps a step from being postponed forever: from any state,
-        a path of increasing ids ends in one in which all steps are explored.
+        If that set leads only to states that are already expanded, yield all enabled steps. This
+        rule (the cycle proviso) keeps a step from being postponed forever: from any state, a path
+        of increasing ids ends in a state whose steps are all explored.
         """
         row = self.states[i]
         try:
@@ -92,7 +98,7 @@ class ReducedSearch(ReferenceSearch):
         """Return the result. It is incomplete if the record of dependencies has grown."""
         self.context.findings.record_failure(
             self.model, failed
-        )  # the attempt may discard this result
+        )  # recorded now, since the caller may discard this result
         complete = complete and self.sets.version == self.initial_version
         return replace(
             super().result(complete, interrupted, failed),
@@ -101,9 +107,9 @@ class ReducedSearch(ReferenceSearch):
         )
 
     def is_exhausted(self) -> bool:
-        """Return whether the pass has expanded all of its states above `max_depth`."""
+        """Return whether the pass has expanded all its states of depth less than `max_depth`."""
         is_deep_enough = self.max_depth is not None and len(self.levels) > self.max_depth
-        # `levels` holds the first state of each depth, so the last level is not due at the limit.
+        # At the depth limit, the last level is not expanded. `levels[-1]` is its first state.
         due = self.levels[-1] if is_deep_enough else len(self.states)
         return due > 0 and self.expanded == due
 

@@ -1,4 +1,9 @@
-"""Record the accesses of steps, and compute stubborn sets from that record."""
+"""Choose which steps a search with partial-order reduction must explore in each state.
+
+These steps form a *stubborn set*. It grows from one *seed* step, and contains every step that
+conflicts with a member. Conflicts are judged by the *record*: all accesses that each step has been
+seen to make so far. An access is a slot (state variable) and a mode, such as READ.
+"""
 
 from __future__ import annotations
 
@@ -13,19 +18,16 @@ from .accesses import CONFLICTS, MODES, AccessTable, Visibility, set_bits
 
 
 class StubbornSets:
-    """The learned dependencies of a model's steps. Sets of steps are bit masks.
+    """The record of a model's accesses, from which stubborn sets are computed.
 
-    A state's stubborn set grows from a *seed* step, and contains every step that conflicts with a
-    member. Only its steps need exploring. An access is a slot and a mode, such as READ; sets of
-    accesses are bit masks too. The *record* holds all accesses that each step has been seen to
-    make.
+    Sets of steps and sets of accesses are bit masks.
     """
 
     def __init__(self, model: Model, values: list[Value], predicates: Sequence[Predicate]) -> None:
         self.model = model
         # By step: a cache of the accesses that it makes in a given state.
         self.tables = [AccessTable(model, step, values) for step in model.steps]
-        # Makes all steps conflict that change what one of the `predicates` reads.
+        # `visibility` makes two steps conflict if both change what one of the `predicates` reads.
         self.visibility = Visibility(model.layout, values, predicates)
         self.is_node_step = [step.kind.is_node_step for step in model.steps]
         self.recorded = [0] * len(model.steps)  # each step's accesses so far
@@ -75,10 +77,10 @@ class StubbornSets:
         return result
 
     def closure(self, seed: int, accesses: Sequence[int], tried: int) -> int:
-        """Return the stubborn set of `seed`, or 0 if it includes that of a seed in `tried`.
+        """Return the stubborn set of `seed`, or 0 if that set contains a seed in `tried`.
 
-        `accesses` gives each step's accesses in the current state. A set that includes an earlier
-        one cannot be smaller.
+        The set would then include the earlier seed's set, so it could not be smaller. `accesses`
+        gives each step's accesses in the current state.
         """
         members = pending = 1 << seed
         while pending:

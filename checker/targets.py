@@ -1,4 +1,7 @@
-"""Tell which kind of input a target names, and which options of `load` apply to it."""
+"""Tell a Python network from a TOML scenario, and validate the options of `load` for each kind.
+
+A *target* is what the user asks to check: a file name, a module name, a `Network` or a function.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,8 @@ from .support.storage.files import exists
 MODULE_TARGET = re.compile(r"(?=.*[.:])([^\W\d]\w*(?:\.[^\W\d]\w*)*)(?::(\w+))?")
 LOAD_OPTIONS = (
     *("params", "world", "losses"),
-    # The keys of `ScenarioOptions`, which cannot stand here, since its types name the papers.
+    # The keys of `ScenarioOptions`. Importing it would make this module depend on the papers'
+    # protocols.
     *("protocol", "readings", "reading", "assumptions", "repeats", "periods", "mutant"),
 )
 
@@ -38,7 +42,7 @@ def split_options(
 def network_overrides(
     params: object = None, world: str | None = None, losses: Any = None, **scenario: Any
 ) -> dict[str, Any]:
-    """Return the keywords of `Network` that the options of `load` replace. Raises UsageError."""
+    """Return the `Network` arguments that these options of `load` override. Raises UsageError."""
     overrides, options = split_options(params, world, losses, scenario)
     # Every remaining option is for scenarios. An assumption is reported by its own name.
     if rejected := [*(options.pop("assumptions", None) or ()), *options]:
@@ -48,7 +52,7 @@ def network_overrides(
         )
     # ALL (unlimited losses) is infinity, the only non-integer allowed.
     if isinstance(losses, Mapping):
-        overrides["losses"] = dict(losses)  # an empty one counts too
+        overrides["losses"] = dict(losses)  # even an empty mapping overrides
     elif losses != ALL:
         require_integer("losses", losses, 0)
     return overrides
@@ -57,7 +61,7 @@ def network_overrides(
 def is_python(target: object) -> bool:
     """Return whether a target denotes a Python network, and not a TOML scenario or data file.
 
-    A `LocatedTarget` is one whose Python project is already known.
+    A `LocatedTarget` is a Python target whose project has already been found.
     """
     if not isinstance(target, str):
         return isinstance(target, Network) or callable(target)

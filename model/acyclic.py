@@ -1,10 +1,11 @@
-"""`acyclic`: the property that the next hops of the nodes form no cycle.
+"""Provide `acyclic`, the property that routing has no loops: next hops never form a cycle.
 
-It is a plain function of `net`, so no engine knows of it. The prover and the page of a trace
-ask for the user's own function, through `acyclic_parts`.
+The property is an ordinary function of the network's state, `net`, so search engines need nothing
+special for it. The prover and a trace's web page get the user's `next_hop` from `acyclic_parts`.
 
-A function that never returns a hop cannot fail. So the checker passes the property an `on_hop`,
-and warns if that is never called. A hidden goal would ask each node twice.
+A `next_hop` that never returns a hop would pass trivially. So the checker gives the property a
+callback, `on_hop`, and warns if it is never called. A hidden reachability goal could detect the
+same, but would call `next_hop` twice for each node.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from typing import Any
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
-# Both get a node, and perhaps the name of a destination.
+# `NextHop` and `Rank` functions take a node, and optionally the name of a destination.
 NextHop = Callable[..., str | Iterable[str | None] | None]
 Rank = Callable[..., Any]
 OnHop = Callable[[], None] | None
@@ -35,9 +36,9 @@ def acyclic(next_hop: NextHop, rank: Rank | None = None) -> Callable[[Any], bool
     networks of any size.
 
     Args:
-        next_hop: Gets each node, and returns a node's name, None, or several names. A node that
-            is its own next hop is a cycle. A second parameter without a default gets the name of
-            each other node, as the destination; `prove` does not cover that.
+        next_hop: Gets each node, and returns a node's name, None, or several names. A node that is
+            its own next hop is a cycle. A second parameter without a default gets the name of each
+            other node, as the destination; `prove` does not cover that.
         rank: Only for `prove`, which otherwise infers it. Gets a node, and returns a tuple that
             never rises, and that is lower at each next hop.
     """
@@ -53,13 +54,13 @@ def acyclic(next_hop: NextHop, rank: Rank | None = None) -> Callable[[Any], bool
         )
 
     def has_no_cycle(net: Any, on_hop: OnHop = None) -> bool | str:
-        # Nodes go only to `next_hop`, so the analysis of the fields read can follow them.
+        # Pass nodes only to `next_hop`, so that static analysis can tell which fields are read.
         cycle = find_cycle({name: next_hop(node) for name, node in net.nodes.items()}, on_hop)
         return f"the next hops form a loop: {' → '.join(cycle)}" if cycle else True
 
     def has_no_cycle_to_any(net: Any, on_hop: OnHop = None) -> bool | str:
         for destination in net.nodes:
-            # Not in a helper, where that analysis would no longer know `next_hop`.
+            # Keep this inline: in a helper, the analysis of the fields read would lose `next_hop`.
             results = {
                 name: None if name == destination else next_hop(node, destination)
                 for name, node in net.nodes.items()
@@ -73,7 +74,7 @@ def acyclic(next_hop: NextHop, rank: Rank | None = None) -> Callable[[Any], bool
     is_named = name != "<lambda>"
     prop.__name__ = name if is_named else "acyclic"
     prop.__doc__ = (next_hop.__doc__ if is_named else None) or DESCRIPTION
-    vars(prop)["acyclic_parts"] = next_hop, rank  # the scan of the guards follows this
+    vars(prop)["acyclic_parts"] = next_hop, rank  # the purity checks find both functions here
     return prop
 
 
@@ -88,12 +89,16 @@ def accepts(function: Any, arguments: int) -> bool:
 
 
 def takes_destination(next_hop: NextHop) -> bool:
-    """A default, as in `lambda node, root=root: …`, is the user's choice of one destination."""
+    """Return whether `next_hop` requires a second argument, the destination.
+
+    A parameter with a default, as in `lambda node, root=root: …`, does not count: the user has
+    chosen one destination.
+    """
     return not accepts(next_hop, 1) and accepts(next_hop, 2)
 
 
 def acyclic_parts(func: Any) -> tuple[NextHop, Rank | None] | None:
-    """Return the arguments of `acyclic`, if that has made this property."""
+    """Return the (next_hop, rank) from which `acyclic` made `func`, or None for other functions."""
     # `functools.wraps` copies the attribute to a wrapper, which may judge something else.
     return None if hasattr(func, "__wrapped__") else getattr(func, "acyclic_parts", None)
 
@@ -109,7 +114,7 @@ def no_hop_warning(name: str) -> CodedWarning:
 
 @dataclass
 class Routes:
-    """The next hops that a page draws, by node."""
+    """Each node's next hops, for drawing on the web page of a trace."""
 
     destination: str | None = None
     hops: dict[str, list[str]] = field(default_factory=dict)
@@ -118,8 +123,8 @@ class Routes:
 def hop_recorder(func: Any, routes: Routes) -> Callable[[Any], bool]:
     """Return a property that always holds, and writes the next hops that `func` sees to `routes`.
 
-    If a destination is needed and none is set, it takes the one that a violation would name.
-    Without a loop, it takes the one to which most nodes have a route.
+    If `func` needs a destination and `routes` has none, the first destination with a loop is
+    chosen. Without a loop, the destination to which most nodes have a route is chosen.
     """
     next_hop, _ = func.acyclic_parts
 
@@ -154,7 +159,8 @@ def hops_of(result: Any) -> tuple[str, ...]:
     if not isinstance(result, Iterable):
         raise not_a_name(result)
     for base in set, frozenset:
-        if isinstance(result, base):  # its own iterator would make a check try every order
+        # Bypass a set subclass's iterator, which would make the checker try every order.
+        if isinstance(result, base):
             result = base.__iter__(result)  # type: ignore[arg-type]
     hops = tuple([hop for hop in result if hop is not None])
     for hop in hops:
@@ -168,8 +174,12 @@ def not_a_name(hop: Any) -> ModelError:
 
 
 def is_forest(results: Mapping[str, Any]) -> bool:
-    """Pass the usual case of single hops quickly, since a hunt asks after most steps."""
-    first_walk: dict[str, str] = {}  # by node, the start of the first walk that came to it
+    """Return True if each node has at most one next hop, and the hops form no cycle.
+
+    This is the fast path of `find_cycle`, which random runs call after most steps. False only means
+    that the full search is needed.
+    """
+    first_walk: dict[str, str] = {}  # for each node, the start of the first walk that reached it
     for start, hop in results.items():
         while hop is not None:
             if type(hop) is not str or hop not in results:
@@ -184,7 +194,7 @@ def is_forest(results: Mapping[str, Any]) -> bool:
 
 
 def find_cycle(results: Mapping[str, Any], on_hop: OnHop = None) -> list[str]:
-    """Return a cycle such as [a, b, a], or []. `results` are those of `next_hop`, by node."""
+    """Return a cycle such as [a, b, a], or []. `results` maps each node to its next hops."""
     if is_forest(results):
         if on_hop and any(results.values()):
             on_hop()
@@ -204,7 +214,7 @@ def find_cycle(results: Mapping[str, Any], on_hop: OnHop = None) -> list[str]:
             elif hop in path:
                 names = [*path]
                 return [*names[names.index(hop) :], hop]
-            elif hop not in results:  # if addresses counted as dead ends, every loop would pass
+            elif hop not in results:  # such as an address; as a dead end it would hide loops
                 raise not_a_name(hop)
             elif hop not in cleared:
                 path[hop] = iter(hops[hop])

@@ -1,4 +1,4 @@
-"""The failed assertion that carries its counterexamples."""
+"""Attach counterexamples to an `AssertionError`, so that the pytest plugin can save them."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from .ending import Counterexample
 
 
 class AttachedTraces(tuple[Any, ...]):
-    """The traces of an error. They cannot be pickled, but the error must stay picklable."""
+    """The traces of an error. They cannot be pickled, so this pickles as an empty tuple."""
 
     def __reduce__(self) -> tuple[Any, ...]:
         return tuple, ()

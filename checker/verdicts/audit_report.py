@@ -1,4 +1,8 @@
-"""`Audit`: the outcome of an audit, and its text."""
+"""Report the outcome of an audit, which is the checker's test of its own search.
+
+The search saves time by working on snapshots of nodes and by memoizing their handlers. An audit
+runs some executions again without those shortcuts, and compares the results.
+"""
 
 from __future__ import annotations
 
@@ -8,13 +12,13 @@ from typing import Any
 from roamcheck.checker.support.facts import Fact, labelled
 from roamcheck.nodes.support.records import record
 
-WIDTH = 67  # 80 columns, less the margin of the closing block
-MAX_LINES = 3  # of one step or value
+WIDTH = 67  # 80 columns, less the margin of the summary that ends the output
+MAX_LINES = 3  # the most lines shown for one step or value
 
 
 @record(frozen=True, slots=True)
 class Disagreement:
-    """An execution, and what differed at its end."""
+    """An execution after which `subject` differs between the audit's rerun and the search."""
 
     execution: tuple[str, ...]  # the text of each step
     subject: str
@@ -24,15 +28,17 @@ class Disagreement:
 
 @record(frozen=True, slots=True)
 class Audit:
-    """How many steps were executed without the search's shortcuts, and what came of it."""
+    """The result of an audit: how many steps it reran, and any disagreement with the search."""
 
     steps: int
-    on_live_objects: bool  # otherwise on whole states, whose values the search shares
+    # Whether the steps ran on ordinary mutable objects. If not, they ran on the search's immutable
+    # states, but without its memo tables.
+    on_live_objects: bool
     disagreement: Disagreement | None = None
     interrupted: bool = False
 
     def lines(self) -> list[str]:
-        """Return one line, or the execution that disagrees."""
+        """Return the report: one line if the audit agrees, or else the execution that differs."""
         way = "on live objects" if self.on_live_objects else "without memo tables"
         found = self.disagreement
         if found is None:

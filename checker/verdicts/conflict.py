@@ -1,4 +1,8 @@
-"""Why an execution on widened ticks cannot happen in real time."""
+"""Explain why an execution that a timed search has found cannot happen in real time.
+
+A search may round durations to a coarse clock tick, and so allow orders of events that the exact
+durations rule out.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,7 @@ class Duration(NamedTuple):
 
 @record(frozen=True)
 class Conflict:
-    """No real times fit the execution, because of these durations."""
+    """The durations whose exact bounds an execution cannot satisfy together."""
 
     durations: tuple[Duration, ...]
 

@@ -1,7 +1,9 @@
-"""How an execution differs from the natural run, in which nothing is late and nothing fails.
+"""Describe what went wrong in a counterexample, such as a late message or a crash.
 
-A search by deviations knows this, and the steps alone do not show it. So it travels with a
-counterexample, into the trace and its file. It is only an explanation: no verdict depends on it.
+In the *natural run* of a model, nothing is late and nothing fails. A *deviation* is one departure
+from that run. The search of `check --deviations` knows which deviations it made, but the steps
+alone do not show them. So they are stored with the counterexample, its trace and the trace's file.
+They only explain: no verdict depends on them.
 """
 
 from __future__ import annotations
@@ -26,24 +28,25 @@ class Postponed(NamedTuple):
     action: str
     arguments: tuple[tuple[str, str], ...]
     timer: str | None = None  # for a timeout, the name of the model's timer
-    step: int | None = None  # its number, if it is taken later
+    step: int | None = None  # the step's number, if the execution takes it later
 
 
 class Deviation(NamedTuple):
     kind: DeviationKind
-    # The number of the first step that differs, from 1; 0 is the start. For an overlap, the loop
-    # pauses in this step, and the input arrives in a later one.
+    # The number of the first step that differs from the natural run. Steps count from 1, and 0 is
+    # the start. For an OVERLAP, a program's event loop pauses in this step, and the overlapping
+    # input arrives in a later step.
     step: int
-    seconds: float = 0.0  # how long it makes something wait, or how long a fault lasts
-    postponed: Postponed | None = None  # by a delay or a swap
+    seconds: float = 0.0  # the length of the delay or of the fault
+    postponed: Postponed | None = None  # the step that a DELAY or SWAP has put off
 
 
 class DeviationText(NamedTuple):
-    """A deviation as a trace tells it."""
+    """The sentence that describes a deviation in a printed trace."""
 
     kind: DeviationKind
     text: str
-    steps: tuple[int, ...]  # the numbers of those that the text mentions
+    steps: tuple[int, ...]  # the numbers of the steps that `text` mentions
 
     def __str__(self) -> str:
         numbers = " and ".join(map(str, self.steps))

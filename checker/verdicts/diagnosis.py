@@ -1,4 +1,8 @@
-"""`Diagnosis`: why a search did not end, as data, text and JSON. `diagnosis/` finds it."""
+"""Tell the user why a search did not finish: the model is infinite, or it is just large.
+
+This module holds the evidence, and turns it into text and JSON. `checker/core/diagnosis/` collects
+the evidence.
+"""
 
 from __future__ import annotations
 
@@ -13,17 +17,18 @@ MAX_STEPS_SHOWN = 10
 
 @dataclass(frozen=True, slots=True)
 class GrowingCycle:
-    """A sequence of steps that was repeated, and a part of the state that grew as it was."""
+    """A cycle of steps that makes a part of the state grow. One pass through it is a *round*."""
 
     part: str  # such as "channel a→b" or "attribute log of a"
-    adds: str | None  # in each round, such as "1 Forward"; None if that varies
+    adds: str | None  # what each round adds, such as "1 Forward"; None if that varies
     steps: tuple[str, ...]  # the first round, in words
-    rounds: int  # how often it was repeated
-    is_endless: bool  # proved: each round leaves all else as it was, so another can follow
+    rounds: int  # how often the cycle was repeated
+    # Whether the cycle provably repeats for ever, because a round changes nothing but `part`.
+    is_endless: bool
     advice: str
-    fixes: tuple[str, ...] = ()  # lines of code to choose from, to which the advice leads up
-    path: str | None = None  # of an attribute, such as "a.log"
-    length: int | None = None  # None if `steps` only lists the kinds of step in a round
+    fixes: tuple[str, ...] = ()  # alternative lines of code, printed after `advice`
+    path: str | None = None  # a short name if `part` is an attribute, such as "a.log"
+    length: int | None = None  # the steps per round; None if `steps` only lists kinds of step
 
     def to_json(self) -> dict[str, Any]:
         record = asdict(self) | {"steps": [*self.steps], "fixes": [*self.fixes]}
@@ -65,13 +70,17 @@ class GrowingCycle:
 
 @dataclass(frozen=True, slots=True)
 class Factor:
-    """A fault budget or the clocks, with the measured number of states without it."""
+    """A feature that multiplies the states, with the number of states with and without it.
+
+    The feature is a kind of fault, the optional moves (`may`), or the clocks of a timed model.
+    """
 
     name: str  # a keyword of `Network`
     states_without: int
     states_with: int
-    depth: int | None = None  # both counts end there; None: `states_with` may be a lower bound
-    total_without: int | None = None  # at any depth, if the count reached the end
+    # The depth at which both counts end. If it is None, `states_with` may be a lower bound.
+    depth: int | None = None
+    total_without: int | None = None  # all states without the feature, if that count finished
     tick: str | None = None  # for "latency", such as "100 ms"
     longest_timer: str | None = None  # for "latency", such as "timer 'boot' of a takes 60"
 
@@ -101,11 +110,11 @@ class Diagnosis:
     """The evidence on whether a model is infinite or merely large."""
 
     cycle: GrowingCycle | None = None
-    states: int | None = None  # of the whole model, if it was small enough to count
-    runs: int = 0  # sample executions, if all of them ran out of new values; otherwise 0
+    states: int | None = None  # the model's number of states, if they could all be counted
+    runs: int = 0  # the number of sample runs, if all of them stopped growing; otherwise 0
     factors: tuple[Factor, ...] = ()  # the largest first
     limit: str | None = "max_states"  # the option that stops the search; None for a signal
-    advice: tuple[str, ...] = ()  # on settings of the nodes that multiply the states
+    advice: tuple[str, ...] = ()  # advice about node settings that multiply the states
 
     @property
     def kind(self) -> str:
@@ -134,7 +143,7 @@ class Diagnosis:
         return "the model may be infinite or just large: sample runs did not tell which"
 
     def facts(self) -> list[Fact]:
-        """Return the rows that go with `cause`."""
+        """Return the report's rows below `cause`: the cycle's steps, the factors and the advice."""
         steps = () if self.cycle is None else self.cycle.steps
         return [
             *(detail("cycle", step) for step in steps),

@@ -1,7 +1,8 @@
-"""`Ending`: the verdict of a run, its cause, its limits and the next step.
+"""Hold the data of the *closing block*, the summary that ends the output of a run.
 
-A terminal shows the end of the output, so that is where the answer belongs. Each kind of result
-supplies this data, and `wording/closing.py` lays it out for commands, pytest and Python.
+The block gives the verdict, its cause, its limits and the command to run next. It comes last
+because a terminal shows the end of the output. Each kind of result supplies an `Ending`, and
+`checker/core/wording/closing.py` lays that out for commands, pytest and Python.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ class Word(StrEnum):
 
     @classmethod
     def of(cls, code: ExitCode, *, has_failed: bool = False, is_refused: bool = False) -> Word:
-        """Return the word for a run that judges. A confirmed failure stands even after Ctrl-C."""
+        """Return the word for an exit code. A confirmed failure is FAILED even after Ctrl-C."""
         if has_failed or code is ExitCode.VIOLATED:
             return cls.FAILED
         if code is ExitCode.HOLDS:
@@ -42,7 +43,7 @@ class Word(StrEnum):
 
 
 class Command(NamedTuple):
-    """Something to run next. `purpose` reads as "to …", and is empty if the command says it."""
+    """A command for the user to run next. `purpose` reads "to …", or is empty if it is obvious."""
 
     line: str
     purpose: str = ""
@@ -54,7 +55,7 @@ class Command(NamedTuple):
 
 
 class Citation(NamedTuple):
-    """A statement of the code under test, as it has run in one step."""
+    """A quoted statement of the code under test, with what it computed in one step."""
 
     place: str  # "FILE:LINE", or a line of a paper
     source: str
@@ -99,13 +100,13 @@ class Ending(NamedTuple):
         headline: What follows the word, such as "lock: 2 hold; all 40 states explored".
         cause: Why the run did not pass, in one sentence.
         places: The lines of the user's code that the cause concerns, each as "FILE:LINE …".
-        facts: Each is a `Fact`, or a line that counts as a note.
-        commands: The next step first. The others need `-v`.
+        facts: The further rows. Each is a `Fact`, or a plain string that is shown as a note.
+        commands: What to run next, the best first. The later commands are shown only with `-v`.
         refused: The codes of the warnings that strict mode has refused.
-        exit_code: That of the command. It is pointed out if it differs from the word's.
-        exit_reason: Why it differs, unless the code itself says so, as 130 does.
+        exit_code: The command's exit code. It is pointed out if it differs from `word.exit_code`.
+        exit_reason: Why the two codes differ. Empty if the code explains itself, as 130 does.
         clues: How the counterexample came about.
-        has_counterexample: Whether it fails by a trace, which no limit of the search qualifies.
+        has_counterexample: Whether a trace shows the failure, so that search limits do not matter.
     """
 
     word: Word

@@ -17,6 +17,6 @@ class ExitCode(IntEnum):
 
 
 def worst(codes: Collection[ExitCode]) -> ExitCode:
-    """Return the exit code of a command that produced several."""
+    """Return the most serious of several exit codes, or HOLDS if there are none."""
     order = ("INTERRUPTED", "FAILED", "DISAGREES", "USAGE", "VIOLATED", "UNDECIDED")
     return next((ExitCode[name] for name in order if ExitCode[name] in codes), ExitCode.HOLDS)

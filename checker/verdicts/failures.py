@@ -1,4 +1,4 @@
-"""Exceptions in user code: which of them violate `no_exception`, and how they are shown."""
+"""Format exceptions from the user's code, with only the relevant frames of their tracebacks."""
 
 from __future__ import annotations
 
@@ -20,11 +20,15 @@ INDENT = " " * 8
 
 
 class UserCodeError(ModelError):
-    """A property, bound or move raised. Unlike a broken rule, that corrupts no other step."""
+    """An exception in the user's property, bound or move.
+
+    Counterexamples found earlier stay valid. Other model errors, such as a changed global, may have
+    corrupted the memoized steps.
+    """
 
 
 class Cause(NamedTuple):
-    """An exception that was caught and has led to an exit, at the user's innermost line."""
+    """An exception that a program caught before it exited, and the user's innermost line for it."""
 
     summary: str
     function: str
@@ -68,7 +72,8 @@ def tested_frames(error: BaseException) -> list[traceback.FrameSummary]:
     for frame in traceback.extract_tb(original(error).__traceback__):
         path = Path(cell_or_path(frame.filename))
         is_in_runtime |= not runtimes.isdisjoint(path.parents)
-        # The server's code is under test if a runtime calls it. Otherwise it is what runs a node.
+        # Code in `server/` is under test only if a simulated program calls it, through one of
+        # `RUNTIME_PACKAGES`. Otherwise the server is just running a node.
         if is_shown(path) or (is_in_runtime and SERVER_FOLDER in path.parents):
             frames.append(frame)
     return frames

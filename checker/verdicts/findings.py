@@ -1,15 +1,15 @@
-"""The counterexamples and witnesses of one check, which outlive the searches that found them.
+"""Collect the counterexamples of one check, so that none is lost when its search restarts.
 
-A check may consist of many searches: it hands over to another engine, tries a reduction, and starts
-again on a rebuilt model. A later search need not find an earlier one's path again, since a limit,
-an error or Ctrl-C may stop it first, and a reduction may postpone the path's steps.
+A check may run many searches: it switches engines, tries a reduction, or starts again on a rebuilt
+model. A later search may miss a path that an earlier search found. A limit, an error or Ctrl-C may
+stop it first, or a reduction may postpone the path's steps.
 
-So every search calls `record` with what it finds, and no search passes paths on to the next. The
-check adds them to its result. A path counts only if it replays on the latest model, because a
-rebuild may have refuted an assumption that the path relied on.
+So every search calls `record` with each counterexample, and with each *witness*, a path that
+reaches a goal. The check adds these paths to its result. A path counts only if it replays on the
+latest model, because a rebuild may have refuted an assumption that the path relied on.
 
-The user need not wait for the result, either. A search calls `publish` whenever it pauses between
-steps, and the check then reports what is new; see `checker/core/results/early.py`.
+A search also calls `publish` whenever it pauses between steps. The check then shows new violations
+without waiting for the result; see `checker/core/results/early.py`.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ class RecordedPath:
     path: Counterexample
     model: Model
     is_shortest: bool
-    states: int = 0  # how many the search had found by then, if it said so
+    states: int = 0  # the number of states searched by then, or 0 if unknown
     is_provisional: bool = False  # a faster or slower machine might not have found it
 
     @property
@@ -45,7 +45,7 @@ class RecordedPath:
         return self.name in goals
 
     def moved_to(self, model: Model) -> RecordedPath | None:
-        """Return the finding with the steps of the same names in `model`; None if one is gone."""
+        """Return this path in `model`, matching steps by name, or None if a step is missing."""
         if model.steps is self.model.steps:
             return self
         indices = {(step.action, step.arguments): i for i, step in enumerate(model.steps)}
@@ -53,8 +53,8 @@ class RecordedPath:
         steps = tuple(indices.get((step.action, step.arguments), -1) for step in old_steps)
         if -1 in steps or self.path.initial >= len(model.initial_states):
             return None
-        # A rebuild that keeps the layout has only added steps, which were disabled so far. Any
-        # other may tell apart states that were merged, and so reveal a shorter path.
+        # A rebuild that keeps the layout only adds steps that were disabled so far. A new layout
+        # may tell apart states that were merged, and so reveal a shorter path.
         is_shortest = self.is_shortest and model.layout is self.model.layout
         path = replace(self.path, steps=steps)
         return replace(self, path=path, model=model, is_shortest=is_shortest)
@@ -65,13 +65,13 @@ class Findings:
     """What the searches of a check have recorded."""
 
     found: list[RecordedPath] = field(default_factory=list)
-    counts: Counts = NO_COUNTS  # of the largest search so far
-    properties: tuple[str, ...] = ()  # the names of those that the latest search was to decide
+    counts: Counts = NO_COUNTS  # the size of the largest search so far
+    properties: tuple[str, ...] = ()  # the names of the properties in the latest search
     # When the check began, in CPU seconds.
     began: float = field(default_factory=process_time, compare=False, repr=False)
-    # Takes the `is_urgent` of `publish`.
+    # `publish` calls this function with its argument `is_urgent`.
     listener: Callable[[bool], None] | None = field(default=None, repr=False)
-    # Learns of a failure as soon as it is seen, since to confirm it may take minutes.
+    # A function to call as soon as a failure is seen, since confirming a failure may take minutes.
     on_unconfirmed: Callable[[list[Unconfirmed]], None] | None = field(default=None, repr=False)
 
     @property
@@ -87,14 +87,15 @@ class Findings:
         are_shortest: bool = False,
         are_provisional: bool = False,
     ) -> None:
-        """Keep the `paths` through `model`, which are by property name.
+        """Store `paths`, which maps property names to paths through `model`.
 
-        `counts` is the extent of the search so far. `are_shortest` says that it has explored all
-        shorter executions.
+        `counts` is the size of the search so far. `are_shortest` says that the search has explored
+        all shorter executions.
         """
         if counts is not None and counts.states > self.counts.states:
             self.counts = counts
-        # The part of the graph that the search has not seen may have a shorter lasso.
+        # A liveness counterexample, a path into a cycle, never counts as the shortest: the
+        # unexplored states may contain a shorter one.
         liveness = {prop.name for prop in model.properties if prop.kind in LIVENESS_KINDS}
         states = counts.states if counts else 0
         for name, path in paths.items():
@@ -109,15 +110,15 @@ class Findings:
     def publish(self, is_urgent: bool = False) -> None:
         """Let the check report the violations that have been recorded so far.
 
-        It replays them, so no other thread may be running the model's code. `is_urgent` says that
-        the next call is a long time away. Raises ModelError, RebuildModel.
+        The check replays them, so no other thread may be running the model's code. `is_urgent` says
+        that `publish` will not be called again soon. Raises ModelError, RebuildModel.
         """
         if self.listener is not None:
             self.listener(is_urgent)
 
 
 class NoFindings(Findings):
-    """Keeps nothing, for a search whose own result is all that its caller wants."""
+    """A `Findings` that records nothing, for callers that need only the search's own result."""
 
     def record(self, *arguments: object, **keywords: object) -> None:
         return

@@ -1,7 +1,7 @@
-"""`Gate`: which warnings keep a result from passing.
+"""Decide which warnings keep a run from passing under `--strict`, unless `--accept` lists them.
 
-Every kind of result asks this module, and so does a sweep for its stored rows. The command, Python,
-pytest and a report only show the answer.
+Every kind of result uses `Gate` for this, and so do the stored results of a batch of runs (a
+sweep). The command line, the Python API, pytest and reports therefore all give the same answer.
 """
 
 from __future__ import annotations
@@ -19,8 +19,9 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning, Effect
 from .exit_code import ExitCode
 
 NOT_STRICT = "would fail --strict"
-OR_ACCEPT = "or accept"  # the label of that advice
-# Most warnings end in their remedy. Some of these codes only say what has happened.
+OR_ACCEPT = "or accept"  # the label of the row that suggests `--accept`
+# The advice on how to get rid of a warning, by its code. Most other warnings need no entry, because
+# their own text ends with the advice.
 REMEDIES = {
     Code.VACUOUS: "add the move, fault or node that puts the property to the test",
     Code.UNMATCHED_PROPERTY: "correct the annotation, or add such a node",
@@ -48,8 +49,8 @@ REMEDIES = {
     Code.UNUSED_ENTRY: "correct or remove the entry",
     Code.MAY_RAISE: "test for that case in the handler, and return",
 }
-# These say that code does not run as its author meant, which can cause a violation. Most other
-# warnings say that a violation may have been missed.
+# These warnings say that code does not run as its author meant, which can cause a violation. Most
+# other warnings say that a violation may have been missed.
 MODEL_MISTAKES = {
     Code.UNUSED_HANDLER,
     Code.RESERVED_NAME,
@@ -63,18 +64,19 @@ MODEL_MISTAKES = {
     Code.SET_TYPE,
     Code.UNDELIVERABLE_MESSAGE,
 }
-PROPERTY_MISTAKES = {Code.BLIND_PROPERTY, Code.PROPERTY_STATE}  # each explains only its subject
+# These warnings can explain only the failure of the property that they name.
+PROPERTY_MISTAKES = {Code.BLIND_PROPERTY, Code.PROPERTY_STATE}
 MAX_WARNING_ROWS = 3
-WARNING_WIDTH = 67  # beside a label, on a screen of 80 columns
+WARNING_WIDTH = 67  # the room beside a row's label, on a screen of 80 columns
 
 
 @record(frozen=True)
 class Gate:
-    """The user's `--strict` and `--accept`.
+    """The rule for which warnings fail a run, as set by the user's `--strict` and `--accept`.
 
     Attributes:
         accept: Each `CODE` or `CODE:SUBJECT` that strict mode lets pass.
-        is_hunt: Whether the warnings are those of a hunt, in which a few more of them count.
+        is_hunt: Whether the run is a hunt (many random runs), where a few more warnings fail.
     """
 
     is_strict: bool = False
@@ -105,7 +107,10 @@ class Gate:
     def objections_to(
         self, name: str, warnings: Iterable[CodedWarning], *, is_goal: bool = False
     ) -> list[CodedWarning]:
-        """Return those that concern one property. `is_goal` says that a trace has reached it."""
+        """Return the warnings that fail strict mode and concern the property `name`.
+
+        `is_goal` says that the property is a reachability goal that a trace has reached.
+        """
 
         def concerns(warning: CodedWarning) -> bool:
             if warning.code.effect is Effect.FAILS_SUBJECT:
@@ -115,7 +120,7 @@ class Gate:
         return [*filter(concerns, self.objections(warnings))]
 
     def exit_code(self, code: ExitCode, warnings: Iterable[CodedWarning]) -> ExitCode:
-        """Return the exit code of a result that would have `code` without its warnings."""
+        """Return `code`, but UNDECIDED instead of HOLDS if a warning fails a strict run."""
         if code is ExitCode.HOLDS and self.is_strict and self.objections(warnings):
             return ExitCode.UNDECIDED
         return code
@@ -147,10 +152,11 @@ class Gate:
     def facts(
         self, warnings: Sequence[CodedWarning], has_passed: bool, is_command: bool = True
     ) -> list[str]:
-        """Return the rows of a closing block on these warnings, whose texts stand above it.
+        """Return the rows about these warnings for the summary that ends the output.
 
-        `has_passed` says whether the run passes if its warnings are set aside. A search that has
-        failed or stopped may not have come to an accepted warning.
+        `has_passed` says whether the run passes apart from its warnings. Only then are unused
+        `accept` entries reported, since a search that failed or stopped may not have reached their
+        warnings.
         """
         facts = [*self.assumptions(warnings), *self.warning_facts(warnings)]
         if has_passed:
@@ -160,7 +166,11 @@ class Gate:
     def warning_facts(
         self, warnings: Iterable[CodedWarning], failed: str | None = None
     ) -> list[str]:
-        """Return the rows on warnings. One that may explain why `failed` fails is spelled out."""
+        """Return summary rows that list the codes of the warnings that were not accepted.
+
+        The first warning that may explain the failure of the property `failed` is shown with its
+        text.
+        """
         unaccepted = [each for each in warnings if not self.accepts(each)]
         suspects = [each for each in unaccepted if failed and may_explain(each, failed)]
         facts: list[str] = []
@@ -172,7 +182,11 @@ class Gate:
         return facts
 
     def advice(self, warnings: Iterable[CodedWarning], *, is_command: bool = True) -> list[str]:
-        """Return how a run would pass in strict mode, if only these warnings prevent that."""
+        """Return rows of advice for a run that passes apart from these warnings.
+
+        In strict mode, the rows say how to fix or accept each warning. Otherwise one row says that
+        the run would fail `--strict`.
+        """
         objections = self.objections(warnings)
         if objections and not self.is_strict:
             return [labelled("strict", f"{NOT_STRICT} ({', '.join(codes_of(objections))})")]
@@ -199,7 +213,7 @@ def may_explain(warning: CodedWarning, failed: str) -> bool:
 
 
 def short_warning(warning: CodedWarning) -> str:
-    """Return a warning in `MAX_WARNING_ROWS` rows. The remedy is at its end, so the middle goes."""
+    """Shorten a warning to `MAX_WARNING_ROWS` rows. The end has the remedy, so cut the middle."""
     text = warning.shown.partition("\n")[0]
     words = text.split(" ")
     while len(wrap_words(text, WARNING_WIDTH)) > MAX_WARNING_ROWS:
@@ -236,7 +250,8 @@ def accepted_label(entry: object) -> str:
         raise UsageError(f"unknown warning code {name!r}; the nearest is {nearest(name)}") from None
     if code.effect is Effect.BLOCKS:
         raise UsageError(f"cannot accept {code}: it means that there is no verdict to trust")
-    if colon and not subject:  # as from an unset variable of the shell, which must not accept all
+    # With `--accept CODE:$UNSET`, an empty subject must not accept every subject.
+    if colon and not subject:
         raise UsageError(f"cannot accept {entry!r}: name a subject, or leave out the colon")
     return f"{code}{colon}{subject}"
 
@@ -249,7 +264,10 @@ def nearest(name: str) -> str:
 
 
 def warnings_json(warnings: Sequence[CodedWarning]) -> dict[str, Any]:
-    """Return the warnings as three lists of one length, since releases have listed plain texts."""
+    """Return the texts, codes and subjects of the warnings as three parallel lists.
+
+    The key "warnings" stays a list of plain texts, as in earlier releases.
+    """
     return {
         "warnings": [str(each) for each in warnings],
         "warning_codes": [str(each.code) for each in warnings],

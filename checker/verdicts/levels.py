@@ -1,4 +1,8 @@
-"""A search by deviations stores no states, so its extent is told in executions."""
+"""Report how much `check --deviations` has covered, in executions, since it stores no states.
+
+A *deviation* is one thing that goes wrong, such as a late message or a crash. *Level* K consists of
+the executions with exactly K deviations.
+"""
 
 from __future__ import annotations
 
@@ -17,11 +21,12 @@ class Levels:
     """What a search by deviations has covered. Level K has the executions with K deviations."""
 
     completed: int | None  # the highest level that is complete, as are all below it
-    executions: tuple[int, ...]  # by level
-    endings: Mapping[str, int]  # how many of them ended in each way
-    calm_count: int  # how many of them were stopped because only endless loops were left
-    calm_bound: str  # in words, where an execution ends if it does not come to rest
-    # If some runs never end: the first and last second of each stretch with first deviations.
+    executions: tuple[int, ...]  # the number of executions at each level
+    endings: Mapping[str, int]  # how many executions ended in each way
+    calm_count: int  # how many executions were stopped because only endless loops were left
+    calm_bound: str  # a text that says where an execution is cut off if it never becomes quiescent
+    # The intervals (start and end, in seconds) in which an execution's first deviation was tried.
+    # None if every execution ends by itself.
     times: tuple[tuple[float, float], ...] | None = None
 
     def __str__(self) -> str:
@@ -30,7 +35,8 @@ class Levels:
             return f"{plural(total, 'execution')}, and no complete level"
         covered = sum(self.executions[: self.completed + 1])
         counted = plural(covered, "execution")
-        if covered > 1 and self.times is None:  # otherwise, later rounds would have more
+        # Do not say "all" of an endless program: its later rounds allow more executions.
+        if covered > 1 and self.times is None:
             counted = f"all {counted}"
         further = total - covered
         if self.completed:
@@ -65,7 +71,7 @@ class Levels:
 
 
 def stretches(times: Sequence[tuple[float, float]]) -> str:
-    """Return "0-20 s, 3599-3602.5 s". Of many, the middle ones are only counted."""
+    """Format time intervals as "0-20 s, 3599-3602.5 s". A long list omits its middle."""
     ends = (dict.fromkeys(f"{round(second, 3):.10g}" for second in each) for each in times)
     texts = ["-".join(each) + " s" for each in ends]
     if len(texts) > SHOWN_TIMES:

@@ -1,4 +1,4 @@
-"""`Stats`: how much of the state space a result covers."""
+"""Record how much of the state space a search has covered, and report that as text and JSON."""
 
 from __future__ import annotations
 
@@ -29,16 +29,16 @@ class Stats:
         depth: The greatest distance from an initial state. For sampling, the longest execution.
         quiescent: The states that no protocol step can change.
         complete: Whether the search ran to its end.
-        interrupted: Whether Ctrl-C stopped it.
-        time_limit: The limit in seconds, if that stopped it.
-        stopped: Why it ended early, if the engine knows.
-        seconds: How long it took.
+        interrupted: Whether Ctrl-C stopped the search.
+        time_limit: The limit in seconds, if that stopped the search.
+        stopped: Why the search ended early, if the engine knows.
+        seconds: How long the search took.
         reductions: The names of the reductions that skipped states.
         collision_bound: A bound on the probability that two states shared a fingerprint.
         bounds: What pruned steps, if anything did, such as "constraint=small".
         examples: The executions of a sampling search.
         diagnosis: Why the state space is large, if a limit stopped the check of a network.
-        deviations: The limit of a check by deviations, which counts no states.
+        deviations: The K of `check --deviations K`. That search counts executions, not states.
     """
 
     states: int = 0
@@ -54,7 +54,8 @@ class Stats:
     collision_bound: float = 0.0
     bounds: str | None = None
     examples: int = 0
-    live_examples: int = 0  # those on live objects, of which `states` covers only a few
+    # The number of sampled runs on ordinary mutable objects. `states` covers only a few of them.
+    live_examples: int = 0
     sampling: SamplingOptions | None = None  # None for an exhaustive search
     transitions_by_action: Mapping[str, int] = field(default_factory=dict, repr=False)
     unfired: tuple[int, ...] = field(default=(), repr=False)  # steps that were never enabled
@@ -62,7 +63,8 @@ class Stats:
     notes: tuple[str, ...] = field(default=(), repr=False)  # further lines of the summary
     diagnosis: Diagnosis | None = field(default=None, repr=False)
     deviations: int | None = None
-    levels: Levels | None = None  # of such a check, or of the part that deviations had in another
+    # The coverage of a search by deviations, whether that was the whole check or a part of it.
+    levels: Levels | None = None
     time_limit: float | None = None
 
     @classmethod
@@ -103,7 +105,7 @@ class Stats:
 
     @property
     def stop_reason(self) -> str:
-        """What `stopped`, whose text is public, says beyond that the search has stopped."""
+        """The text of `stopped`, without its prefix "the search did not finish"."""
         return (self.stopped or "").removeprefix("the search did not finish").lstrip(": ")
 
     def coverage(self) -> str:
@@ -144,9 +146,10 @@ class Stats:
         return f"{states}, {transitions}, depth {self.depth}, {self.quiescent:,} quiescent"
 
     def summary(self) -> list[str]:
-        """Return the counts, the collision odds and the reductions as facts."""
+        """Return report rows on the counts, bounds, reductions and probability of a collision."""
         counts = f"{self.extent()}; {self.seconds:.2f} s"
-        # The length of sampled runs is a bound, and so is the depth at which a search has stopped.
+        # If the search sampled or stopped early, its counts limit the verdict, so the row is not
+        # marked as a detail.
         is_bound = self.sampling is not None or not self.complete
         lines: list[str] = [Coverage("searched", counts, counts, is_detail=not is_bound)]
         if self.levels is not None and self.deviations is not None:
@@ -162,7 +165,7 @@ class Stats:
             lines.append(self.bound_fact("an execution ends where a handler raises", Coverage))
         elif self.bounded:
             lines.append(self.bound_fact("states beyond it were not explored"))
-        if self.reductions not in ((), (COUNTERS,)):  # that one has a note
+        if self.reductions not in ((), (COUNTERS,)):  # the counter reduction has its own note
             skipped = "states that cannot change a verdict; shorter traces may exist"
             if self.reductions == (SYMMETRY,):
                 skipped = "renamings of explored states; the symmetry was verified"

@@ -1,4 +1,8 @@
-"""What a complete search never reached, and the warnings that several tools share."""
+"""Report what a finished search never tested, so that the user does not overrate a pass.
+
+Examples are lines that never ran, and a *far limit*: a constant in the user's code, such as a
+window size, that no state came near. Two warnings that several commands give are also here.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,7 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning
 if TYPE_CHECKING:
     from roamcheck.nodes.limits.reading import Limit
 
-MAX_SHOWN = 8  # JSON lists all
+MAX_SHOWN = 8  # the most entries in the text report; JSON lists all
 
 
 def vacuity_warning(name: str, reason: str) -> CodedWarning:
@@ -22,7 +26,7 @@ def vacuity_warning(name: str, reason: str) -> CodedWarning:
 
 
 def unjudged_deadline_warnings(properties: Iterable[Property], tool: str) -> Iterator[CodedWarning]:
-    """Yield a warning if one of the properties has a deadline, for a tool that ignores those."""
+    """Warn that `tool` ignores `converges_within` deadlines, if any of the properties has one."""
     if any(prop.deadline is not None for prop in properties):
         text = f"converges_within is not judged by {tool}; use a plain `check`"
         yield CodedWarning(Code.UNSUPPORTED_PROPERTY, text, "converges_within")
@@ -30,7 +34,11 @@ def unjudged_deadline_warnings(properties: Iterable[Property], tool: str) -> Ite
 
 @record(frozen=True, slots=True)
 class Unreached:
-    """Code that never ran or was always cut off, a fault without effect, or a far limit."""
+    """One thing that a search left untested.
+
+    It is code that never ran, code that a bound always cut off, a fault without effect, or a limit
+    in the user's code that no state came near.
+    """
 
     kind: Literal["lines", "function", "cut-off", "fault", "limit"]
     text: str
@@ -40,9 +48,10 @@ class Unreached:
 
     @property
     def is_vacuous(self) -> bool:
-        """Whether a bound has removed a part of the protocol.
+        """Whether this entry makes a pass vacuous, because a bound cut off part of the protocol.
 
-        Correct code has dead lines. A crash or a disconnect matters even if no message is lost.
+        The other kinds do not: correct code has dead lines too, and a crash or a disconnect matters
+        even if it loses no message.
         """
         return self.kind == "cut-off"
 
@@ -54,13 +63,13 @@ class Unreached:
 
 
 class PassableLimit(Unreached):
-    """A far limit that the bursts of a hunt would pass, if the model's bounds allowed them."""
+    """A far limit small enough for `hunt` to exceed by repeating a move, if the bounds allow."""
 
     __slots__ = ()
 
 
 def far_limit(limit: Limit) -> Unreached:
-    """Return the note on a limit, which claims only what was measured."""
+    """Return the entry for a limit that no state came near. It claims only what was measured."""
     if not limit.attributes:
         text = f"the constant {limit.value:,} may be an untested limit"
     elif limit.is_budget:
@@ -91,7 +100,11 @@ class MissedRange(NamedTuple):
 
 
 def missed_by_both(ours: Sequence[MissedRange], theirs: Sequence[MissedRange]) -> list[MissedRange]:
-    """Return the overlaps. The inner range names each, since it may be in a nested function."""
+    """Return the ranges of lines that are in both lists.
+
+    Each takes its function name from the inner of the two ranges, which may be in a nested
+    function.
+    """
     return [
         max(a, b, key=lambda each: (each.first, each.is_whole))._replace(last=min(a.last, b.last))
         for a in ours

@@ -1,7 +1,8 @@
-"""Vacuity detection: find properties that hold only because their premise is never met.
+"""Find properties that hold *vacuously*, that is, only because nothing put them to the test.
 
-Each premise is added to the model as an auxiliary property that is violated wherever the premise is
-met. If the auxiliary property holds, the original one holds vacuously.
+A property's *premise* is the condition under which it demands anything: in "every request gets a
+reply", that there is a request. For each premise, the model gets an auxiliary property that is
+violated wherever the premise is met. If the auxiliary property holds, the original holds vacuously.
 """
 
 from __future__ import annotations
@@ -28,10 +29,9 @@ UNCHECKED_REASONS = {
 
 
 def premises_of(model: Model) -> dict[str, Property]:
-    """Return, by property name, the auxiliary property that detects its premise.
+    """Map each property's name to an auxiliary property that is violated where its premise is met.
 
-    A premise is the condition under which a property demands anything. The auxiliary property is
-    violated where the premise is met, so if it holds, the original holds vacuously.
+    If the auxiliary property holds, the original holds vacuously.
     """
     return {
         prop.name: replace(
@@ -52,11 +52,10 @@ def with_premises(model: Model) -> Model:
 def explore_with_vacuity(
     explore: Callable[..., Exploration], model: Model, **options: Any
 ) -> Exploration:
-    """Run `explore`; mark vacuous properties, and make those never evaluated unknown.
+    """Run `explore`, and mark the properties that hold vacuously in its result.
 
-    A property holds vacuously if its premise, the condition under which it demands anything, is
-    never met. The search gets an auxiliary property for each premise, which is violated where the
-    premise is met. They are removed from the result.
+    A property that was never evaluated becomes `Unknown`. The auxiliary properties that detect the
+    premises are added for the search, and removed from the result.
     """
     premises = premises_of(model)
     exploration = explore(with_premises(model), **options)
@@ -78,7 +77,7 @@ def explore_with_vacuity(
     }
 
     def verdict(prop: Property) -> Verdict:
-        """Return the verdict, qualified if the property holds only for lack of a test."""
+        """Return the property's verdict, marked as vacuous or unknown if nothing tested it."""
         reported = exploration.verdicts[prop.name]
         if not isinstance(reported, holding):
             return reported

@@ -1,7 +1,8 @@
-"""What an engine returns: a verdict for each property, counterexamples and counts.
+"""Define what a search engine returns: a verdict for each property, counterexamples and counts.
 
-`Verdict` is a closed union, so an unfinished search cannot look like a proof. A path consists of
-indices into the model's initial states and steps, so it is independent of the engine.
+`Verdict` is a union with one class for each outcome, so an unfinished search cannot look like a
+proof. A counterexample consists of indices into the model's initial states and steps, so it does
+not depend on the engine that found it.
 """
 
 from __future__ import annotations
@@ -82,7 +83,10 @@ class Unknown:
 
 @record(frozen=True, slots=True)
 class Mistimed(Unknown):
-    """The only path found, of `length` steps through a widened model, has no real times."""
+    """Unknown, because the only path found is impossible in real time.
+
+    The search had rounded the durations to a coarse clock tick. The path has `length` steps.
+    """
 
     conflict: Conflict
     length: int
@@ -90,10 +94,11 @@ class Mistimed(Unknown):
 
 @record(frozen=True, slots=True)
 class Suspected(Unknown):
-    """A liveness property did not settle in a long calm phase, which has no known cycle or end.
+    """A liveness property stayed unmet long after the last move or fault, but may yet be met.
 
-    `initial` and `steps` are the beginning of that run, as in a `Counterexample`. The phase begins
-    after `calm_start` of them.
+    No cycle or final state proves the failure. `initial` and `steps` give the beginning of the run,
+    as in a `Counterexample`. The *calm phase*, without moves or faults, begins after `calm_start`
+    steps.
     """
 
     initial: int
@@ -106,9 +111,10 @@ class Suspected(Unknown):
 
 @record(frozen=True, slots=True)
 class Unconfirmed(Unknown):
-    """The property `name` has failed in a run that the guards have not seen, so it has no trace.
+    """The property `name` failed in a run that has not yet been repeated under the purity checks.
 
-    `text` is the content of a file with that run, which `replay` confirms. `stem` begins its name.
+    So there is no trace. `text` holds the run as a file that `roamcheck replay` can confirm, and
+    `stem` is the start of that file's name.
     """
 
     name: str
@@ -139,10 +145,11 @@ Verdict = Holds | HoldsWithin | Violated | Unknown | NotApplicable | Reachable |
 # Former names, which the pytest fixture exposed.
 Shown = Reachable
 Never = Unreachable
-# A result appends the names of the bounds to these two.
+# A result appends the names of the model's bounds to the texts of these two verdicts.
 NO_FAIR_EXECUTION = Unknown("every fair execution leaves the bounds")
 NO_INITIAL_STATE = Unknown("no initial state is inside the bounds")
-# `0.2 < age < 0.8` is never true with a tick of 1 s, so even a bounded `holds` would be false.
+# The verdict if clocks are read only at ticks. With a tick of 1 s, `0.2 < age < 0.8` is never true,
+# so even a bounded `holds` could be wrong.
 SAMPLED_CLOCKS = Unknown(
     "clocks were read only at whole ticks, up to time_limit, and from one uptime of at least"
     " 1,000 s for each node; `hunt` tries other times, and nodes that have just booted"
@@ -172,14 +179,17 @@ class Counts:
     transitions: int
     depth: int  # steps to the farthest state
     quiescent: int  # states whose slots are all idle
-    # Cycles, after the budget is spent, in which some slot is always busy and never served.
+    # The cycles in which some part of the state, such as a channel, always has work but is never
+    # served. They count only once the budget of moves and faults is spent.
     unfair_cycles: int = 0
     # Fair cycles with no environment step enabled: the remaining moves wait for quiescence forever.
     waiting_cycles: int = 0
 
 
-SYMMETRY = "symmetry"  # in `Exploration.reductions`; it preserves the lengths of shortest traces
-COUNTERS = "counters"  # likewise
+# These two names of reductions occur in `Exploration.reductions`. Both reductions preserve the
+# lengths of shortest traces.
+SYMMETRY = "symmetry"
+COUNTERS = "counters"
 RECURRENCE_KINDS = (PropertyKind.RECURRENT, PropertyKind.STABILIZATION)
 LIVENESS_KINDS = (
     PropertyKind.RUN,
@@ -188,7 +198,7 @@ LIVENESS_KINDS = (
     PropertyKind.LEADS_TO,
     *RECURRENCE_KINDS,
 )
-# The property kinds that every engine evaluates, and those of the enabled-steps semantics.
+# The kinds of property that every engine evaluates, and the kinds that a user's network can have.
 BASIC_KINDS = frozenset((PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT, PropertyKind.RUN))
 NETWORK_KINDS = frozenset(PropertyKind).difference(RECURRENCE_KINDS)
 
@@ -204,15 +214,15 @@ def decide_verdicts(
     vacuous: Collection[str] = (),
     has_fair_execution: bool = True,
 ) -> dict[str, Verdict]:
-    """Return each property's verdict, given a search's counterexamples and extent.
+    """Return each property's verdict, given a search's counterexamples and counts.
 
-    A property whose kind is not in `supports` was never evaluated, so it is unknown.
+    A property whose kind is not in `supports` was never evaluated, so it is unknown. If the model
+    has a built-in limit, `model.bound`, a property holds only within that limit.
 
-    `complete` says that every reachable state was explored, and `failed` is the exception that
-    ended the search, if any. `reduced` says that a reduction skipped states. `vacuous` names the
-    properties whose premise was never met. `has_fair_execution` is false if every fair execution
-    leaves the model's bounds. `model.bound` describes a limit built into the model, to which a
-    verdict is then restricted.
+    `complete` says that every reachable state was explored, and `reduced` that a reduction skipped
+    states. `failed` is the exception that ended the search, if any. `vacuous` names the properties
+    whose premise was never met. `has_fair_execution` is false if every fair execution leaves the
+    model's bounds.
     """
 
     def verdict(prop: Property) -> Verdict:
@@ -279,7 +289,7 @@ class Exploration:
     reductions: tuple[str, ...] = ()  # the state space reductions that were applied
     # The properties whose counterexample is not guaranteed to be a shortest one.
     not_shortest: frozenset[str] = frozenset()
-    growth: Growth | None = None  # None if the engine does not measure it
+    growth: Growth | None = None  # None if the engine does not collect these statistics
     bounded: bool = False  # the model's state constraint pruned a step or an initial state
     notes: tuple[str, ...] = ()  # lines for the summary, on how the options limited the search
 
@@ -306,14 +316,14 @@ class Progress:
     states: int
     transitions: int
     frontier: int  # states found and not yet explored
-    depth: int  # of the states being explored
+    depth: int  # the depth of the states being explored
     seconds: float
     values: int = 0  # distinct slot values, if the engine interns them
     answers: int = 0  # entries in the memo table
     expected: int | None = None  # estimated total states, extrapolated from the BFS levels
     compiled: int | None = None  # always None; callbacks written for 0.2.0 may read it
     task: str | None = None  # what is going on, if that is not a search of states
-    share_done: float | None = None  # of the task, from 0 to 1, if there is an estimate
+    share_done: float | None = None  # the fraction of `task` that is done, if there is an estimate
 
 
 class StepFailed(Exception):
@@ -327,15 +337,15 @@ class StepFailed(Exception):
         self.step = step
         self.index = index  # in model.steps
         self.initial = initial
-        self.steps = steps  # from that initial state to the one in which it failed
+        self.steps = steps  # the path from the initial state to the state where `step` raised
         self.cause = cause
 
 
 def is_outcome_decided(model: Model, traced: Container[str]) -> bool:
-    """Return whether traces for the named properties decide if the whole check passes.
+    """Return whether the traces of the properties in `traced` already decide the whole check.
 
-    One violation of a required property does. Witnesses of reachability do only when no required
-    property is left. In every engine, a search with `first` ends here.
+    One violation of a required property decides it. Traces that reach goals decide it only if every
+    required property is traced. A search with the option `first` stops then, in every engine.
     """
     required = [prop for prop in model.properties if prop.required]
     kinds = [prop.kind for prop in required if prop.name in traced]

@@ -1,12 +1,13 @@
-"""Runs class nodes (`roamcheck.Node`) under engines that need immutable states.
+"""Let a search engine, which needs immutable states, run the user's mutable `Node` classes.
 
-A class node changes itself in place, but an engine needs values that it can store and compare. So
-a node is kept as its frozen form (`nodes/objects/`). For each distinct local state and input, it is
-thawed, its handler is run under guards (`calls.py`), and the result is frozen and memoized
-(`table.py`). Freezing is slow, but there are far fewer local states than global ones.
+Such a *class node* changes itself in place, but an engine must store and compare states. So a node
+is stored *frozen*, as an immutable copy (`nodes/objects/`). For each distinct node state and input,
+the copy is *thawed* into a real object, and its handler runs under purity checks (`calls.py`). The
+result is frozen again and memoized (`table.py`). Freezing is slow, but there are far fewer states
+of one node than of the whole network.
 
-`merging.py` presents the results as snapshots, `packets.py` copies messages, `views.py` shows nodes
-to properties, and `lowering.py` puts the snapshots into a `Network`.
+`merging.py` wraps the results as the *snapshots* that the engine sees, and `lowering.py` puts those
+into a `Network`. `packets.py` copies messages, and `views.py` shows nodes to properties.
 
-Outside the checker, one live object serves instead: see `live.py`, `savepoint.py` and `running.py`.
+Outside a search, each node is one ordinary object: see `live.py`, `savepoint.py` and `running.py`.
 """

@@ -1,4 +1,8 @@
-"""Run a handler again for each of its choices. Most make none; see `calls.py`."""
+"""Find every outcome of a nondeterministic handler, by rerunning it with each possible choice.
+
+A choice is a call of `choose`, or the order of iteration over a set. A *script* lists the option to
+take at each choice, and `calls.py` runs one script. Most handlers make no choice.
+"""
 
 from __future__ import annotations
 
@@ -21,10 +25,12 @@ def all_choices(
 ) -> Sequence[T]:
     """Run a handler once for each sequence of its choices, and return all the results.
 
-    `run(script)` takes the option to pick at each of the first choices. It returns the finished
-    run, which knows the options it passed over, and a result, which is None if the handler deferred
-    (returned LATER). `first` is that of the empty script. Raises ModelError if there are too many
-    runs, or if the order of a set decides whether the handler must defer.
+    `run(script)` runs the handler with the given options for its first choices. It returns the
+    finished call, which knows the untried options, and a result. The result is None if the handler
+    deferred its event by returning LATER. `first` is the value of `run(())`.
+
+    Raises ModelError if there are too many runs, or if the order of a set decides whether the
+    handler must defer.
     """
     scripts: list[Script] = [()]
     results = []
@@ -40,8 +46,8 @@ def all_choices(
                 f"{call} has more than {MAX_RUNS:,} combinations of choices and set orders; choose"
                 f" among fewer options, and {SORT_OR_LIST}"
             )
-    # Deferring after some `choose` results is fine, since the others still let the event happen. An
-    # order of a set in which every choice defers could block it.
+    # The handler may defer for some results of `choose`, since other results still let the event
+    # happen. But a set order in which every result defers could block the event for ever.
     if len({run.defers for run in runs}) > 1 and may_block(runs):
         raise order_error(call, "which decides whether it returns LATER")
     return results
@@ -51,15 +57,15 @@ class ChoicePath(NamedTuple):
     """The choices that one run of a handler made."""
 
     picks: Script
-    order_choices: set[int]  # the positions of those that picked a set order
+    order_choices: set[int]  # the positions in `picks` that chose a set order
     defers: bool  # whether the run returned LATER
 
 
 def may_block(runs: Sequence[ChoicePath], position: int = 0) -> bool:
-    """Return whether some order of the sets makes the handler defer, whatever it chooses.
+    """Return whether some order of the sets makes the handler defer, whatever `choose` returns.
 
-    The runs form a tree of choices, and agree before `position`. At a choice of set order, one
-    blocking branch suffices; at a `choose`, all must block.
+    The runs form a tree of choices, and agree before `position`. A choice of set order blocks if
+    any of its branches blocks. A `choose` blocks only if all its branches do.
     """
     if len(runs) == 1:  # a leaf of the tree
         return runs[0].defers

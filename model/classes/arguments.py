@@ -1,11 +1,12 @@
-"""Notice a node that changes a constructor argument which should outlive its copy.
+"""Warn if a node changes a constructor argument, since the change reaches only its own copy.
 
-Each node gets a copy of its arguments, as a process of its own would. In plain Python the change
-would reach every holder of the object. The model may rely on that, or the argument may be mere
-configuration, such as a list of peers. So there is a warning. The same goes for a restart,
-which gets a fresh copy, although the argument may stand for a disk.
+Each node gets a copy of its arguments, as a separate process would. In plain Python, a change would
+be seen by everyone who holds the object, and the user's model may rely on that. A restart also gets
+a fresh copy, although the argument may stand for a disk. This is only a warning, because the
+argument may be mere configuration, such as a list of peers.
 
-A copy has no identity in a snapshot. So each local state remembers the paths to its copies.
+Stored node states do not keep the identity of objects. So each state remembers the *paths*, such as
+`.peers`, at which the node holds its copies. A `Watch` detects a change in one object.
 """
 
 from __future__ import annotations
@@ -41,21 +42,22 @@ RESET = (
     "{} changes a constructor argument ({}), but a restart gets the original again; to keep the"
     " change, list the attribute in `durable` and recover in start(); otherwise copy it in __init__"
 )
-Paths = dict[str, str]  # the warning that a change deserves, by the path to a copy
-Copies = list[tuple[Watch, str]]  # likewise, by its watch
+Paths = dict[str, str]  # maps the path of each copy to the warning to give if the copy changes
+Copies = list[tuple[Watch, str]]  # each copy's watch, with the warning to give if the copy changes
 
 
 class SharedArguments:
-    """Knows who holds the mutable arguments of a network's class nodes.
+    """A record of which nodes and properties share the mutable constructor arguments of a network.
 
-    `guards` watch what the handlers name. Nodes hold that by reference, and not as a copy.
+    Objects that the handlers' code names, such as globals, are left to `guards`. Nodes hold those
+    objects by reference, and not as copies.
     """
 
     def __init__(self, network: Network, guards: Guards) -> None:
         self.network = network
         self.guards = guards
         self.shared = guards.shared
-        self.warned: set[str] = set()  # one example of each kind is enough
+        self.warned: set[str] = set()  # the kinds of warning given so far; each is given once
 
     @cached_property
     def observed(self) -> dict[int, Any]:
@@ -70,7 +72,7 @@ class SharedArguments:
 
     @cached_property
     def holders(self) -> Counter[int]:
-        """By the address of an argument, the number of class nodes that receive it."""
+        """The number of class nodes that receive each argument, by the argument's `id`."""
         pairs = {
             (name, id(watch.target))
             for nodes in self.network.initial_nodes()
@@ -102,10 +104,11 @@ class SharedArguments:
 
 
 class ArgumentGuard:
-    """Watches one node's copies of its arguments while a handler runs.
+    """Watches one node's copies of its constructor arguments while a handler runs.
 
-    `arguments` has the paths to such copies in the constructor's arguments. `anywhere` has those
-    that they have had in the node, for a state whose past is unknown, as on a Spark executor.
+    `arguments` has the paths of the copies within the constructor's arguments. `anywhere` has every
+    path at which the node has ever held a copy. It is used for a state whose own paths are unknown,
+    as on a Spark executor.
     """
 
     def __init__(self, owner: SharedArguments, kind: type[Node], arguments: Paths) -> None:
@@ -124,7 +127,10 @@ class ArgumentGuard:
         return may_restart(network)
 
     def locate(self, node: Node, copies: Copies, previous: Paths | None) -> Paths:
-        """Return where the node holds its copies now. After `__init__`, there is no `previous`."""
+        """Return the paths at which the node now holds its copies.
+
+        `previous` has the paths from before the handler, and is None after `__init__`.
+        """
         warnings = {id(watch.target): warning for watch, warning in copies}
         found = (watch for watch in data_watches("", node) if id(watch.target) in warnings)
         moved = {path_of(watch): warnings[id(watch.target)] for watch in found}
@@ -135,11 +141,11 @@ class ArgumentGuard:
         return self.select(argument_watches(args, dict(keywords)), self.arguments)
 
     def watch_node(self, node: Node, paths: Paths) -> list[Watch]:
-        """Return watches for the attributes in which the copies are."""
+        """Return watches for the node's attributes that contain copies of its arguments."""
         watches: list[Watch] = []
         live = (path for path, warning in paths.items() if warning not in self.owner.warned)
         for prefix in dict.fromkeys(path.partition("[")[0] for path in live):
-            with suppress(AttributeError):  # a handler has removed it
+            with suppress(AttributeError):  # a handler has deleted the attribute
                 watches += data_watches(prefix, attrgetter(prefix[1:])(node))
         return watches
 
@@ -149,9 +155,11 @@ class ArgumentGuard:
     def watch(
         self, name: str, node: Node, known: Paths | None, arguments: Any
     ) -> Callable[[], Paths]:
-        """Return what to call after a handler, which gives the paths to the copies.
+        """Start watching the node's copies, and return a function to call after the handler.
 
-        `known` are those before it. `arguments` are the constructor's, if that is what runs.
+        That function warns about changes, and returns the copies' new paths. `known` has their
+        paths before the handler. `arguments` has the constructor's arguments if `__init__` is about
+        to run.
         """
         paths = self.anywhere if known is None else known
         if arguments is None and not paths and not self.lost_change:
@@ -167,7 +175,7 @@ class ArgumentGuard:
         def find_copies() -> Paths:
             changed = set(touched(around) if arguments is None else (watch for watch, _ in copies))
             for watch, warning in copies:
-                # Each restart repeats what `__init__` does to an argument.
+                # A change made by `__init__` is not lost in a restart, which runs `__init__` again.
                 if watch in changed and (arguments is None or warning is not RESET):
                     self.report(name, watch, warning)
             if self.has_restarted and self.lost_change:
@@ -182,12 +190,13 @@ class ArgumentGuard:
         return find_copies
 
     def report(self, name: str, watch: Watch, warning: str) -> None:
-        """Leave a warning if node `name` has changed this copy."""
+        """Warn if node `name` has changed the watched copy. A RESET warning waits for a restart."""
         for path, change in watch.changes():
             if self.owner.shared.is_harmless(path):
                 continue
             text = warning.format(name, f"{name}{path} {change}" if path[0] == "." else change)
-            coded = CodedWarning(Code.COPIED_VALUE, text)  # only an example, so without a subject
+            # No subject: the node is only one example.
+            coded = CodedWarning(Code.COPIED_VALUE, text)
             if warning is not RESET:
                 self.warn_once(warning, coded)
             elif re.split(r"[.[]", path)[1] not in self.kind.durable:
@@ -212,7 +221,7 @@ def part_at(node: Node, path: str) -> object:
 
 
 def path_of(watch: Watch) -> str:
-    """Return a path without the addresses that the text of a key may have."""
+    """Return the watch's path, without keys such as `<Peer at 0x…>`, whose addresses vary."""
     return re.sub(r"\[<.*?>]", "[]", watch.path) if "[<" in watch.path else watch.path
 
 
@@ -221,7 +230,7 @@ def argument_watches(args: Any, keywords: Mapping[str, Any]) -> list[Watch]:
 
 
 def data_watches(path: str, value: object) -> list[Watch]:
-    """Return a watch for each mutable object in a value, without entering code."""
+    """Return a watch for each mutable object in a value. Functions and classes are skipped."""
     scan = Scan(lambda _: False, follows_code=False)
     scan.add(path, value)
     return scan.watches

@@ -1,7 +1,7 @@
-"""Recover what `choose` returned in a step of a trace.
+"""Recover what `choose` returned in a step of a trace, so that the trace can show it.
 
-The search keeps only a handler's distinct outcomes. For display, the handler runs again with each
-script, and the runs that agree with the step's effects are kept.
+The search stores a handler's outcomes, but not the choices that led to them. So the handler is run
+again with each *script*, or sequence of choices. The runs that match the step's effects are kept.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ class HandlerRun(NamedTuple):
 def runs(
     node: MergedSnapshot, state: LocalState, call: HandlerCall, only: Script | None = None
 ) -> list[HandlerRun]:
-    """Return each way in which the call can go; only that of the script `only`, if it is given."""
+    """Return a run of the handler for each sequence of choices, or just for the script `only`."""
 
     def run(built: BuiltOrders | None, script: Script) -> tuple[ScriptedCall, HandlerRun | None]:
         derivation = Derivation(state, call, with_orders(script, built))
@@ -89,7 +89,7 @@ def choices_between(
     end: MergedSnapshot,
     sent: Sequence[tuple[str, Any]],
 ) -> tuple[Choice, ...]:
-    """Return choices by which the calls lead to `end`, or none if they cannot be told."""
+    """Return the choices by which `calls` lead from `start` to `end`, or () if that is unclear."""
     paths = runs_between(start, calls, end, sent)
     if len({result_key(result) for _, result in paths}) != 1:
         return ()
@@ -102,10 +102,10 @@ def runs_between(
     end: MergedSnapshot,
     sent: Sequence[tuple[str, Any]],
 ) -> list[tuple[tuple[HandlerRun, ...], Transition]]:
-    """Return each way in which the calls lead to `end`: a run of each, and their joint result.
+    """Return each way in which `calls` lead from `start` to `end`.
 
-    `sent` has the (receiver, message) pairs that the node is seen to send. It tells apart the runs
-    that end in the same state.
+    A way is a pair: one run for each call, and the combined result. `sent` has the (receiver,
+    message) pairs that the trace shows. It tells apart runs that end in the same state.
     """
     if known := start.shortcut(calls, end.variants[0]):
         for run in runs(end, start, known.call, only=known.script):
@@ -125,13 +125,16 @@ def runs_between(
 
 
 def has_sent(result: Transition, sent: Sequence[tuple[str, Any]]) -> bool:
-    """Return whether the result's messages and notes are these, with any nodes in range."""
+    """Return whether `result` sends exactly the (receiver, message) pairs in `sent`.
+
+    A `Note` counts as a message. A broadcast to `IN_RANGE` may match any receivers.
+    """
     sends = ((send.to, send.word) if isinstance(send, Note) else send for send in result.sends)
     pairs = [send for send in map(as_pair, sends) if type(send) is tuple]
     seen = Counter((to, identity(message)) for to, message in sent)
     named = Counter((to, identity(message)) for to, message in pairs if to != IN_RANGE)
     broadcasts = [identity(message) for to, message in pairs if to == IN_RANGE]
     in_range = {to for to, _ in seen - named}
-    if broadcasts and not in_range:  # a run without them explains the step better
+    if broadcasts and not in_range:  # nobody received a broadcast, so prefer a run without any
         return False
     return named + Counter(product(in_range, broadcasts)) == seen

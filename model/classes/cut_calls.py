@@ -1,7 +1,8 @@
-"""Stop a handler of a class node at one of its sends, as a crash would.
+"""Simulate a crash in the middle of a handler, by stopping the handler at one of its sends.
 
-An exception alone does not do that: `finally` blocks and context managers would still change the
-node, and a dying process runs neither. So whatever happens after the cut is undone.
+Raising an exception is not enough. `finally` blocks and context managers would still change the
+node, whereas a dying process runs neither. So the node is saved at that send, the *cut*, and is
+rolled back to it afterwards.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ class Killed(BaseException):
 
 
 class WatchedSends(list[Any]):
-    """The sends of a call, which report each message before it is added."""
+    """A list of a handler's sends that calls `on_message` before each message is appended."""
 
     def __init__(self, on_message: Callable[[Any], None]) -> None:
         self.on_message = on_message
@@ -34,9 +35,10 @@ class WatchedSends(list[Any]):
 
 
 def run_until_cut(effects: Effects, node: Node, cut: int, handle: Callable[[], bool]) -> bool:
-    """Call `handle`, and leave the node and `effects` as they are at `HandlerCall.cut`.
+    """Call `handle`, and leave the node and `effects` as they were at the moment of the crash.
 
-    The sends then end with a `Cut`, unless the handler has sent too few messages to get there.
+    `cut` is 2k for a crash just before message k (counted from 0), and 2k + 1 for just after it.
+    `effects.sends` then ends with a `Cut`, unless the handler sends too few messages to crash.
     """
     index, is_sent = divmod(cut, 2)
     count = 0

@@ -1,8 +1,11 @@
-"""Snapshots, each of which stands for all known local states that differ only in dict order.
+"""Shrink the state space by merging node states that differ only in the order of dict keys.
 
-Order is never assumed to be irrelevant. Every input and property that is applied to a snapshot is
-applied to each of its *variants*, including those found later. If two variants disagree, the model
-is rebuilt with order kept for that node class. So the merged graph is bisimilar to the exact one.
+A *snapshot* is the immutable value that stands for a node in a state of the search. Its *variants*
+are the exact node states that it covers, such as `{a: 1, b: 2}` and `{b: 2, a: 1}`.
+
+Merging is checked, not assumed. Every handler call and property that is applied to a snapshot is
+applied to each of its variants, including those found later. If two variants disagree, the model is
+rebuilt without merging for that node class. So the merged graph is bisimilar to the exact one.
 """
 
 from __future__ import annotations
@@ -36,11 +39,12 @@ MAX_TEXT_LENGTH = 400
 
 
 class MergedSnapshot(Snapshot):
-    """The immutable value that stands for a class node in a global state.
+    """The immutable value that stands for a node object in a state of the whole network.
 
-    Its `variants` are the exact node states that it covers. If `is_merged`, these may be several
-    that differ only in dict order, and `merger` checks that they all behave alike. The states
-    memoize the results. A new variant repeats `calls`, and `watchers` evaluate properties again.
+    Its `variants` are the exact node states that it covers. If `is_merged`, there may be several
+    that differ only in dict order, and `merger` checks that they all behave alike. Each variant
+    memoizes its own handler results. When a new variant is found, `calls` are repeated on it, and
+    `watchers` evaluate the properties again.
     """
 
     def __init__(self, merger: Merger, digest: str, state: LocalState) -> None:
@@ -52,7 +56,7 @@ class MergedSnapshot(Snapshot):
         self.kind = state.kind
         self.unretrieved = state.unretrieved
         self.is_merged = merger.merges(state.definition.kind)
-        self.calls: dict[str, HandlerCall] = {}  # by `call_key`; those that this build has made
+        self.calls: dict[str, HandlerCall] = {}  # the calls made so far, by `call_key`
         self.watchers: dict[Hashable, Callable[[], object]] = {}  # called for each new variant
 
     def restore(self) -> Any:
@@ -114,9 +118,9 @@ class MergedSnapshot(Snapshot):
     def outcomes(self, call: HandlerCall) -> list[Outcome]:
         """Return each (next snapshot, sends) of a handler call. Raises HandlerError, ModelError.
 
-        A node that has failed ignores all events. An exception at a place that was already reported
-        leads to that failed state. A new exception is raised, unless the call has other results:
-        then it becomes an outcome whose only send is `Raised`. In `start` it is always raised.
+        If the handler raises at a line that was already reported, the next snapshot is `failed`,
+        which ignores all events. Any other exception is raised here. But if the call also has other
+        results, and is not `start`, the exception becomes an outcome whose only send is `Raised`.
         """
         if self.has_failed:
             return [(self, ())]
@@ -156,7 +160,7 @@ class MergedSnapshot(Snapshot):
 
     @cached_property
     def failed(self) -> MergedSnapshot:
-        """This node after an exception that has already been reported."""
+        """The snapshot of this node after an already reported exception. It ignores all events."""
         marked = MergedSnapshot(self.merger, f"{self.digest}!", self.variants[0])
         marked.has_failed = True
         return marked
@@ -181,7 +185,8 @@ class Merger:
 
     def __init__(self, table: LocalStateTable, learned: Learned, excluded: Container[str]) -> None:
         self.table = table
-        # A search without overlaps replaces it. The last argument is the `call_key`.
+        # The function that runs a handler; its last argument is the `call_key`. Searches of asyncio
+        # programs may replace it, to restrict the outcomes.
         self.run_handler: Callable[[LocalState, HandlerCall, str], tuple[Any, ...]] = table.react
         self.learned = learned
         self.excluded = excluded
@@ -194,10 +199,11 @@ class Merger:
         return self.table.may_merge and kind.__name__ not in self.learned.ordered_classes
 
     def snapshot(self, state: LocalState) -> MergedSnapshot:
-        """Return a state's snapshot. A new variant must match all that was applied to it."""
+        """Return a state's snapshot. For a new variant, queue the checks that it behaves alike."""
         if state not in self.by_state:
             if state.unretrieved and not self.learned.has_unretrieved_exceptions:
-                raise RebuildWith(Learned(has_unretrieved_exceptions=True))  # which adds a property
+                # To add a property for them.
+                raise RebuildWith(Learned(has_unretrieved_exceptions=True))
             digest = state.unordered_digest if self.merges(state.definition.kind) else state.digest
             if (snapshot := self.by_digest.get(digest)) is None:
                 snapshot = self.by_digest[digest] = MergedSnapshot(self, digest, state)
@@ -284,17 +290,17 @@ class Merger:
 
 
 def outcome_rank(outcome: Outcome) -> tuple[str, bytes]:
-    """Return the key that numbers outcomes. Ties stay in the order of the handler's choices."""
+    """Return the sort key of an outcome. Ties stay in the order of the handler's choices."""
     snapshot, sends = outcome
     return snapshot.stored_digest(), canonical(sends)
 
 
 def hides_fair_step(state: LocalState, call: HandlerCall, sends: tuple[Any, ...]) -> bool:
-    """Return whether a step that changes only the order is fair, and would pass for quiescence.
+    """Return whether merging would hide a step that changes only a dict's order, but matters.
 
-    If the state changes but its snapshot does not, the step would look like one that does nothing.
-    That matters for a timeout, and for a handler that sends to its own node or whose sends other
-    handlers may observe.
+    The snapshot stays the same, so the step would seem to do nothing, and the state could wrongly
+    count as quiescent. That matters for a timeout, for a handler that sends to its own node, and
+    for a node whose order of sends other handlers may observe.
     """
     if call.event == "timeout" or observes_sends(state.definition, state.kind):
         return True
@@ -308,6 +314,6 @@ def result_keys(results: tuple[Any, ...]) -> set[str]:
 
 
 def keep_order(*states: LocalState) -> NoReturn:
-    """Request a model in which dict order tells the states of these nodes' classes apart."""
+    """Request a rebuild of the model that no longer merges the states of these nodes' classes."""
     classes = frozenset(state.definition.kind.__name__ for state in states)
     raise RebuildWith(Learned(ordered_classes=classes))

@@ -1,11 +1,13 @@
-"""Evaluate a property of `net` in every order of the dicts that it may read.
+"""Check that a property of the whole network, `net`, does not depend on the order of dict keys.
 
-If two routers have each met their table in six orders, one merged state stands for up to 36 exact
-ones. The property must give the same answer on all, and on those that a seventh order adds later.
-By then the engine has forgotten the state, so each evaluation keeps the slots that it has read.
+The search merges node states that differ only in dict order into one *snapshot*, and calls them its
+*variants* (`merging.py`). If two routers have six variants each, one merged state stands for up to
+36 combinations. The property must give the same answer on all of them, and on any variant found
+later. By then the engine has forgotten the state. So each `Evaluation` keeps the *slots*, the parts
+of the state, that it has read.
 
-Some combinations may occur in no execution. So no other answer and no exception is ever reported
-from one: the model is rebuilt with the orders kept apart, which is always right.
+Some combinations may occur in no execution. So a differing answer or an exception is never
+reported. The model is rebuilt without merging instead, which is always correct.
 """
 
 from __future__ import annotations
@@ -26,15 +28,16 @@ from .merging import MergedSnapshot, keep_order
 from .table import LocalState
 from .views import ObjectProperty, VariantPool
 
-# Ten replicas that all follow their leader's order of three keys have 6 real combinations, among
-# 6**10. So merging is given up after a few seconds of calls, unless each evaluation needs few.
+# The budget of property calls: FREE_CALLS, which take a few seconds, plus CALLS_PER_EVALUATION for
+# each evaluation. Beyond it, merging is given up, since combinations can explode. Ten replicas that
+# copy their leader's order of three keys have 6**10 combinations, of which only 6 occur.
 FREE_CALLS = 100_000
 CALLS_PER_EVALUATION = 16
-MAX_EVALUATIONS = 300_000  # bounds the memory, since none can be forgotten
+MAX_EVALUATIONS = 300_000  # bounds the memory, since every evaluation must be kept
 
 
 class ReadSlots(dict[int, Any]):
-    """The slots of a state that have been asked for."""
+    """A view of a state that records which slots have been read, with their values."""
 
     def __init__(self, state: Any) -> None:
         self.state = state
@@ -53,7 +56,7 @@ class VariantSlot(NamedTuple):
 
 
 class NetProperty:
-    """A property that takes `net`, for one choice of the nodes that are its other arguments."""
+    """A property that takes `net`, with its other parameters bound to particular nodes."""
 
     def __init__(self, prop: ObjectProperty, arguments: dict[str, Any]) -> None:
         self.prop = prop
@@ -62,14 +65,15 @@ class NetProperty:
         self.make_net = arguments["net"].from_state
         initial = (node for nodes in self.compiler.initial_nodes for node in nodes.values())
         self.has_merged_nodes = any(map(is_merged, initial))
-        # These are the fields by which the engines memoize it, so that both use the same pools.
+        # Find the node attributes that the property reads. The engines memoize the property by the
+        # same attributes, so both group snapshots into the same `VariantPool`s.
         reads = node_reads(prop.function, [name for name in arguments if name != TIMES])
         self.fields = cache(lambda kind: None if reads is None else fields_behind(reads, kind))
         self.watched: set[Hashable] = set()  # a key for each evaluation
         self.calls_left = FREE_CALLS
 
     def __call__(self, arguments: dict[str, Any]) -> bool | str:
-        """Return the result on which all variants agree. May request a rebuild."""
+        """Return the property's result, on which all variants agree. May request a rebuild."""
         if not self.has_merged_nodes:
             return self.call(arguments, arguments["net"], {})
         named = {name: node for name, node in arguments.items() if name != "net"}
@@ -79,7 +83,8 @@ class NetProperty:
         except (RebuildModel, MemoryError):
             raise
         except Exception:
-            # Even the first variants may never occur together, and later ones may not raise.
+            # Do not report the exception if dict order may matter: these variants may never occur
+            # together, and others may not raise.
             if nodes := self.nodes_with_order(named, slots):
                 keep_orders(nodes)
             raise
@@ -88,7 +93,7 @@ class NetProperty:
         return result
 
     def call(self, named: dict[str, Any], net: Any, chosen: dict[str, LocalState]) -> bool | str:
-        """Call the function once. A node that is not in `chosen` shows its first variant."""
+        """Call the property once, with each node's `chosen` variant, or else with its first."""
         states = {**named, "net": net}
         for name, node in named.items():
             if type(node) is MergedSnapshot:
@@ -97,7 +102,7 @@ class NetProperty:
         return self.views.call(self.prop, states)
 
     def nodes_with_order(self, named: dict[str, Any], slots: ReadSlots) -> list[MergedSnapshot]:
-        """Return the merged nodes in which the latest call may have seen an order."""
+        """Return the merged nodes whose dict order the latest call may have seen."""
         nodes = [*named.values()]
         if self.views.has_shown_nodes:
             nodes += [value.node for value in slots.values() if isinstance(value, NodeState)]
@@ -131,7 +136,10 @@ class NetProperty:
 
 
 class Evaluation:
-    """A call on the first variants of `nodes`, with which all their combinations must agree."""
+    """One call of a property on the first variants of `nodes`, kept for later comparison.
+
+    Every other combination of their variants must give the same answer.
+    """
 
     __slots__ = ("has_read_nodes", "holds", "named", "nodes", "prop", "slots", "sources", "tried")
 
@@ -149,13 +157,14 @@ class Evaluation:
         self.nodes = nodes
         self.holds = holds
         views = prop.views
-        self.has_read_nodes = views.has_shown_nodes  # first, since joining a pool may make calls
+        # Read this flag first, since `views.pool` may call properties and so change it.
+        self.has_read_nodes = views.has_shown_nodes
         self.sources = [views.pool(node, prop.fields(node.kind)) or node for node in nodes]
-        # Every combination of these has been tried.
+        # For each node, the variants tried so far. Every combination of them has been tried.
         self.tried: list[tuple[LocalState, ...]] = [(node.variants[0],) for node in nodes]
 
     def __call__(self) -> None:
-        """Try the combinations that are new. May request a rebuild."""
+        """Call the property on each untried combination of variants. May request a rebuild."""
         for index in range(len(self.nodes)):
             if not (new := self.new_variants(index)):
                 continue
@@ -166,7 +175,7 @@ class Evaluation:
             self.tried[index] += new
 
     def new_variants(self, index: int) -> tuple[LocalState, ...]:
-        """Return the variants of a node that look unlike all those that were tried."""
+        """Return one node's variants that differ from all tried ones in what the property reads."""
         source = self.sources[index]
         if len(source.variants) == 1:
             return ()
@@ -179,9 +188,9 @@ class Evaluation:
         return tuple(new.values())
 
     def agrees(self, variants: tuple[LocalState, ...]) -> bool:
-        """Return whether the property gives the same answer, and reads no more of the state.
+        """Return whether the property gives the same answer on `variants`, and reads no more slots.
 
-        The engines reuse the answer for states that differ in the slots which were not read.
+        The engines reuse an answer for all states that agree in the slots that were read.
         """
         prop = self.prop
         chosen = {state.definition.name: state for state in variants}
@@ -193,7 +202,7 @@ class Evaluation:
             result = prop.call(self.named, prop.make_net(prop.compiler, slots), chosen)
         except (RebuildModel, MemoryError):
             raise
-        except Exception:  # also the KeyError for another slot, which a property cannot suppress
+        except Exception:  # or KeyError for a new slot, which a property cannot suppress
             return False
         if prop.views.has_shown_nodes and not self.has_read_nodes:
             return False

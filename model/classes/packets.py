@@ -1,4 +1,8 @@
-"""Copy messages: once when they are sent, and again for each delivery."""
+"""Copy the messages between nodes, so that sender and receiver never share a mutable object.
+
+A message is *frozen* into an immutable form when it is sent, and *thawed* into a fresh object for
+each delivery.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,7 @@ from roamcheck.nodes.values.sets import CHOICE_SETS
 class FrozenPacket(Packet):
     """A message in its frozen form."""
 
-    symbols: list[str] | None = None  # of its counters, once `renumbering.py` has listed them
+    symbols: list[str] | None = None  # the names of its counters, cached by `renumbering.py`
 
     def __init__(self, form: Form, references: References) -> None:
         self.form = form
@@ -56,9 +60,10 @@ class Packer:
         self.on_set: Callable[[], None] | None = None  # called for a new value that holds a set
 
     def pack(self, message: Any, noun: str = "message") -> Any:
-        """Return an immutable message by value, and any other as a Packet. Raises ModelError.
+        """Return an immutable copy of a message. Raises ModelError.
 
-        A Packet holds a frozen copy. `noun` names the value in error messages.
+        A message that is already immutable stays a plain value. Any other becomes a `Packet`, which
+        holds its frozen form. `noun` names the value in error messages.
         """
         if is_atomic(message) or is_a(message, Packet):
             return message
@@ -82,10 +87,10 @@ class Packer:
         return self.by_digest[frozen.digest]
 
     def for_handler(self, message: Any, sets: Mapping[type, type] = CHOICE_SETS) -> Any:
-        """Return a fresh copy of a packed message, in which set order is a choice by default.
+        """Return a fresh copy of a packed message, to pass to a handler.
 
-        `sets` maps `set` and `frozenset` to the classes to create in their place. The default ones
-        let the checker choose the iteration order; `{}` gives ordinary sets.
+        `sets` maps `set` and `frozenset` to the classes to create in their place. The default
+        classes let the checker choose the iteration order, and `{}` gives ordinary sets.
         """
         if is_atomic(message):
             return message
@@ -94,14 +99,14 @@ class Packer:
             is_packet = type(message) is FrozenPacket
             frozen = message if is_packet else freeze(message, self.references)
             return thaw(frozen.form, self.references, sets)
-        except UnsupportedState as error:  # it comes from a frozen node
+        except UnsupportedState as error:  # a frozen dataclass node sent it without `pack`
             raise ModelError(f"message{error.path} is {error}: send data") from None
 
 
 def is_immutable(value: Any, constants: Container[int] = ()) -> bool:
-    """Return whether a value is one that a frozen node could hold and send.
+    """Return whether a value is deeply immutable, and compares by value.
 
-    The objects at the addresses in `constants` do not qualify: `is` tells them from their copies.
+    An object whose `id` is in `constants` does not qualify, since `is` tells it from its copies.
     """
     kind = type(value)
     if is_atomic(value) or is_a(value, (Enum, Symbolic)):

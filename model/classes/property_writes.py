@@ -1,7 +1,10 @@
-"""A property gets a copy of a node, so a history that it keeps there is lost, and it may not fail.
+"""Warn if a property changes a node, for example to remember earlier states.
 
-Some reads also change an object: a `defaultdict` gains a key, and a `cached_property` a value. They
-are repeated on a fresh copy, and only a difference that remains counts as a write.
+A property gets a copy of the node, so the change is lost, and the property may then miss a
+violation.
+
+Some mere reads also change an object: a `defaultdict` gains a key, and a `cached_property` stores a
+value. Those reads are repeated on a fresh copy, and only a remaining difference counts as a write.
 """
 
 from __future__ import annotations
@@ -18,24 +21,26 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .table import LocalState, freeze_node
 
-FIRST_SAMPLES = 256  # calls
+# When sampling, inspect the first FIRST_SAMPLES calls, and then one call in SAMPLE_INTERVAL.
+FIRST_SAMPLES = 256
 SAMPLE_INTERVAL = 64
 
 
 class PropertyWrites:
     """Warns of each property that changes its copy of a node.
 
-    With `is_sampled`, no property is known to change anything, and most calls are passed over.
+    With `is_sampled`, only a sample of the calls is inspected. That is used until some property has
+    been seen to change its copy.
     """
 
     def __init__(self, warn: Callable[[CodedWarning], None], is_sampled: bool) -> None:
         self.warn = warn
         self.is_sampled = is_sampled
         self.calls = 0
-        self.writers: set[int] = set()  # by address
+        self.writers: set[int] = set()  # the `id` of each property that has been reported
 
     def inspect(self, function: Any, copies: Mapping[LocalState, Any]) -> None:
-        """Compare the copies that a call of `function` has received with their states."""
+        """Warn if the property `function` has changed any of the node copies that it received."""
         self.calls += 1
         is_skipped = self.is_sampled and self.calls > FIRST_SAMPLES and self.calls % SAMPLE_INTERVAL
         if is_skipped or id(function) in self.writers:
@@ -67,7 +72,7 @@ def is_written(state: LocalState, node: Any) -> bool:
 
 
 def repeat_reads(fresh: Any, used: Any, seen: set[int]) -> None:
-    """Make the reads on `fresh` that have left a mark on its counterpart `used`."""
+    """Repeat on `fresh` the reads that added `defaultdict` keys or cached properties to `used`."""
     if fresh is used or type(fresh) is not type(used) or id(used) in seen:
         return
     seen.add(id(used))

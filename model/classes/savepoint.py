@@ -1,7 +1,7 @@
-"""Undo changes to a graph of objects in place.
+"""Save the contents of a node's objects, so that a handler's changes can be undone in place.
 
-Nothing is copied deeply, so aliases stay valid and the graph may hold sockets or generators. What
-happens inside those cannot be undone.
+Nothing is copied deeply, so aliases stay valid, and the node may hold sockets or generators.
+Changes inside a socket or generator cannot be undone.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ class Savepoint:
             yield from stored.values()
 
     def save_content(self, value: Any) -> Iterator[Any]:
-        """Like `save`, for the items of a built-in container or the state of a `Random`."""
+        """Record how to restore a built-in container or a `Random`, and yield its items."""
         if is_a(value, CONTAINERS):
             items = content_of(value)
             self.undo.append(partial(refill, value, items))

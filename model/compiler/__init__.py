@@ -1,6 +1,8 @@
-"""Compile a `Network` into a `Model` whose steps interleave deliveries, timeouts and moves.
+"""Compile a user's `Network` into a `Model`: the states and steps that the checker searches.
 
-`layout` defines the slots, `execution` runs the handlers of one atomic step, and `steps` wraps that
-as guarded actions with footprints. Scenarios use these three too. `network_layout`,
-`network_compiler`, `properties` and `validation` are specific to user-defined networks.
+A step delivers a message, fires a timer, or makes a move or a fault of the environment. `layout.py`
+defines the parts of a state, `execution.py` runs the handlers of one atomic step, and `steps.py`
+declares when a step is enabled and what it reads and writes. The published protocols use these
+three too. For a user's network, begin at `network_compiler.py`. `predicates/` compiles its
+properties, and `faults/` adds its faults and its clock.
 """

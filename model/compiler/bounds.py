@@ -1,4 +1,8 @@
-"""The state constraints of a network, and a record of those that have pruned something."""
+"""Collect the constraints that bound a search, such as a channel's capacity.
+
+The search does not go beyond a state that violates one. The report names the constraints that have
+pruned a state.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,7 @@ class StateConstraints:
 
     def __init__(self) -> None:
         self.predicates: list[Predicate] = []
-        self.exceeded: dict[str, set[str]] = {}  # by name, the places at which it pruned
+        self.exceeded: dict[str, set[str]] = {}  # for each constraint, where it pruned a state
 
     def add(self, name: str, predicates: Iterable[Predicate], place: str = "") -> None:
         """Add a constraint. `name` completes the phrase "bounded by".
@@ -36,7 +40,10 @@ class StateConstraints:
         self.predicates += [replace(p, check=partial(check, p), test=None) for p in predicates]
 
     def describe(self) -> str:
-        """Name the constraints that pruned a state; all of them if another process did that."""
+        """Return the names of the constraints that pruned a state, as one phrase.
+
+        If this process has seen none prune, another process did the pruning, and all are named.
+        """
         # A constraint that pruned without naming a place has recorded "", which `any` skips.
         used = {name: places for name, places in self.exceeded.items() if places} or self.exceeded
         return " and ".join(

@@ -1,9 +1,11 @@
-"""Run an action once, and present its outcomes as steps or as entries of a memo table.
+"""Turn an action with several outcomes, such as a delivery, into deterministic steps.
 
-An action is written against slot *names* and may have several outcomes. Engines use slot *indices*
-and need deterministic steps. `NodeAction.apply` serves `fire`: step k takes outcome k from a cached
-list. `NodeAction.effects` serves the memoizing engines, which take all outcomes at once. Caches are
-keyed by `identity`, because equal values such as 1 and True can be different states.
+A state consists of *slots*, such as one for each node and channel. An action refers to slots by
+name, and may have several outcomes. Search engines use indices, and need one result per step.
+
+So an action gets several steps, and `NodeAction.apply` lets step k take outcome k from a cached
+list. Engines that memoize take all outcomes at once, from `NodeAction.effects`. Caches are keyed by
+`identity`, because equal values such as 1 and True can be different states.
 """
 
 from __future__ import annotations
@@ -36,7 +38,7 @@ Outcomes = tuple[Outcome | Disabled, ...]
 
 
 class NodeAction(BranchingAction):
-    """An action of a system of nodes, implemented by `act`."""
+    """One action of a network, such as a delivery, whose possible outcomes `act` computes."""
 
     def __init__(
         self,
@@ -63,17 +65,18 @@ class NodeAction(BranchingAction):
         self.footprint = footprint
         self.limit = limit
         self.key, self.narrowed_key = keys
-        # By input, the fairness key of each outcome.
+        # A cache for `fairness_keys`, by the action's input.
         self.known_fairness_keys: dict[Hashable, list[Hashable]] = {}
 
         def outcomes(inputs: tuple[Any, ...]) -> Outcomes:
             return self.run(inputs[0], inputs[1], inputs[2:])
 
-        # Takes an ExactTuple (slots read, message, *their values). The action's steps share it.
+        # The action's steps share this function and its cache. Its argument is an `ExactTuple` of
+        # (slots read, message, *the slots' values).
         self.outcomes = lru_cache(OUTCOME_CACHE_SIZE)(outcomes) if limit > 1 else outcomes
 
     def run(self, reads: Iterable[Slot], message: object, values: Sequence[Value]) -> Outcomes:
-        """Call `act` on these slot values. No outcome at all means that a receiver deferred."""
+        """Return the outcomes of `act` on these values, or `Disabled` if a receiver deferred."""
         layout = self.layout
         names = layout.names
         slots = {}
@@ -129,7 +132,8 @@ class NodeAction(BranchingAction):
         outcomes = self.outcomes_in(context)
         if len(outcomes) > self.limit:
             raise too_many_outcomes(self.name, len(outcomes), self.limit)
-        # A spare step reports why the whole action is disabled, if it is.
+        # A step beyond the last outcome takes outcome 0, in case that says why the whole action is
+        # disabled.
         outcome = outcomes[choice if choice < len(outcomes) else 0]
         if isinstance(outcome, Disabled):
             return outcome
@@ -150,7 +154,8 @@ class NodeAction(BranchingAction):
     ) -> Effects:
         """Return, for each outcome, its effect, its exception, or why it is disabled.
 
-        `footprint` is the action's own, or a smaller one for this state.
+        `footprint` lists the slots to access: the action's full list, or a smaller one for this
+        state.
         """
         layout = self.layout
         reads = footprint.reads
@@ -170,7 +175,8 @@ class NodeAction(BranchingAction):
                     new = after[layout.names[slot]]
                     if layout.wraps_nodes and new is not values[k]:
                         new = layout.unwrap_node(new)
-                    # The dequeue has changed the slot `takes`, so even its old value is a write.
+                    # Taking the message has changed the slot `takes`, so putting its old value back
+                    # is a write too.
                     if new is not values[k] or slot == footprint.takes:
                         if slot in footprint.emptiness_only:
                             raise self.undeclared()
@@ -179,7 +185,7 @@ class NodeAction(BranchingAction):
                     if (slot := layout.slot.get(name, -1)) not in footprint.appends:
                         raise self.undeclared()
                     sends += ((slot, to.appender(slot, tuple(appended[name]))),)
-            except Exception as failure:  # the other outcomes remain
+            except Exception as failure:  # fail only this outcome, and keep the others
                 effects.append(failure)
             else:
                 effects.append((len(effects), writes, sends))
@@ -190,7 +196,7 @@ class NodeAction(BranchingAction):
 
 
 def outcome_key(outcome: Outcome | Disabled, slots: Iterable[SlotName]) -> Hashable:
-    """Return a key that two outcomes of a step on these slots share if they have one effect."""
+    """Return a key for an outcome. Outcomes with the same effect on `slots` have equal keys."""
     if isinstance(outcome, Disabled):
         return repr(outcome)
     values = tuple(outcome.values[name] for name in slots)
@@ -204,10 +210,10 @@ def input_key(
     message: object,
     values: Sequence[Value],
 ) -> Hashable:
-    """Return a key for as much of an action's input as it depends on.
+    """Return a cache key for an action's input.
 
-    `values` are those of the slots `reads`. Of a slot in `emptiness_only`, the key records only
-    whether it is empty.
+    `values` are the values of the slots in `reads`. For a slot in `emptiness_only`, the key records
+    only whether the slot is empty.
     """
     if not emptiness_only:
         return reads, identity(message), *map(identity, values)

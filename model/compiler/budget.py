@@ -1,9 +1,9 @@
-"""The remaining moves and fault budgets of a network, and what each step consumes.
+"""Count how many moves and faults may still happen in an execution, and charge each step.
 
 A fault happens at a *place*: a loss or duplicate on a channel, a disconnect on a link, a crash at a
-node. A budget is one number for all places, or a mapping whose keys each cover some of them. Every
-key is a limit of its own, so a fault is charged to all keys that cover its place, and needs them
-all to have something left. A place that no key covers is reliable.
+node. A budget is one number for all places, or a mapping such as `losses={"phone": 1}`, where each
+key covers some places. Each key is a separate limit. A fault is charged to every key that covers
+its place, and can happen only if none is used up. A place that no key covers is reliable.
 """
 
 from __future__ import annotations
@@ -25,7 +25,10 @@ Counters = tuple[float, ...]  # what is left of each key, in the order of `Fault
 
 
 class FaultBudget:
-    """One of a valid network's KEYED_BUDGETS. An *account* is the position of a key in `limits`."""
+    """A network's budget for one kind of fault, such as `losses`.
+
+    An *account* is the position of a key in `limits`.
+    """
 
     def __init__(self, net: Network, name: str) -> None:
         self.name = name
@@ -70,7 +73,9 @@ class FaultBudget:
 
     @property
     def initial(self) -> float | Counters:
-        """The value that a state holds at first. A plain number stays one, as digests require."""
+        """The budget's value in an initial state. A plain number stays a plain number, so that
+        stored digests of states remain valid.
+        """
         return self.counters if self.is_keyed else self.counters[0]
 
     def cost(self, *place: str) -> BudgetCost | None:
@@ -79,7 +84,7 @@ class FaultBudget:
         return BudgetCost(self.name, accounts=finite) if finite else None
 
     def stated_limits(self) -> dict[Names, float]:
-        """Return the keys that are worth stating: a limit of 0 only if it restricts another key."""
+        """Return the limits to report. A limit of 0 is listed only if it restricts another key."""
         named = {name for key, limit in self.limits.items() if limit for name in key}
         is_wide = self.name != "crashes" and any(len(k) == 1 and n for k, n in self.limits.items())
         return {
@@ -105,12 +110,15 @@ def is_random(budget: object) -> bool:
 
 
 def keyword_of(net: Network, name: str) -> str:
-    """Return the argument in which the user has written a budget's keys, for errors."""
+    """Return the keyword by which the user set this budget, for error messages."""
     return "loss" if is_random(getattr(net, name)) else name
 
 
 def depends_on_fairness(net: Network) -> bool:
-    """Return whether a liveness property does, or the least probability of any violation."""
+    """Return whether fairness affects the results.
+
+    It affects liveness properties and, under random loss, the least probability of a violation.
+    """
     has_liveness = bool(net.eventually_always or net.leads_to or net.terminates)
     return has_liveness or is_random(net.losses)
 
@@ -121,7 +129,7 @@ def cuts_handlers(net: Network) -> bool:
 
 
 def charged(remaining: Any, accounts: Sequence[int]) -> float | Counters | None:
-    """Return a number, or `Counters`, after one fault; None if an account is used up."""
+    """Return what is left of a budget after one fault, or None if one of `accounts` is used up."""
     if not isinstance(remaining, tuple):
         return remaining - 1 if remaining else None
     if not all(remaining[account] for account in accounts):
@@ -154,16 +162,20 @@ class NetworkBudget:
 
 @record(frozen=True, slots=True)
 class RenewableBudget(NetworkBudget):
-    """With `concurrent_moves`. A further field of the base would change every stored digest."""
+    """The budget of a network that sets `concurrent_moves`.
 
-    concurrent_moves: float = ALL  # what is left until nothing is pending
+    It is a subclass because a new field in `NetworkBudget` would change every stored state digest.
+    """
+
+    concurrent_moves: float = ALL  # the moves left until the network is next idle
 
 
 @record(frozen=True, slots=True)
 class BudgetCost:
     """The cost of a step: a move by index, or one unit of a budget by name.
 
-    `after` is the index of a move that must happen first. `accounts` are those of a `FaultBudget`.
+    `after` is the index of a move that must happen first. `accounts` has the positions of the
+    `FaultBudget` keys to charge.
     """
 
     resource: int | str
@@ -201,7 +213,7 @@ class ConcurrentCost(BudgetCost):
         return paid if isinstance(paid, Disabled) else BudgetCost("concurrent_moves")(paid)
 
 
-# The steps that spend these budgets. Each affects a message whenever it happens.
+# The action that spends each of these budgets. Whenever such a step happens, it affects a message.
 BUDGET_ACTIONS = {
     "losses": "lose",
     "duplicates": "deliver again later",
@@ -210,7 +222,10 @@ BUDGET_ACTIONS = {
 
 
 class CallKind(NamedTuple):
-    """A kind of handler call; or, without a node, one of the BUDGET_ACTIONS."""
+    """A kind of handler call, such as node "a" receiving a Ping.
+
+    If `node` is empty, it stands for one of the BUDGET_ACTIONS instead.
+    """
 
     node: str
     event: str

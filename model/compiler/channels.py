@@ -1,4 +1,7 @@
-"""What channels hold. Unordered ones are sorted tuples, so equal multisets are equal states."""
+"""Define what a channel between two nodes holds: messages, their delays and TCP connections.
+
+An unordered channel is a sorted tuple, so that equal multisets of messages are equal states.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from roamcheck.nodes.values.identity import distinct, identity, index_of, memoiz
 
 @record(frozen=True, slots=True)
 class Removal:
-    """Appended to an unordered channel to remove one copy of `message`."""
+    """A marker that, when appended to an unordered channel, removes one copy of `message`."""
 
     message: Any
 
@@ -30,9 +33,9 @@ class Timed:
 
 @record(frozen=True, slots=True)
 class Broadcast:
-    """A copy of a send to IN_RANGE, for which no acknowledgement can be missing.
+    """One receiver's copy of a radio broadcast (a send to IN_RANGE), which is never acknowledged.
 
-    Only `return_lost="all"` tells it from a unicast, so other networks queue the bare message.
+    Only `return_lost="all"` treats it unlike a unicast, so other networks queue the bare message.
     """
 
     message: Any
@@ -40,7 +43,7 @@ class Broadcast:
 
 @record(frozen=True, slots=True)
 class Ended:
-    """A TCP connection whose end the receiver has not noticed, with what it can still read."""
+    """A TCP connection that has ended unnoticed by the receiver, with the messages left to read."""
 
     number: int
     messages: tuple[Any, ...]
@@ -48,30 +51,32 @@ class Ended:
 
 @record(frozen=True, slots=True)
 class End:
-    """A node's end of a TCP connection that it knows."""
+    """One node's endpoint of a TCP connection that the node knows about."""
 
     number: int
-    peer_number: int | None  # None once it has ended; negative until the peer has learned of it
-    is_counted: bool = False  # as dialled by this node, towards `Network.connections`
+    # The peer's number for the connection. It is negative until the peer learns of the connection,
+    # and None once the connection has ended.
+    peer_number: int | None
+    is_counted: bool = False  # whether it counts towards this node's `Network.connections`
 
 
 @record(frozen=True, slots=True)
 class Opening:
     """A TCP connection of which a node has yet to learn."""
 
-    number: int  # negative; the node's own number replaces it
+    number: int  # a provisional negative number, until the node assigns its own
     is_dialler: bool
-    instead_of: str | None = None  # for `opened`
+    instead_of: str | None = None  # the argument of that name for the handler `opened`
 
 
 class Arrival(NamedTuple):
-    """A message at the end of its channel."""
+    """A message that has reached the receiving end of its channel."""
 
     message: Any
-    connection: int | None = None  # the receiver's number for it, over TCP
+    connection: int | None = None  # over TCP, the receiver's number for the connection
     is_blocked: bool = False  # by a partition
     is_urgent: bool = False  # its deadline has come
-    lane: int = 0  # of a live TCP connection
+    lane: int = 0  # which of several parallel TCP connections carries the message
 
 
 def payload(item: Any) -> Any:
@@ -82,7 +87,7 @@ def payload(item: Any) -> Any:
 
 
 def with_payload(item: Any, new: Any) -> Any:
-    """Return `new` with the counters of a queued item, if it has any."""
+    """Return `new`, wrapped with the same remaining ticks as `item` if that is `Timed`."""
     return replace(item, item=new) if type(item) is Timed else new
 
 
@@ -121,5 +126,5 @@ def append_distinct(
 
 @memoize
 def sort_key(value: Any) -> tuple[str, str]:
-    """Order messages by `digest_text`, since stored traces refer to that order, then exactly."""
+    """Return a message's sort key: `digest_text`, as stored traces require, then exact identity."""
     return digest_text(value), identity(value)

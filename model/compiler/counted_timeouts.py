@@ -1,10 +1,13 @@
-"""In a scope, a timeout without `latency` counts as a move.
+"""Limit how often timers fire in a *scope*, which is a check of all graphs of one size.
 
-Otherwise a periodic timer could fire again and again before any of its messages arrives, and no
-search would end. But a timer is fair, unlike a move. If it were disabled once the budget is spent,
-an execution could end without it. So it overdraws the budget, and `Renewal` prunes that state.
+Without `latency`, a periodic timer could fire again and again before any of its messages arrives,
+and no search would end. So a timeout is charged to `concurrent_moves`, like a move of the
+environment.
 
-A timeout that changes nothing is free, so that a quiescent state stays quiescent.
+Unlike a move, a timer must fire eventually. If it were disabled once the budget is spent, an
+execution could end without it. So the timeout stays enabled and overdraws the budget, and `Renewal`
+prunes the resulting state. A timeout that changes nothing is free, so that a quiescent state stays
+quiescent.
 """
 
 from __future__ import annotations
@@ -28,7 +31,10 @@ RARELY = ("rarely", "yes")  # marks a step that may fire any timer, but only fin
 
 
 class CountedTimeouts(UntimedTimeouts):
-    """The timeouts of the `cut_off` timers are always pruned."""
+    """A node's timeouts, each charged to `concurrent_moves`.
+
+    The timers in `cut_off` always overdraw that budget, so their timeouts are always pruned.
+    """
 
     layout: NetworkLayout
 
@@ -42,7 +48,8 @@ class CountedTimeouts(UntimedTimeouts):
         super().__init__(factory, node, on_busy, is_early=False)
         self.cut_off = cut_off
         self.reads = [*self.reads, BUDGET]
-        if self.layout.net.when_quiescent:  # what is appended to these may change nothing
+        # Also read these slots, to tell whether appending to them changes anything.
+        if self.layout.net.when_quiescent:
             self.reads += [*self.layout.observers, ("wish", node, "")]
 
     def act(self, slots: SlotValues, message: object) -> Sequence[Outcome | Disabled]:

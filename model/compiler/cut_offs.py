@@ -1,9 +1,12 @@
-"""Find the handlers whose every call leads beyond the bounds, at no cost for each transition.
+"""Find handlers that the search's bounds always cut off, so that the user can be warned.
 
-An action is evaluated once per input, and so knows which handlers it calls. But whether its result
-is inside the bounds depends on the rest of the state, which only the engine sees. So a new kind of
-call makes its action *awaited*, and an engine reports a transition of an awaited action that stays
-inside. Usually the first one does, after which nothing is awaited.
+If every call of a handler leads to a state beyond the bounds, that part of the protocol is
+untested. Watching every transition for this would be slow.
+
+An action, such as a delivery, is evaluated once per input, which shows the handlers that it calls.
+But only the engine sees the whole state, and so knows whether the result is within the bounds. So a
+new kind of call marks its action as *awaited*. The engine calls `admit` when a transition of an
+awaited action stays within the bounds. Usually the first does, and the action is no longer awaited.
 """
 
 from __future__ import annotations
@@ -27,14 +30,14 @@ MAX_PACKETS = 10_000
 
 
 class CutOffs:
-    """The calls that the steps of one model make, and those that were seen to stay in bounds."""
+    """The kinds of handler call that a model has `made`, and those seen to stay `inside` bounds."""
 
     def __init__(self) -> None:
         self.made: set[CallKind] = set()
         self.inside: set[CallKind] = set()
         self.awaited: dict[Hashable, set[CallKind]] = {}  # by the `narrowed_key` of an action
         self.packet_kinds: dict[str, str] = {}  # by digest
-        self.known_steps: tuple[object, list[int]] = None, []  # the last `awaited_steps`
+        self.known_steps: tuple[object, list[int]] = None, []  # a cache for `awaited_steps`
 
     def add(self, key: Hashable, action: str, outcomes: Iterable[Outcome | Disabled]) -> None:
         """Record the calls in the outcomes of one evaluation of an action."""
@@ -48,7 +51,7 @@ class CutOffs:
                         self.awaited.setdefault(key, set()).add(call)
 
     def awaited_steps(self, model: Model) -> Sequence[int]:
-        """Return the steps for which `admit` may tell something new."""
+        """Return the indices of the steps whose calls have not all been seen within bounds."""
         if self.known_steps[0] is not model.steps:
             indices = [
                 index
@@ -59,7 +62,7 @@ class CutOffs:
         return self.known_steps[1]
 
     def admit(self, model: Model, index: int, state: State) -> None:
-        """Record that this step does not lead from `state` beyond the bounds."""
+        """Record that step `index` stays within the bounds when it is taken in `state`."""
         step = model.steps[index]
         footprint = footprint_in_state(model, step, state)
         if isinstance(footprint, Disabled):
@@ -76,7 +79,7 @@ class CutOffs:
                 self.known_steps = None, []
 
     def calls(self, action: str, events: Iterable[Event]) -> list[CallKind]:
-        """Return the calls of a step. Some `events` only annotate a trace."""
+        """Return the kinds of handler call among a step's `events`, skipping other events."""
         calls = [
             CallKind(node, event, self.subject(event, arguments))
             for node, event, arguments in events
@@ -99,7 +102,7 @@ class CutOffs:
 
 
 def kind_of(message: object) -> str:
-    """Return what a handler is likely to dispatch on: a tag, or else a class. "" for plain data."""
+    """Return a message's kind: its tag, such as "ping", or else its class. "" for plain data."""
     kind = type(message)
     if kind is tuple or kind is list:
         return tag_text(next(iter(message), None))  # type: ignore[call-overload]
@@ -115,7 +118,10 @@ def kind_of(message: object) -> str:
 
 
 def tag_text(tag: object) -> str:
-    """Return a tag as text, without any number: to cut off "ping 3" is what a bound is for."""
+    """Return a tag as text, without any number, so that "ping 3" is of the kind "ping".
+
+    A bound is meant to cut off high numbers, so that deserves no warning.
+    """
     if isinstance(tag, Enum):
         return f"{type(tag).__name__}.{tag.name}"
     return f'"{word}"' if isinstance(tag, str) and (word := without_number(tag)) else ""

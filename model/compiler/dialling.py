@@ -1,8 +1,9 @@
-"""A node's queue of `Close` and `Open` requests, shared by the checker and by `run`.
+"""Queue a node's requests to open and close links, for both the checker and `roamcheck run`.
 
-A request is evaluated when it is served, and by then the node may know other connections than when
-it asked. Over TCP, the queue is therefore rewritten whenever the node learns of a connection or of
-its end, so that each request keeps its meaning.
+A handler sends `Open(peer)`, a *dial*, or `Close(peer)`. A later step serves the request. By then
+the node may have gained or lost connections, so that `Close(peer)` would close the wrong one. Over
+TCP, the queue is therefore rewritten whenever the node learns that a connection has opened or
+ended.
 """
 
 from __future__ import annotations
@@ -27,19 +28,19 @@ class Crossing:
 
 
 Dial = Open | Crossing | Close
-# The peers to close, the peers to open and, only if there are any, the peers to close afterwards.
-# Plain tuples of names, because requests enter the digests of stored traces. Only a `Crossing` and
-# a `Close` with a number stand for themselves.
+# A request is (peers to close, peers to open), plus the peers to close afterwards if there are any.
+# A peer is a plain name, because requests enter the digests of stored traces. Only a `Crossing`, or
+# a `Close` with a connection number, is stored as an object.
 Request = tuple[tuple[Any, ...], ...]
 Queue = tuple[Request, ...]
 DIALLED = -1  # as the number in a `Close`: the connection that the preceding dial will make
 
 
 def make_request(sends: Sequence[Dial]) -> Request:
-    """Combine one handler's sends. The last send that names a peer decides how its link ends up.
+    """Combine one handler's `Open` and `Close` sends into one request.
 
-    The result is (peers to close first, peers to open), plus a third tuple if some of the opened
-    peers must be closed again.
+    The result is (peers to close first, peers to open), plus a third tuple if some opened peers
+    must be closed again. The last send that names a peer decides whether its link ends up open.
     """
     closes: list[Dial] = []
     opens: list[Dial] = []
@@ -56,9 +57,10 @@ def make_request(sends: Sequence[Dial]) -> Request:
 
 
 def make_requests(sends: Sequence[Open | Close], connections: float) -> list[Request]:
-    """Return the requests of one handler call, given `Network.connections`.
+    """Return the requests for one handler call's sends. `connections` is `Network.connections`.
 
-    Where the order and the number of the sends matter, each dial ends a request.
+    Usually that is one request. If the order and number of the sends matter, a new request begins
+    after each `Open`.
     """
     if connections == 1 and all(type(entry_of(send)) is str for send in sends):
         return [make_request(sends)]
@@ -80,7 +82,7 @@ def make_requests(sends: Sequence[Open | Close], connections: float) -> list[Req
 
 
 def entry_of(send: Dial) -> Any:
-    """Return a send as a request holds it."""
+    """Return a send's entry in a request: the peer's name, or the send itself if it says more."""
     is_plain = send.connection is None if isinstance(send, Close) else type(send) is Open
     return send.other if is_plain else send
 
@@ -100,7 +102,7 @@ def parts_of(request: Request) -> Request:
 
 
 def sends_of(request: Request) -> list[Dial]:
-    """Undo `make_request`."""
+    """Return the sends that a request stands for; the inverse of `make_request`."""
     return [
         kind(entry) if isinstance(entry, str) else entry
         for kind, group in zip((Close, Open, Close), parts_of(request), strict=True)
@@ -109,9 +111,9 @@ def sends_of(request: Request) -> list[Dial]:
 
 
 def enqueue(queue: Value, requests: Iterable[Request], connections: float = 1) -> Queue:
-    """Append each request, unless it only repeats what is pending.
+    """Return the queue with each request appended, unless it only repeats a pending request.
 
-    `connections` is that of the `Network`.
+    `connections` is `Network.connections`.
     """
     assert isinstance(queue, tuple)
     for request in requests:
@@ -121,10 +123,10 @@ def enqueue(queue: Value, requests: Iterable[Request], connections: float = 1) -
 
 
 def is_repeat(queue: Queue, request: Request, connections: float) -> bool:
-    """Return whether a request equals the latest pending one that names any of its peers.
+    """Return whether a request equals the latest pending request that names any of its peers.
 
-    A dial is a repeat only after `connections` equal ones. `payload` strips the deadlines that a
-    request has in timed mode.
+    An `Open` is a repeat only if `connections` equal requests are pending. The deadlines that
+    requests have in timed mode are ignored.
     """
     if not queue:
         return False
@@ -163,7 +165,10 @@ def with_numbered_close(queue: Queue, peer: str, connection: int) -> Queue:
 
 
 def with_answered_dial(queue: Queue, peer: str, connection: int | None) -> Queue:
-    """Return the queue in which a `Close` of the dial that was just answered has its number."""
+    """Return the queue after a dial to `peer` was answered with `connection`.
+
+    A pending `Close` that waits for that dial, marked DIALLED, now names the connection.
+    """
     is_later_dial = False
 
     def rewrite(send: Dial) -> Dial | None:
@@ -177,9 +182,10 @@ def with_answered_dial(queue: Queue, peer: str, connection: int | None) -> Queue
 
 
 def with_crossings(queue: Queue, peer: str, is_linked: bool) -> Queue:
-    """Return the queue in which no new connection to `peer` can change what its dials mean.
+    """Return the queue with its dials to `peer` marked as `Crossing`s.
 
-    If the node `is_linked`, only a dial that follows a `Close` would make a connection.
+    A new connection to `peer` then cannot change what they mean. If the node `is_linked`, only the
+    dials after a `Close` are marked, since the others would make no connection.
     """
     has_dialled = False
 
@@ -220,5 +226,5 @@ def serve(
 
 
 def with_head(queue: Queue, sends: Sequence[Dial]) -> Queue:
-    """Replace the first request by the sends that must wait, which keep its deadlines."""
+    """Return the queue with its first request replaced by `sends`, which keep its deadlines."""
     return (with_payload(queue[0], make_request(sends)), *queue[1:]) if sends else queue[1:]

@@ -10,7 +10,7 @@ from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ModelError
 
 MICROSECONDS = 1_000_000  # in a second
-WAIT = "time passes"  # the action that moves a common clock
+WAIT = "time passes"  # the action that advances a clock which all nodes share
 UNITS = ((MICROSECONDS, "s"), (1_000, "ms"), (1, "µs"))
 
 
@@ -50,16 +50,17 @@ def parse_time_limit(value: Any) -> int:
 
 
 def timer_duration(value: Any, name: str, least: int = 0) -> tuple[int, int]:
-    """As `parse_duration`. Unlike the latency, of which the tick is a divisor, it may be 0.
+    """Return a timer's (min, max) in microseconds. Raises ModelError.
 
-    A positive duration that would be rounded to 0 takes `least` microseconds.
+    A timer may take 0, unlike the latency, from which the clock tick is derived. A positive
+    duration that would be rounded to 0 takes `least` microseconds.
     """
     parts = value if isinstance(value, tuple | list) else (value, value)
     if len(parts) == 2 and is_nearly_zero(parts[0]):
         low, high = parts
         if is_nearly_zero(high):
             return least if min(low, high) > 0 else 0, least if high > 0 else 0
-        with suppress(ModelError):  # the error below quotes the user's own value
+        with suppress(ModelError):  # so that the error below quotes the user's own value
             return parse_duration((0, high), name)
     return parse_duration(value, name)
 

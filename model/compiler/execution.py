@@ -1,11 +1,12 @@
-"""Execute one atomic step: call the handlers involved and route what they send.
+"""Execute one atomic step of a network: call the nodes' handlers, and route what they send.
 
-The checker explores every branch of a step, and the simulator picks one. A node that runs in its
-own process executes the same code on a state that contains only that node.
+Where a handler has several outcomes, the execution forks into *branches*. The checker explores
+every branch, and the simulator picks one. A node that runs in its own process executes the same
+code on a state that contains only that node.
 
-A step changes the slots that it reads in place, and only records what it appends to the others.
-Its result therefore does not depend on the contents of the channels to which it sends, and can be
-memoized. Where a handler has several outcomes, the execution forks.
+A state consists of *slots*, such as one for each node and channel. A step updates the slots that it
+reads. For other slots, it only records what to append. Its result therefore does not depend on the
+contents of the channels to which it sends, and can be memoized.
 """
 
 from __future__ import annotations
@@ -37,19 +38,19 @@ from .layout import HALF_OPEN, ORIGIN, Channel, NodeLayout, SlotName
 from .validation import require_node
 
 DIALS = (Open, Close)
-CUT = "cut short"  # the event of a crash within a handler; it has (handler, `HandlerCall.cut`)
-CUT_AT = "cut at"  # follows it, and has (`Cut.moment`,)
+CUT = "cut short"  # the event of a crash within a handler, with (handler, `HandlerCall.cut`)
+CUT_AT = "cut at"  # the event after CUT, whose argument is `Cut.moment`
 Event = tuple[str, str, tuple[Any, ...]]  # a handler call: node, handler, arguments
 
 
 class Outcome(NamedTuple):
     """One possible result of a step."""
 
-    values: Mapping[SlotName, Any]  # the new values of the slots that it reads
-    appended: Mapping[SlotName, Sequence[Any]]  # by slot
-    fairness_key: Hashable = None  # tells the step's fairness classes apart; None: it has one
+    values: Mapping[SlotName, Any]  # the new values of the slots that the step reads
+    appended: Mapping[SlotName, Sequence[Any]]  # the items to append to each slot
+    fairness_key: Hashable = None  # outcomes with different keys have separate fairness obligations
     events: Sequence[Event] = ()
-    error: Exception | None = None  # the step raises this instead
+    error: Exception | None = None  # if set, the step raises this and has no result
     is_urgent: bool = False  # time cannot pass while this is possible
 
 
@@ -60,11 +61,12 @@ class StepExecution:
         """Begin a step on a copy of `values`, the slots that it reads, by name."""
         self.layout = layout
         self.values = layout.copy_values(values)
-        self.source = values  # as the step found them
+        self.source = values  # the slot values before the step
         self.appended: dict[SlotName, list[Any]] = {}
         self.events: list[Event] = []
-        self.sync_queue: Sequence[tuple[str, str, Any]] = ()  # undelivered, on synchronous links
-        self.error: Exception | None = None  # of a handler that raised in this branch only
+        # The (sender, receiver, message) on synchronous links that this step has yet to deliver.
+        self.sync_queue: Sequence[tuple[str, str, Any]] = ()
+        self.error: Exception | None = None  # a handler's exception, in this branch only
 
     def fork(self) -> Self:
         """Return an independent copy, for another nondeterministic branch."""
@@ -102,9 +104,9 @@ class StepExecution:
     ) -> list[StepExecution]:
         """Call the node's handler `event`, and return one execution per possible outcome.
 
-        With `settle`, the messages that are waiting on synchronous links are delivered too.
-        `connection` is the number of the TCP connection on which the event occurs, if any. There is
-        none if the handler defers the event.
+        The list is empty if the handler defers the event. With `settle`, the messages that are
+        waiting on synchronous links are delivered too. `connection` is the number of the TCP
+        connection on which the event occurs, if any.
         """
         outcomes = self.layout.react(node, self.values[node], event, arguments, connection or 0)
         self.record(node, event, arguments, connection)
@@ -112,7 +114,7 @@ class StepExecution:
         remaining = len(outcomes)
         for state, sends in outcomes:
             remaining -= 1
-            branch = self.fork() if remaining else self  # the last needs no copy
+            branch = self.fork() if remaining else self  # the last branch needs no copy
             branch.values[node] = state
             if sends or type(sends) is LinkedSends:
                 branch.send(node, sends)
@@ -181,7 +183,7 @@ class StepExecution:
             elif isinstance(send, Send):
                 self.require_numbered_connections(node, send)
                 self.transmit(node, send.to, send.message, send.connection)
-                if send.connection is not None:  # a trace cannot always tell from the queues
+                if send.connection is not None:  # the queues may not reveal the connection
                     self.events.append((node, "directed", (send.to, send.connection)))
             elif isinstance(send, Note):
                 require_node(send.to, self.layout.nodes, f"{node} sends {send}")
@@ -249,7 +251,7 @@ class StepExecution:
             self.record(node, UNLINKED, (to, message), None)
 
     def record_unlinked(self, node: str, to: str, message: Any) -> None:
-        """Add the event of a send without a link, which says whether `returned` gets it."""
+        """Record a send to an unlinked peer, and whether the sender's `returned` gets it back."""
         layout = self.layout
         comes_back = layout.has_handler(node, "returned") and layout.is_returnable(message)
         self.record(node, SENT_BACK if comes_back else UNLINKED, (to, message), None)
@@ -303,7 +305,7 @@ class StepExecution:
         return self.values[node].linked(other) and not self.values.get((HALF_OPEN, node, other))
 
     def can_reach(self, node: str, other: str) -> bool:
-        """Return whether dialling would succeed."""
+        """Return whether `node` could open a link to `other` now."""
         # A "blocked" slot is set while a partition blocks that direction.
         flags = ("blocked", node, other), ("blocked", other, node)
         if not self.values[other].up:
@@ -313,9 +315,10 @@ class StepExecution:
         return self.values[other].up and not any(map(self.values.get, flags))
 
     def has_traffic(self, channel: Channel) -> bool:
-        """Return whether a timer that is named after a peer must wait for this channel.
+        """Return whether the channel has messages, for which a timer named after the peer waits.
 
-        Of the channel's own slot, only its emptiness may matter (`Footprint.emptiness_only`).
+        The answer may depend only on whether the channel's slot is empty, not on its contents
+        (`Footprint.emptiness_only`).
         """
         return bool(self.values[channel])
 
@@ -349,10 +352,9 @@ class StepExecution:
             self.append(("back", node, other), message)
 
     def disconnect(self, ends: Sequence[Channel], is_graceful: bool = False) -> None:
-        """Make these link ends detect a disconnect simultaneously.
+        """Make these link ends, each a (node, peer), detect a disconnect simultaneously.
 
-        Their messages in flight are then returned or lost; after a graceful close they still
-        arrive.
+        Their messages in flight are returned or lost. After a graceful close, they still arrive.
         """
         # An end is a pair (node, peer), which also names the channel from the node to the peer.
         # Nodes that the step does not hold, such as those in other processes, are skipped.
@@ -416,12 +418,12 @@ class StepExecution:
             yield from (after.outcome(is_urgent=is_urgent) for after in self.apply_request(change))
 
     def failures(self, a: str, b: str) -> Iterator[StepExecution]:
-        """Yield each branch of one disconnect between two nodes; none if their link is down."""
+        """Disconnect two nodes, and yield each resulting branch. Yield none if the link is down."""
         if self.is_live(a, b) and self.is_live(b, a):
             yield from self.apply_change(Change(cuts=[(a, b)]))
 
     def apply_request(self, change: Change) -> Iterator[StepExecution]:
-        """As `apply_change`, for the effect of a node's own `Close` and `Open`."""
+        """Apply the change that a node's own `Close` or `Open` makes, and yield each branch."""
         return self.apply_change(change)
 
     def apply_change(self, change: Change) -> Iterator[StepExecution]:

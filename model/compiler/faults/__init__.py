@@ -1,4 +1,5 @@
-"""The optional parts of a network's semantics, one module each, behind the interface in `base.py`.
+"""Add optional behaviour to a network's model: message loss, crashes, partitions, TCP and time.
 
-A part that a network does not use adds no slot and no step.
+Each such feature is a subclass of `Fault` (`base.py`). A feature that a network does not use adds
+no state variable and no step.
 """

@@ -1,4 +1,8 @@
-"""`Fault`: what an optional part of the network's semantics can add or change."""
+"""Define `Fault`, the base class of a network's optional features, such as crashes or time.
+
+A subclass can add steps and *slots*, the variables of a state, and can change how other steps
+behave.
+"""
 
 from __future__ import annotations
 
@@ -21,10 +25,10 @@ Append = Callable[[Any, tuple[Any, ...]], Value]
 
 
 class Fault:
-    """Every method has a default that changes nothing."""
+    """One optional feature of a network's model. By default, each method changes nothing."""
 
-    # A layout that lists no slots asks `has_slot`. A slot (tag, u, v) is then a queue of pending
-    # work, unless its tag is here, with the value that it has by default.
+    # Maps the tags of this fault's slots (tag, u, v) that are not queues of pending work to their
+    # default values. It is for layouts that do not list their slots in advance, but ask `has_slot`.
     standing_slots: ClassVar[Mapping[str, Value]] = {}
 
     def __init__(self, layout: NetworkLayout) -> None:
@@ -33,18 +37,18 @@ class Fault:
 
     @staticmethod
     def assumption(net: Network, learned: Learned) -> str | None:
-        """Return the phrase that results print for it."""
+        """Return the phrase by which results state this fault's assumptions, or None."""
         return None
 
     # ---- what it adds ----------------------------------------------------------------------------
 
     @staticmethod
     def plan_links(net: Network, plan: LinkPlan) -> LinkPlan:
-        """Amend which links exist, before anything is laid out. Raises ModelError."""
+        """Return `plan` with any links that this fault adds or changes. Raises ModelError."""
         return plan
 
     def slots(self) -> Mapping[SlotName, Value]:
-        """Return its slots with their initial values."""
+        """Return the slots that this fault adds, with their initial values."""
         return {}
 
     def has_slot(self, tag: str, u: str, v: str) -> bool:
@@ -54,34 +58,34 @@ class Fault:
         return ()
 
     def move_action(self, move: Move) -> tuple[Act, Accesses] | None:
-        """Return the implementation of a move, if it is one of its own."""
+        """Return a move's function and slot accesses, or None if this fault has no such move."""
         return None
 
     def add_bounds(self, bounds: StateConstraints) -> None:
-        """Add its state constraints."""
+        """Add this fault's constraints on states to `bounds`."""
         return
 
     # ---- how it changes other steps --------------------------------------------------------------
 
     def blocking_flags(self) -> Iterable[SlotName]:
-        """Return the slots behind `net.blocked`, each as (tag, sender, receiver)."""
+        """Return the slots from which `net.blocked` is read, each as (tag, sender, receiver)."""
         return ()
 
     def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
-        """Return the further slots that a step must read, if the layout has them.
+        """Return the extra slots that a step must read for this fault, if the layout has them.
 
-        The step may "send" or "deliver" from u to v, "relink" the two, "observe" whether messages
-        from u to v are in flight, "handle" an event of u, or "crash" or restart u. For the last
-        two, v is u.
+        `purpose` says what the step does: "send" or "deliver" from u to v, "relink" u and v,
+        "observe" whether messages from u to v are in flight, "handle" an event of u, or "crash" or
+        restart u. For "handle" and "crash", v equals u.
         """
         return ()
 
     def arrive(self, slots: SlotValues, channel: Channel, arrival: Arrival) -> Arrival | Disabled:
-        """Return how a message arrives, or why it cannot yet."""
+        """Return `arrival` as this fault changes it, or why the message cannot arrive yet."""
         return arrival
 
     def append_function(self, name: SlotName, inner: Append) -> Append:
-        """Return the function that appends to a slot, given the one so far."""
+        """Return the function that appends to slot `name`: `inner`, or a wrapper around it."""
         return inner
 
     def with_timers(
@@ -117,6 +121,9 @@ def used_up(budget: str) -> Disabled:
 
 
 def never_while(slot: Slot, test: Callable[[Any], bool], guard: str) -> StepConstraint:
-    """Return the constraint that fails while a slot passes `test`. `guard` states the opposite."""
+    """Return a constraint that disables a step while `test` is true of a slot's value.
+
+    `guard` states the condition under which the step is allowed.
+    """
     unmet = Violation(guard)
     return StepConstraint(slot, test, Predicate((slot,), lambda _: unmet))

@@ -1,4 +1,7 @@
-"""`capacity`: a state constraint on the length of every queue. Nothing is dropped or blocked."""
+"""Bound the search by `Network(capacity=N)`, the greatest length of any queue.
+
+No message is dropped or blocked. The search just does not go beyond a state with a longer queue.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +42,7 @@ class Capacity(Fault):
                 return f"{u}→{v}"
             case (_, u, v) if name in self.layout.further_lanes:
                 return f"{u}→{v}"
-            case ("ends", _, _) if self.net.connections < ALL:  # that bounds them already
+            case ("ends", _, _) if self.net.connections < ALL:  # already bounded by that limit
                 return None
             case (tag, u, v) if tag in QUEUES:
                 return QUEUES[tag].format(u, v)

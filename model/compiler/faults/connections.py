@@ -1,7 +1,9 @@
-"""How TCP connections carry messages and end within a step. `tcp.py` describes the slots.
+"""Send messages over a model's TCP connections, and end those connections, within one step.
 
-A node *knows* a connection from `link_up` or `opened` until `link_down`, and the connection is
-*live* until either end closes it or it breaks. The node is linked to a peer while it has an `End`.
+A node *knows* a connection from `link_up` or `opened` until `link_down`. For that time it has an
+`End` with its own number for the connection, and counts as linked to the peer. A connection is
+*live* until either node closes it or it breaks. A *lane* is a channel for one live connection
+between two nodes, and most models have only one. `tcp.py` lists the *slots*, or state variables.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ from roamcheck.nodes.sends import DISCARDED
 
 
 class Connection(NamedTuple):
-    """A live connection, as seen from `node`. A negative number is that of an `Opening`."""
+    """A live connection, as seen from `node`. A node's number is negative until it learns of it."""
 
     node: str
     other: str
@@ -33,7 +35,7 @@ class Connection(NamedTuple):
 
 
 class ConnectionExecution(StepExecution):
-    """The part of a step over `transport="tcp"` that concerns existing connections."""
+    """A step in progress over `transport="tcp"`, with the operations on existing connections."""
 
     # ---- what a node knows -----------------------------------------------------------------------
 
@@ -47,14 +49,14 @@ class ConnectionExecution(StepExecution):
         """Return the node's ends of its connections to `other`, in the order it learned of them."""
         if self.layout.lanes > 1:
             return self.values["ends", node, other]  # type: ignore[no-any-return]
-        # With one lane there is at most one, which the other slots determine.
+        # With one lane there is at most one end, which is derived from other slots.
         if (number := self.values["live", node, other]) is not None:
             return (End(number, self.values["live", other, node]),)
         is_linked = self.values[node].linked(other)
         return (End(self.values["ended", other, node][-1].number, None),) if is_linked else ()
 
     def set_ends(self, node: str, other: str, ends: Iterable[End]) -> None:
-        """Store the node's ends, and what follows from them."""
+        """Store the node's ends, and update its "live" slot and its link to `other` to match."""
         ends = tuple(ends)
         live = [end.number for end in ends if end.peer_number is not None]
         self.require_lanes(len(live))
@@ -67,7 +69,7 @@ class ConnectionExecution(StepExecution):
             self.values[node] = state.with_link(other) if ends else state.without_link(other)
 
     def connections(self, node: str, other: str) -> list[Connection]:
-        """Return the live connections between two nodes, including those that only one knows."""
+        """Return the live connections between two nodes, even if only one node knows of them."""
         if self.layout.lanes == 1:
             number = self.values["live", node, other]
             peer_number = self.values["live", other, node]
@@ -104,7 +106,7 @@ class ConnectionExecution(StepExecution):
             self.append(lane_slot(channel, lane), message)
 
     def lane(self, node: str, other: str, number: int | None) -> int | None:
-        """Return the lane of the node's connection, by default its newest. None if not live."""
+        """Return the lane of connection `number` (by default the newest), or None if it ended."""
         if node == other:
             return 0 if number is None else None
         if self.layout.lanes == 1:  # a step that sends does not read the peer's slots
@@ -133,9 +135,9 @@ class ConnectionExecution(StepExecution):
     ) -> Iterator[Self]:
         """End live connections. Yield a branch for each choice of the messages that survive.
 
-        Any prefix of each direction may survive, or all of it if `is_graceful`. If the first node
-        of each connection `has_left`, it reads no more. No handler may have run in this step,
-        because the remaining connections change lanes.
+        In each direction, any prefix of the messages in flight may survive, or all of them if
+        `is_graceful`. With `has_left`, each connection's `node` reads no more messages. Call this
+        before any handler runs in the step, because the remaining connections change lanes.
         """
         directions = []
         options = []
@@ -159,9 +161,10 @@ class ConnectionExecution(StepExecution):
         return [Ended(side.peer_number, messages[:length]) for length in lengths]
 
     def vacate_lanes(self, connection: Connection) -> list[tuple[object, ...]]:
-        """Mark both ends as ended. Return what the first node, then the other, had in flight."""
+        """Mark a connection as ended, and return the messages in flight from `node` and `other`."""
         sides = connection, connection.reversed()
-        # Read both before writing either, since with one lane each is derived from both.
+        # Read both nodes' ends before writing any: with one lane, each depends on both nodes'
+        # slots.
         all_ends = [self.ends(side.node, side.other) for side in sides]
         in_flight = []
         for (node, other, number, _), ends in zip(sides, all_ends, strict=True):
@@ -178,7 +181,8 @@ class ConnectionExecution(StepExecution):
 
     def set_ended(self, sender: str, receiver: str, ended: list[Ended]) -> None:
         """Store the connections whose end the receiver has not noticed."""
-        # Their order would tell states apart. But with one lane, it says which is the newest.
+        # Sort them, so that their order does not tell states apart. With one lane, keep the order,
+        # since it shows which connection is the newest.
         if self.layout.lanes > 1:
             ended = sorted(ended, key=lambda each: each.number)
         self.values["ended", sender, receiver] = tuple(ended)
@@ -186,7 +190,10 @@ class ConnectionExecution(StepExecution):
     def leave(
         self, node: str, closing: Sequence[tuple[str, int]], is_graceful: bool
     ) -> Iterator[Self]:
-        """Make a node drop these (peer, number) without reading any more. Yield each branch."""
+        """Make a node drop its (peer, number) connections, and yield each branch.
+
+        The node reads no more messages from them.
+        """
         ending = [
             connection
             for other, number in closing
@@ -224,7 +231,8 @@ class ConnectionExecution(StepExecution):
 
     def crash(self, name: str) -> Iterator[StepExecution]:
         """End all of a node's connections, then stop it. Its peers notice that later."""
-        # A hunt leaves out the empty slots, and a real node has slots that its layout lacks.
+        # Look in both places: a random run omits empty slots from `values`, and a deployed node has
+        # slots that its layout lacks.
         slots = (("live", name, other) for other in self.layout.nodes)
         peers = [slot[-1] for slot in slots if slot in self.values or slot in self.layout.slot]
         closing = [(other, number) for other in peers for number in self.numbers(name, other)]

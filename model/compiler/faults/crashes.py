@@ -1,4 +1,4 @@
-"""The `crashes` budget: a running node may crash, and then eventually restarts."""
+"""Model `Network(crashes=N)`: a running node may crash, and then eventually restarts."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from roamcheck.nodes.learned import Learned
 
 from .base import Fault, at_most, used_up
 
-REMAINING = ("crashes",)  # a tuple: one total, or one number for each key
+REMAINING = ("crashes",)  # the slot of the crashes left: a tuple with one number per budget key
 
 
 def recovering(node: str) -> SlotName:
@@ -36,7 +36,7 @@ class Crashes(Fault):
         return f"{counts}, {each}followed by a restart"
 
     def crashing_nodes(self) -> list[str]:
-        """Return the nodes that may crash. A monitor does so only if a key names it."""
+        """Return the nodes that may crash. A monitor node may only if the budget names it."""
         budget = self.layout.crashes
         if not budget.is_keyed:
             return self.layout.participants
@@ -86,7 +86,7 @@ class Crashes(Fault):
         return [recovering(u)] if purpose == "crash" else []
 
     def finish(self, execution: StepExecution) -> None:
-        """End a node's recovery when it restarts, also through a `Restart` move."""
+        """Clear a node's `recovering` flag when it restarts, even through a `Restart` move."""
         for node, event, _ in execution.events:
             if event == "restart" and recovering(node) in execution.values:
                 execution.values[recovering(node)] = False

@@ -1,11 +1,13 @@
-"""How TCP connections begin, and how a node's requests are served. `tcp.py` describes the slots.
+"""Open a model's TCP connections, and serve a node's `Open` and `Close` requests.
 
-Both ends learn of a connection in one step, unless it *races* with another between the same nodes:
-one that is live, being opened, or requested. Then either end may also learn of it first. So two
-nodes that dial each other can see their two connections in opposite orders, and a model without
-parallel connections has no states for half-open ones. With `late_accepts`, every dial races.
+A *dial* is a request to open a connection. Both nodes learn of the new connection in one step,
+unless it *races* with another connection between them that is live, being opened or requested. Then
+either node may also learn of it first. So two nodes that dial each other can see their two
+connections in opposite orders, while a model without races needs no states for half-open
+connections. With `late_accepts`, every dial races.
 
-A node gets the answers to its dials in their order, because its next request waits for the answer.
+A node's dials are answered in order, because its next request waits for the answer. `tcp.py` lists
+the state variables.
 """
 
 from __future__ import annotations
@@ -39,7 +41,7 @@ from .connections import ConnectionExecution
 
 
 class TcpExecution(ConnectionExecution):
-    """A step over `transport="tcp"`."""
+    """A step in progress over `transport="tcp"`, which can also open connections."""
 
     # ---- requests --------------------------------------------------------------------------------
 
@@ -50,7 +52,7 @@ class TcpExecution(ConnectionExecution):
         return self.values.get(("wish", node, ""), ())  # type: ignore[no-any-return]
 
     def request_links(self, node: str, dials: Sequence[Open | Close]) -> None:
-        """Queue a handler's requests. Among several connections, `Close` means today's newest."""
+        """Queue a handler's requests. `Close(peer)` means the connection that is newest now."""
         numbered: list[Open | Close] = []
         for dial in dials:
             if dial == Open(node) and self.layout.connections > 1:  # it would get no answer
@@ -78,7 +80,7 @@ class TcpExecution(ConnectionExecution):
             yield from self.serve_first_dial(node)
 
     def unanswered_dial(self, node: str) -> Disabled | None:
-        """Return Disabled if the peer of one of the node's dials has accepted it unnoticed."""
+        """Return Disabled if the node has yet to learn that a peer has accepted its dial."""
         for peer in self.layout.nodes if self.layout.lanes > 1 else ():
             if any(payload(each).is_dialler for each in self.openings(peer, node)):
                 return Disabled(f"{node} has learned of the connection that it dialled to {peer}")
@@ -89,7 +91,7 @@ class TcpExecution(ConnectionExecution):
         return self.values.get(("opening", other, node), ())  # type: ignore[no-any-return]
 
     def is_simple(self, node: str) -> bool:
-        """Return whether the node's first request means what it would with one link per peer."""
+        """Return whether the node's first request can be served as with one link per peer."""
         request = self.requests(node)[0]
         if not all(isinstance(entry, str) for entry in chain(*parts_of(request))):
             return False
@@ -103,7 +105,7 @@ class TcpExecution(ConnectionExecution):
         return True
 
     def serve_first_dial(self, node: str) -> Iterator[Outcome]:
-        """Serve the node's first request up to its first dial. The rest stays at the head."""
+        """Serve the node's first request up to its first dial, and leave the rest queued."""
         request = self.requests(node)[0]
         sends = sends_of(request)
         closes = sends[: len(parts_of(request)[0])]
@@ -151,7 +153,7 @@ class TcpExecution(ConnectionExecution):
         return sum(end.is_counted for end in self.ends(node, dial.other)) >= limit
 
     def named_connections(self, node: str, closes: Sequence[Any]) -> list[tuple[str, int]]:
-        """Return (peer, number) for each connection that the node knows, and a `Close` names."""
+        """Return (peer, number) for each of the node's known connections that `closes` names."""
         named = []
         for close in closes:
             if close.connection is None:
@@ -163,7 +165,7 @@ class TcpExecution(ConnectionExecution):
     # ---- opening ---------------------------------------------------------------------------------
 
     def races(self, node: str, peer: str) -> bool:
-        """Return whether a dial that the node makes now meets another connection to that peer."""
+        """Return whether a dial made now would race with another connection to `peer`."""
         if self.layout.late_accepts:
             return True
         if self.connections(node, peer) or self.openings(node, peer) or self.openings(peer, node):
@@ -179,10 +181,11 @@ class TcpExecution(ConnectionExecution):
     def connect(
         self, node: str, peer: str, instead_of: str | None, request: Any = None
     ) -> Iterator[Self]:
-        """Open a connection that `node` has dialled. Yield a branch for who learns of it now.
+        """Open a connection that `node` has dialled, and yield the resulting branches.
 
-        `request` is the one that `serve_dial` has taken, if any. Its deadline also applies to the
-        end that learns later.
+        In the first, both nodes learn of the connection. If the dial races, there is also a branch
+        for each node in which only that node learns of it. `request` is the request that
+        `serve_dial` is serving, if any. Its deadline also applies to the node that learns later.
         """
         is_racing = request is not None or self.races(node, peer)
         if is_racing:
@@ -237,7 +240,7 @@ class TcpExecution(ConnectionExecution):
         return next(number for number in count(-1, -1) if number not in used)
 
     def add_end(self, node: str, other: str, end: End, opening: Opening, is_racing: bool) -> None:
-        """Give the node its newest connection. Its pending requests keep their meaning."""
+        """Give the node a new connection. Rewrite its pending requests to keep their meaning."""
         ends = self.ends(node, other)
         if queue := self.requests(node):
             if is_racing:
@@ -246,14 +249,16 @@ class TcpExecution(ConnectionExecution):
                 queue = with_answered_dial(queue, other, end.number)
             if ends and ends[-1].peer_number is not None:
                 queue = with_numbered_close(queue, other, ends[-1].number)
-            elif ends or not opening.is_dialler:  # what it meant to close has ended
+            elif ends or not opening.is_dialler:  # a pending `Close` meant an ended connection
                 queue = without_close(queue, other)
             self.values["wish", node, ""] = queue
-        # Where the count cannot matter, it would only tell states apart.
+        # Set `is_counted` only where the limit on connections can matter. Elsewhere it would
+        # needlessly tell states apart.
         is_counted = is_racing if self.layout.connections == 1 else self.layout.connections < ALL
         if opening.is_dialler and end.peer_number is not None and is_counted:
             end = replace(end, is_counted=True)
-        # A plain reconnect supersedes the ended connections. Their age must not tell states apart.
+        # A reconnect without a race replaces the node's ended connections. Sort those, so that
+        # their age does not tell states apart.
         ended = sorted(self.values["ended", other, node], key=lambda each: each.number)
         self.values["ended", other, node] = tuple(ended)
         self.set_ends(node, other, [*ends, end] if is_racing else [end])
@@ -269,7 +274,10 @@ class TcpExecution(ConnectionExecution):
     def close(
         self, node: str, closing: Sequence[tuple[str, int]], is_graceful: bool
     ) -> Iterator[Self]:
-        """As `leave`, and call `link_down`. The peers notice later."""
+        """Make a node drop these (peer, number) connections, call `link_down`, and yield branches.
+
+        The peers notice later.
+        """
         for branch in self.leave(node, closing, is_graceful):
             for other, number in closing:
                 branch.call(node, "link_down", other, connection=number)
@@ -282,7 +290,10 @@ class TcpExecution(ConnectionExecution):
     def pending_detection(
         self, change: Change, ends: Sequence[Channel] | None = None
     ) -> Disabled | None:
-        """Connecting waits for the peer to be reachable, not for it to notice old connections."""
+        """Return Disabled if a dial's peer is unreachable, or an earlier dial is unanswered.
+
+        Over TCP, a dial need not wait for the peer to notice that old connections have ended.
+        """
         for node, other, *_ in change.opens:  # `opens` has (dialler, peer, ...)
             if not self.can_reach(node, other):
                 return Disabled(f"{other} is running, and no partition separates it from {node}")
@@ -297,7 +308,8 @@ class TcpExecution(ConnectionExecution):
     def apply_change(self, change: Change, is_requested: bool = False) -> Iterator[StepExecution]:
         """End the change's connections, then open its new ones. Yield each resulting branch.
 
-        A node's request closes its newest connection to a peer, and a move all that it knows.
+        A node's own request closes its newest connection to a peer. A move of the environment
+        closes all the node's connections to that peer.
         """
         # All `falls` have the same first node.
         node = change.falls[0][0] if change.falls else ""

@@ -1,4 +1,4 @@
-"""The `disconnects` budget: a live link may go down. Each end notices that on its own."""
+"""Model `Network(disconnects=N)`: a link may go down, and each end notices that on its own."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class Disconnects(Fault):
         return {REMAINING: self.layout.disconnects.initial}
 
     def steps(self, factory: StepFactory) -> Iterator[Step]:
-        """Yield an optional step that cuts the link, for each one that the budget covers."""
+        """Yield an optional step that cuts the link, for each link that the budget covers."""
         for a, b in self.layout.failing_links():
             reads, appends = cut_accesses(self.layout, a, b)
             yield from factory.make_steps(
@@ -71,7 +71,8 @@ def cut_outcomes(
         yield Disabled(f"the link between {a} and {b} is up")
         return
     yield from outcomes
-    # If both ends notice in this step, a monitor or a synchronous receiver can tell which is first.
+    # If both ends notice in this step, a monitor or a synchronous receiver can tell which end is
+    # first. So try the other order too.
     if layout.net.world == "ideal" and (layout.observers or layout.policy.synchronous):
         known = {*map(effect_key, outcomes)}
         try:

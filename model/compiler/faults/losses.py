@@ -1,4 +1,4 @@
-"""The steps that lose a message."""
+"""Build the steps in which a channel between two nodes loses a message."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ def lose(factory: StepFactory, channel: Channel, cost: Cost | None) -> Iterator[
 
 
 def lose_duplicate(factory: StepFactory, channel: Channel, cost: Cost | None) -> Iterator[Step]:
-    """Yield the steps in which a duplicate is made and lost, which only spends the budget."""
+    """Yield the steps that duplicate a message and lose the copy, which only spends budget."""
     return factory.steps_per_message(
         channel,
         "lose duplicate",

@@ -1,4 +1,8 @@
-"""`Partition`, `Heal` and the `partitions` budget: directions that are silently blocked."""
+"""Model network partitions, which silently block messages in one or both directions.
+
+A partition has one of two *causes*: a `Partition` move that the user lists, or the budget
+`Network(partitions=N)`, which tries every split of the nodes.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +49,7 @@ class Partitions(Fault):
 
     @cached_property
     def flags(self) -> list[SlotName]:
-        """The slots of the directions that can be blocked."""
+        """The slot ("blocked", sender, receiver) of each direction that can be blocked."""
         return sorted({flag for move in self.partitions() for flag in self.flags_of(move)})
 
     def partitions(self) -> list[Partition]:
@@ -54,9 +58,10 @@ class Partitions(Fault):
 
     @cached_property
     def is_watched(self) -> bool:
-        """Whether a property may read `net.blocked`, which also has pairs that are never linked.
+        """Whether a property may read `net.blocked`, which also lists pairs that are never linked.
 
-        The source decides, since a trace must have the same slots before any property has run.
+        This is decided from the source code, since a trace's slots are fixed before any property
+        runs.
         """
         return any(map(may_read_blocked, filter(None, property_functions(self.net))))
 
@@ -76,7 +81,10 @@ class Partitions(Fault):
         return [("blocked", u, v) for u, v in move.directions() if v in peers[u] or self.is_watched]
 
     def slots(self) -> Mapping[SlotName, Value]:
-        """Return a bit set of causes per direction, and STATUS: (budget left, active causes)."""
+        """Return the initial slots: each direction's bits of causes, and STATUS.
+
+        STATUS holds (budget left, active causes).
+        """
         return {**dict.fromkeys(self.flags, 0), STATUS: (self.net.partitions, 0)}
 
     def move_action(self, move: Move, cause: int = BY_MOVE) -> tuple[Act, Accesses] | None:
@@ -97,7 +105,8 @@ class Partitions(Fault):
             action, arguments = move_label(move)
             # A MAY step need never happen. An ENVIRONMENT step is fair, so each partition heals.
             kind = StepKind.ENVIRONMENT if isinstance(move, Heal) else StepKind.MAY
-            # A pair (function, accessed slots). BY_BUDGET keeps it apart from the listed moves.
+            # This is a pair (function, accessed slots). BY_BUDGET keeps the budget's partitions
+            # apart from those of the listed moves.
             implementation = self.move_action(move, BY_BUDGET)
             assert implementation is not None
             yield from factory.make_steps(action, (*arguments, BUDGETED), kind, *implementation)

@@ -1,17 +1,18 @@
-"""`concurrent_moves`: a budget for the moves of `may`, which is renewed at each moment of rest.
+"""Model `concurrent_moves`, which limits how many moves of the environment happen at once.
 
-Deep bugs need many moves, but few at once. `at_most` cuts them off, and without it the moves pile
-up messages forever. So a state counts only the moves since nothing was last *pending*.
+Deep bugs need many moves, but few at a time. A total limit (`at_most`) misses those bugs, and with
+no limit the moves pile up messages for ever. So a state counts only the `may` moves since the
+network was last idle, with no work *pending*. A step then *renews* the budget.
 
-To call too little pending only adds executions. To call too much pending stops the moves for good,
-and hides bugs. So work is pending only if it can go on without a move: a protocol step is enabled,
-or a queue counts down to one. A message that its receiver defers, or that a partition holds, may
-be waiting for the next move. A timer or a failing dial may repeat until then.
+Counting too little as pending only adds executions. Counting too much stops the moves for good, and
+hides bugs. So work is pending only if it can go on without a move: a protocol step is enabled, or a
+queue is counting down to one. A deferred or blocked message is not pending, since it may be waiting
+for a move. Nor is a timer or a failing `Open`, which may repeat until then.
 
-The renewal is an optional step that changes only the budget. So it makes no state less quiescent,
-and an execution may end without it. Every cycle with a move contains it, and it is *transient*:
-liveness is judged on the executions whose moves eventually stop, as with `at_most`.
-If timeouts count too, periodic timers need it for ever, so the moves are transient instead.
+The renewal is optional and changes only the budget, so it does not affect quiescence. Every cycle
+with a move contains it. It is *transient*: a fair execution takes it only finitely often. So
+liveness is judged on the executions whose moves eventually stop, as with `at_most`. If timeouts
+count as moves, periodic timers need renewals for ever, so the moves are transient instead.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ from roamcheck.nodes.violation import Violation
 from .base import Fault, never_while, node_classes
 from .time import next_wait
 
-PENDING_CACHE_SIZE = 10_000  # inputs of one action
+PENDING_CACHE_SIZE = 10_000  # the most inputs cached for one action
 
 
 class Renewal(Fault):
@@ -71,7 +72,7 @@ class Renewal(Fault):
         def is_covered(values: tuple[Any, ...]) -> Violation | None:
             return OUTSIDE_CONSTRAINT if values[0].concurrent_moves < 0 else None
 
-        if self.net.counts_timeouts:  # without a name, since results state this bound anyway
+        if self.net.counts_timeouts:  # unnamed, since results state this bound anyway
             bounds.predicates.append(Predicate((self.layout.slot[BUDGET],), is_covered))
 
     def renewed(self, budget: Any) -> Any:
@@ -84,7 +85,7 @@ class Renewal(Fault):
         def renew(context: StepContext) -> None:
             context[budget] = self.renewed(context[budget])
 
-        # This comes first, since engines test the others only where it passes.
+        # This constraint comes first, since engines test the later ones only if it passes.
         has_moved = never_while(
             budget, lambda left: left.concurrent_moves == most, "a move from `may` has happened"
         )
@@ -107,10 +108,10 @@ class Renewal(Fault):
         runtime = shared_runtime(runtime_of(kind) for _, kind in node_classes(self.net))
 
         def has_ready_work(node: Any) -> bool:
-            """A runtime lists its unfinished work as timers that take no time."""
+            """Return whether a node has unfinished work, which shows as a timer of 0 ticks."""
             try:
                 return any(runtime.own_timer_ticks(name) == 0 for name in layout.timers(node))
-            except HandlerError:  # the node's own step reports it
+            except HandlerError:  # the node's own step reports the error
                 return True
 
         for slot, name in enumerate(layout.names):
@@ -118,7 +119,7 @@ class Renewal(Fault):
                 yield never_while(slot, has_ready_work, f"{name} has no unfinished work")
             elif self.net.latency is not None:
                 yield never_while(slot, lambda queue: next_wait([queue]) > 0, "nothing is underway")
-        # The actions that serve a node fire its timers.
+        # Leave out timeouts, which are the actions whose source is a node's slot.
         actions = [action for action in factory.actions if action.source not in nodes]
         for action in sorted(actions, key=lambda action: len(action.footprint.reads)):
             yield self.is_done(factory, action)
@@ -130,10 +131,11 @@ class Renewal(Fault):
         def check(values: tuple[Any, ...]) -> Violation | None:
             try:
                 return pending if any(map(is_work, action.outcomes_on(values))) else None
-            except HandlerError:  # the action's own step reports it
+            except HandlerError:  # the action's own step reports the error
                 return pending
 
-        # Engines know a channel only as a whole, but many channels have the same first message.
+        # Cache by the channel's first message. Engines memoize by the whole channel, but many
+        # channels begin alike.
         by_head = memoize(check, limit=PENDING_CACHE_SIZE)
 
         def check_head(values: tuple[Any, ...]) -> Violation | None:

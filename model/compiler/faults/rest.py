@@ -1,11 +1,12 @@
-"""`on_rest`: a function move that waits until the protocol has finished its work.
+"""Model `on_rest`, a move of the environment that waits until the protocol has finished its work.
 
-What a protocol owes often depends on whether it has had time, as for a subscription to spread. The
-move lets the environment note that without looking inside a node. It waits for a moment of rest, as
-`renewal.py` defines it, and also for the timers, since a protocol may put its work off. Timers that
-never stop would then keep it waiting for ever, so the user names those in `background`.
+What a protocol must deliver often depends on whether it has had time, say for a subscription to
+spread. This move lets the environment note that without looking inside a node. It waits for *rest*:
+no work is pending (see `renewal.py`), and no timer runs, since a protocol may put its work off. The
+user lists timers that never stop in `background`, and the move ignores those.
 
-Like a renewal, it is optional and transient, so it neither ends quiescence nor makes a fair cycle.
+The move is optional, and a fair execution takes it only finitely often. So it does not affect
+quiescence, and creates no fair cycle.
 """
 
 from __future__ import annotations
@@ -42,5 +43,5 @@ class RestMove(Fault):
     def has_timer(self, node: Any) -> bool:
         try:
             return any(name not in self.net.background for name in self.layout.timers(node))
-        except HandlerError:  # the node's own step reports it
+        except HandlerError:  # the node's own step reports the error
             return True

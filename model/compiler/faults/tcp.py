@@ -1,7 +1,8 @@
-"""`transport="tcp"`: the slots and steps of connections.
+"""Model `transport="tcp"`, by adding the state variables (*slots*) and steps of connections.
 
-Each live connection has its own pair of channels. A model begins with one *lane*: room for one live
-connection between two nodes. A search that needs more rebuilds it (`Learned.parallel_connections`).
+A connection is *live* until it is closed or breaks, and has its own pair of channels. A model
+begins with one *lane*: room for one live connection between two nodes. A search that needs more
+lanes rebuilds the model (`Learned.parallel_connections`). Each node numbers its own connections.
 
     slot                 holds
     (u, v)               lane 0: the messages on u's oldest live connection to v
@@ -16,8 +17,10 @@ connection between two nodes. A search that needs more rebuilds it (`Learned.par
                          v's number for it is negative, in "ends" and in "ended"
 
 A connection is older if the *sender* learned of it earlier, so its two directions can be in
-different lanes. When it ends, the newer ones move down. That order is part of the state anyway,
-since a send uses the newest connection, so lanes never tell two states apart.
+different lanes. When it ends, the newer ones move down. Lanes add no states: the order of the
+connections is part of the state anyway, since a send uses the newest.
+
+The steps follow. A step with several outcomes has a numbered *way* for each.
 
     step                                 does
     deliver(from, to)                    delivers from lane 0
@@ -31,7 +34,7 @@ since a send uses the newest connection, so lanes never tell two states apart.
     disconnect(a, b)                     ends one connection; its ways choose which
     connection timeout(a, b)             ends all of them, except the idle ones of programs
 
-In a step's events, "connection" precedes a handler call with the node's number.
+In a step's events, each handler call on a connection follows an event "connection" with its number.
 """
 
 from __future__ import annotations
@@ -69,10 +72,12 @@ class Tcp(Fault):
         # A connection that only one end knows needs the slots of several lanes.
         least = 2 if self.net.late_accepts else 1
         layout.lanes = max(layout.learned.parallel_connections, least)
-        # Each pair of nodes that can ever be connected: once in `links`, both ways below.
+        # `links` has each pair of nodes that can ever be connected, and `directions` has it both
+        # ways.
         self.links = layout.possible_links(layout.possible_peers)
         self.directions = [end for u, v in self.links for end in ((u, v), (v, u))]
-        # How many connection numbers have steps. A search that needs more rebuilds the model.
+        # Steps exist for the connection numbers below this limit. A search that needs more rebuilds
+        # the model.
         self.limit = layout.learned.connection_numbers
 
     def begin_step(self, slots: SlotValues) -> TcpExecution:
@@ -90,7 +95,7 @@ class Tcp(Fault):
             slots["live", u, v] = 0 if v in self.layout.links[u] else None
             slots["ended", u, v] = ()
         for u, v in self.directions if self.layout.lanes > 1 else ():
-            # An initial link counts as dialled by both.
+            # An initial link counts as dialled by both nodes.
             initial = End(0, 0, is_counted=1 < self.net.connections < ALL)
             slots["ends", u, v] = (initial,) if v in self.layout.links[u] else ()
             slots["opening", u, v] = ()
@@ -132,7 +137,9 @@ class Tcp(Fault):
         return [*self.layout.lane_slots((u, v)), *tagged]
 
     def append_function(self, name: SlotName, inner: Append) -> Append:
-        """Make a queue of link requests report the dials that it drops as repeats."""
+        """Return the append function for a slot. For link requests, it reports each `Open` that is
+        dropped as a repeat.
+        """
         if not has_tag(name, "wish"):
             return inner
 
@@ -152,18 +159,20 @@ class Tcp(Fault):
         u, v = channel
         if arrival.is_blocked:  # TCP retransmits, so the message is held
             return Disabled(f"no partition blocks {u}→{v}")
-        if arrival.connection is not None:  # it has ended
+        if arrival.connection is not None:  # the message is on an ended connection
             return arrival
         if ("ends", u, v) not in slots:
             return arrival._replace(connection=slots.get(("live", v, u)))
         numbers = [end.peer_number for end in slots["ends", u, v] if end.peer_number is not None]
-        # A timed step is also evaluated on slot values that belong to no state.
+        # The lane may be missing: timed steps are also evaluated on values that no state has.
         if arrival.lane >= len(numbers) or numbers[arrival.lane] < 0:
             return Disabled(f"{v} has learned of its connection to {u}")
         return arrival._replace(connection=numbers[arrival.lane])
 
     def steps(self, factory: StepFactory) -> Iterator[Step]:
-        """Yield the steps that the module's table lists, unless other links have them too."""
+        """Yield the steps that only TCP has. Deliveries from lane 0, `relink` and `disconnect` are
+        built elsewhere.
+        """
         for channel in self.directions:
             for number in range(self.limit):
                 yield from self.ended_steps(factory, channel, number)
@@ -197,7 +206,7 @@ class Tcp(Fault):
             yield Disabled(f"a connection between {a} and {b} has unacknowledged data or keepalive")
 
     def lane_steps(self, factory: StepFactory, channel: Channel, lane: int) -> Iterator[Step]:
-        """Yield the steps that deliver the first message of a further lane."""
+        """Yield the steps that deliver the first message of a lane other than lane 0."""
         u, v = channel
 
         def deliver(slots: SlotValues, item: Any) -> Iterable[Outcome | Disabled]:

@@ -1,7 +1,9 @@
-"""`ResetTimer` without `latency`: a timer that is reset forever need not fire.
+"""Let a timer that is reset again and again never fire, in a model without time (no `latency`).
 
-Each reset flips a bit in the timer's fairness class, so that no class stays enabled. The bits
-matter only to liveness and to probabilities, and other checks do without them.
+Fairness forces a timer that stays enabled to fire eventually, which is wrong if `ResetTimer` keeps
+postponing it. So each reset flips a *fairness bit*, and fairness treats the timer with its bit set
+as a different timer. Neither of the two then stays enabled. Only checks of liveness and of
+probabilities need these bits.
 """
 
 from __future__ import annotations
@@ -19,10 +21,10 @@ from .base import Fault
 
 
 class TimerResets(Fault):
-    """Lets a timer that is reset forever never fire, in untimed checks of liveness.
+    """Keeps each timer's fairness bit, which flips whenever the timer is reset.
 
-    Each reset flips a bit in the timer's fairness class, so that no class stays enabled. A node's
-    `clocks` hold `(timer,)` for each bit that is set. An event is (node, handler, arguments).
+    A node's `clocks` hold `(timer,)` for each bit that is set. An event is (node, handler,
+    arguments).
     """
 
     def finish(self, execution: StepExecution) -> None:
@@ -30,7 +32,7 @@ class TimerResets(Fault):
         resets = [event for event in execution.events if self.is_postponement(execution, event)]
         source = execution.source
         values = execution.values
-        # Only a ClockedState has bits set, so with neither there is nothing to flip or clear.
+        # Only a ClockedState has bits set. Without one, and without resets, there is nothing to do.
         if resets or ClockedState in map(type, source.values()):
             for node in self.layout.nodes.keys() & values.keys():
                 values[node] = self.with_timers(node, source[node], values[node], resets)
@@ -49,10 +51,9 @@ class TimerResets(Fault):
     def is_postponement(self, execution: StepExecution, event: Event) -> bool:
         """Return whether an event is a reset that may keep a timer from having an effect.
 
-        Other resets flip no bit, because that would make a quiescent state look active.
-
-        The timer must have been running and must not have just fired. The reset also does not count
-        if the node is unchanged and firing the timer would have done nothing.
+        The timer must have been running, and must not have just fired. A reset does not count if
+        the node is unchanged and firing the timer would have done nothing. Flipping a bit for such
+        a reset would make a quiescent state look active.
         """
         node, kind, key = event  # for a timer event, `key` is (timer name,)
         if kind != "reset_timer" or (node, "timeout", key) in execution.events:
@@ -80,15 +81,15 @@ class TimerResets(Fault):
                 and all(is_unchanged(value, after.values[name]) for name, value in source.items())
                 for after in scratch.call_branching(node, "timeout", timer)
             )
-        except HandlerError:  # the timer's own step reports it
+        except HandlerError:  # the timer's own step reports the error
             return False
 
 
 def adds_nothing(execution: StepExecution, name: SlotName, items: Sequence[Any]) -> bool:
-    """Return whether there are no items, or only requests that a failing dial has pending.
+    """Return whether appending `items` to the slot `name` would change nothing.
 
-    `items` are to be appended to the slot `name`. The step's first event tells whether it is a
-    failing dial. The "wish" slot is the node's queue of link requests, which drops repeats.
+    That is so if there are no items. In a step that begins with `open_failed`, it is also so if
+    they only repeat link requests that are pending in the node's "wish" queue.
     """
     node, event, _ = execution.events[0]
     if event == "open_failed" and name == ("wish", node, ""):  # that step reads the queue

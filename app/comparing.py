@@ -1,4 +1,4 @@
-"""Answer the question of `compare`, for the command and for Python."""
+"""Compare a modified protocol with its original, for the `compare` command and the Python API."""
 
 from __future__ import annotations
 
@@ -25,12 +25,15 @@ LOG = logging.getLogger("roamcheck")
 
 
 def run_comparison(question: Compare, on_progress: Callable[[str], None]) -> Comparison:
-    """Run the sweeps, and write the result's files, even after Ctrl-C. Raises RoamcheckError."""
+    """Run the comparison, write its files (even after Ctrl-C), and return the result.
+
+    Raises RoamcheckError.
+    """
     deadline = monotonic() + (question.seconds or inf)
     out = local_folder("--out", os.fspath(question.out or ""))
     assert out is not None
     require_extra(str(out), on_spark=question.master != NO_SPARK)
-    # These need the extra.
+    # These modules need the optional dependencies that `require_extra` has just checked.
     from roamcheck.checker.sweeps.comparison.stages import Stages
     from roamcheck.checker.sweeps.comparison.verdict import judge
     from roamcheck.checker.sweeps.runners.pipeline import sweep_session

@@ -1,4 +1,8 @@
-"""Compare what a variant and its base send, in pairs of runs."""
+"""Measure how much more or less traffic a modified protocol sends, for `search --cost`.
+
+The variant is the modified protocol, and its base is the original. A pair is one run of each, with
+the same seed and the same moves.
+"""
 
 from __future__ import annotations
 
@@ -35,10 +39,10 @@ FORMAT = "roamcheck-costs/1"
 
 @dataclass(frozen=True, repr=False, kw_only=True)
 class CostResult(Result):
-    """What `search(cost=True)` returns. It judges no property.
+    """The result of `search(cost=True)`: a comparison of traffic, with no verdict on any property.
 
     Attributes:
-        cost: The comparison, as under that key in `--json`.
+        cost: The comparison, in the form that `--json` writes under "cost".
     """
 
     system: HuntSystem
@@ -93,11 +97,14 @@ class CostResult(Result):
 
 
 def compare_costs(question: Costs, system: HuntSystem, progress: Listener) -> CostResult:
-    """After Ctrl-C, the result has the pairs so far. Raises UsageError."""
+    """Run pairs of the variant and its base, and return how their traffic differs.
+
+    After Ctrl-C, the result covers the finished pairs. Raises UsageError.
+    """
     if not system.hunt.has_base:
         raise UsageError("--cost compares a variant with its base; add --protocol FILE.py")
     review_mutants([system.hunt])
-    # No pair is long or wide, since a few such runs would dominate the means.
+    # Turn off the occasional extra-large runs, since a few of them would dominate the means.
     system = replace(system, hunt=replace(system.hunt, limits_moves=True))
     start_time = monotonic()
     pairs: list[Pair] = []
@@ -123,7 +130,7 @@ def compare_costs(question: Costs, system: HuntSystem, progress: Listener) -> Co
 
 
 def batches(pairing: Pairing, question: Costs, progress: Listener) -> Iterator[list[Pair]]:
-    """Yield the pairs, a few at a time. The guards have verified each batch."""
+    """Yield pairs of runs in batches, each checked for impure handlers before it is yielded."""
     seconds = question.seconds
     limit = question.examples or (DEFAULT_RUNS if seconds is None else None)
     began = monotonic()

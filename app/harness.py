@@ -36,10 +36,13 @@ class Harness(Generic[N]):
         assert voter.receive("a", 1) == [("a", {"vote": 1})]
         assert voter.node.votes == {1: "a"}
 
-    `__init__` runs at once, and `start` when you call it. Each handler call returns its sends, or
-    LATER after discarding its changes. `choices` lists the values that successive calls of
-    `self.choose` return, by default the first option; for a frozen node, it holds the index of a
-    yielded alternative.
+    The node's `__init__` runs at once, and its `start` only when you call it. Each handler call
+    returns what the handler sends. If the handler defers the event, its changes are discarded and
+    the call returns LATER.
+
+    `choices` lists the values that successive calls of `self.choose` return. The default is the
+    first option. For a frozen (immutable) node, `choices` holds the index of the yielded
+    alternative to take.
 
     Args:
         node: A class node or a frozen node, as a `Network` takes it. It cannot be a program.
@@ -105,10 +108,10 @@ class Harness(Generic[N]):
         return self.call("act", action, choices=choices)
 
     def wait(self, seconds: float) -> None:
-        """Move the clocks that handlers read forward, without sleeping. No timer fires.
+        """Advance the clocks that handlers read by `seconds`, without sleeping. No timer fires.
 
-        They are real until the first call. From then on only `wait` moves them, and `restart`
-        starts the monotonic ones again.
+        Handlers read the real clocks until the first `wait`. From then on only `wait` advances the
+        clocks, and `restart` resets the monotonic ones.
         """
         if type(seconds) not in (int, float) or not 0 <= seconds < inf:
             raise UsageError(f"wait needs a finite number of seconds >= 0, got {seconds!r}")
@@ -123,9 +126,10 @@ class Harness(Generic[N]):
     def call(
         self, handler: str, *arguments: Any, connection: int = 0, choices: Iterable[Any] = ()
     ) -> list[Any]:
-        """Call any handler, as in `call("link_down", "b")`. Its exceptions propagate.
+        """Call any handler, as in `call("link_down", "b")`, and return its sends or LATER.
 
-        A handler with a parameter `connection` receives that number.
+        The handler's exceptions propagate. It receives `connection` if it has a parameter of that
+        name.
         """
         if handler not in EVENTS:
             raise UsageError(f"{handler!r} is not a handler; expected one of {', '.join(EVENTS)}")
@@ -152,7 +156,10 @@ class Harness(Generic[N]):
 
 
 class ManualClock(ClockSource):
-    """Clocks that a test moves. They go on from the real ones, which the node may have read."""
+    """Fake clocks that only the test advances.
+
+    They start from the real time, because the node may already have read the real clocks.
+    """
 
     def __init__(self) -> None:
         self.nanoseconds = {
@@ -167,7 +174,7 @@ class ManualClock(ClockSource):
             self.nanoseconds[name] += passed + passed // GAIN
 
     def reboot(self) -> None:
-        self.nanoseconds.update(monotonic=SECOND, perf_counter=SECOND)  # 0 would count as false
+        self.nanoseconds.update(monotonic=SECOND, perf_counter=SECOND)  # a time of 0 is falsy
 
     def answer(self, name: str, real: Callable[[], float], is_used: bool) -> float:
         reading = self.nanoseconds[name.removesuffix("_ns")]

@@ -1,8 +1,11 @@
-"""The keywords that the fields of questions give to the public functions.
+"""Declare the keyword arguments of `check`, `hunt` and other API functions, for types and `help`.
 
-A type checker cannot follow `Entry`, so the keywords are repeated here. A test compares the two.
-The questions' own constructors would not do: they also have the options of commands, such as
-`json`, and an editor would show each one's declaration in full.
+Each option is defined as a field of a `Question` dataclass, which describes one kind of request.
+`Entry` collects a function's options at run time, where a type checker cannot see them. So the
+TypedDicts here repeat the options, and a test compares the two lists.
+
+The dataclasses' constructors cannot serve as the types. They include command-line options, such as
+`json`, and an editor would show each field's whole declaration.
 """
 
 from __future__ import annotations
@@ -141,15 +144,16 @@ class CompareKeywords(GateKeywords, total=False):
 
 
 def takes_options(function: F) -> F:
-    """Give a function the options of its verb as its signature at run time, for `help`."""
+    """Decorate an API function, so that `help` lists its options by name instead of as `**`."""
     vars(function)["on_export"] = cache(lambda: spell_out(function))
     return function
 
 
 def spell_out(function: Any) -> None:
-    """Put the options in a function's signature and docstring.
+    """Put the options in an API function's signature and docstring.
 
-    That defines all its kinds, so it waits until the package exports this very function.
+    This imports every `Question` class that the function accepts. So it runs only when the function
+    is first looked up in the `roamcheck` package.
     """
     entry = Entry(function.__name__, PYTHON)
     declared = signature(function)
@@ -160,7 +164,10 @@ def spell_out(function: Any) -> None:
 
 
 def parameters(entry: Entry) -> Iterator[Parameter]:
-    """None leaves an option out, and is shown as the default where that depends on the kind."""
+    """Yield a keyword-only parameter for each option of the API function `entry`.
+
+    Its default is None, meaning "not given", if the real default depends on the kind of request.
+    """
     kind_count = len(entry.kinds())
     for name, kinds in entry.owners().items():
         default, *others = {about.default for about in kinds.values()}

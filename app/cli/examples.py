@@ -9,7 +9,7 @@ from roamcheck.nodes.errors import UsageError
 
 # `examples/` lies beside `app/`, in a checkout as in the installed package.
 FOLDER = Path(__file__).resolve().parents[2] / "examples"
-# What `check` needs to end soon.
+# The options with which `check` finishes quickly on these examples.
 CHECK_OPTIONS = {
     FOLDER / "raft.py": " --set servers=3",  # its defaults are meant for `search`
     FOLDER / "programs" / "mqtt_client.py": " --deviations 1",
@@ -25,7 +25,7 @@ HUNT_OPTIONS = {
         "--set thrifty=false --seconds 20",
     ),
 }
-# Examples that are known by a library, whose name their file cannot have without hiding it.
+# Examples that are named after a library. A file with that name would shadow the library.
 LIBRARY_NAMES = {"redis_lock": "redis"}
 SHORT_NAMES = LIBRARY_NAMES | {"mqtt_client": "mqtt"}
 DEFINES_MODEL = re.compile(r"^(    return Network\(|model = )", re.MULTILINE)
@@ -34,10 +34,13 @@ PLAIN_IMPORT = re.compile(r"^import (\w+)$", re.MULTILINE)
 
 
 def example_files() -> dict[str, Path]:
-    """Return the examples by name. Where one has both styles of node, NAME has class nodes."""
+    """Return the path of each example, by name.
+
+    If an example exists twice, NAME is the version with mutable classes, and frozen/NAME the other.
+    """
     files = models_in(FOLDER / "classes")
     for name, path in models_in(FOLDER / "programs").items():
-        # The other files are the services that these models run.
+        # Skip files that define no model: they are the services that the models run.
         if DEFINES_MODEL.search(path.read_text(encoding="utf-8")):
             files[SHORT_NAMES.get(name, name)] = path
     for name, path in models_in(FOLDER).items():
@@ -66,7 +69,7 @@ def summary(path: Path) -> str:
 
 
 def standalone_sources(path: Path) -> dict[str, str]:
-    """Return the text of an example and of those that it imports, by file name.
+    """Return the source of an example and of the examples that it imports, by file name.
 
     Relative imports become absolute, since the copies are not in a package.
     """

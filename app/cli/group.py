@@ -1,4 +1,4 @@
-"""The `roamcheck` command: error handling and dispatch to lazily imported subcommands."""
+"""The top-level `roamcheck` command, which imports and runs a subcommand and handles its errors."""
 
 from __future__ import annotations
 
@@ -97,10 +97,10 @@ class StderrHandler(logging.Handler):
 
 @contextmanager
 def own_logging() -> Iterator[None]:
-    """Show roamcheck's log, and hide those of the libraries that it uses.
+    """Show roamcheck's log messages, and hide those of asyncio and Py4J.
 
-    The root logger gets no handler. That would disable a model's `basicConfig`, and also the
-    handler of last resort.
+    The root logger gets no handler, because that would disable a model's `basicConfig` and
+    `logging.lastResort`.
     """
     for name in ("asyncio", "py4j"):
         logging.getLogger(name).addHandler(logging.NullHandler())
@@ -115,7 +115,7 @@ def own_logging() -> Iterator[None]:
         yield
     finally:
         log.propagate = True
-        log.removeHandler(handler)  # or the next command of this process would say all twice
+        log.removeHandler(handler)  # or a later command in this process would log twice
 
 
 def main() -> None:
@@ -124,9 +124,9 @@ def main() -> None:
     # Make garbage collection rare for `check`, before its modules are imported.
     if sys.argv[1:2] == ["check"]:
         collect_rarely()
-        # Importing NumPy starts a thread per core, and each would spin for 2**26 cycles or more.
+        # Shorten the busy wait of NumPy's threads (one per core), normally 2**26 cycles or more.
         os.environ.setdefault("OPENBLAS_THREAD_TIMEOUT", "4")
-    elif sys.argv[1:2] == ["hunt"]:  # its runs leave garbage, so skip only the last collection
+    elif sys.argv[1:2] == ["hunt"]:  # `hunt` makes garbage, so skip only the collection at exit
         atexit.register(gc.freeze)
     stdout = CheckedStream(sys.stdout)
     sys.stdout = cast(TextIO, stdout)

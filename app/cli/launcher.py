@@ -1,7 +1,8 @@
-"""The start of the `roamcheck` process, which fixes the order of sets for programs.
+"""The entry point of `roamcheck`, which restarts Python with a fixed hash seed.
 
-Whether a model has programs shows only once it is imported, and a restart would then repeat that
-import's effects. So a command restarts before it imports anything slow.
+The seed makes the order of sets reproducible, which a model needs if it runs asyncio programs. Only
+importing the model shows whether it does, and a restart after that would repeat the import's side
+effects. So the restart comes first, before any slow import.
 """
 
 import os
@@ -11,8 +12,8 @@ from roamcheck.checker.support.hash_seed import DEFAULT_SEED, RANDOM, VARIABLE
 
 from .restart import restart_under
 
-# Random hashes protect a real server from keys that are chosen to collide. Only the exceptions are
-# listed, so that a new command cannot be forgotten.
+# These commands run real servers, where random hashes protect against keys chosen to collide. Every
+# other command, including a new one, gets a fixed seed.
 UNSEEDED_COMMANDS = ("run", "serve")
 
 

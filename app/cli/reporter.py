@@ -1,4 +1,11 @@
-"""What the searching commands share: go through the targets, save traces, and print results."""
+"""Print results and save traces for the commands that search a model, such as `check`.
+
+A target is a model that is named on the command line. The output for each target ends in a closing
+block (`Ending`): the verdict, and the commands to run next.
+
+A violation is announced and saved as soon as it is found, and is withdrawn if the final result
+lacks it. An `Unconfirmed` failure is a failing run that has not yet been repeated to confirm it.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +51,7 @@ DEFAULT_FOLDER = "roamcheck-traces"
 
 
 class SavedTrace(NamedTuple):
-    priority: tuple[int, ...]  # `--open` shows the lowest
+    priority: tuple[int, ...]  # `--open` shows the trace with the lowest value
     path: Path
     trace: Trace
 
@@ -63,18 +70,18 @@ class Reporter:
         """
         self.lines = report.JsonLines(json_to)
         self.tell = tell
-        self.hides_output = True  # what handlers print and log during a search
+        self.hides_output = True  # whether to hide what handlers print and log during a search
         self.output = HandlerOutput()
         self.has_shown_trace = False
         self.folder: TraceFolder | None = None  # None: traces are not saved
-        self.codes: list[ExitCode] = []  # of the targets so far, and of failures to save
+        self.codes: list[ExitCode] = []  # the exit codes of finished targets and of failed saves
         self.has_printed = False  # whether the next heading needs a blank line before it
-        self.endings: list[Ending] = []  # of the targets so far
-        self.pending: Ending | None = None  # the last of them, until it is printed
+        self.endings: list[Ending] = []  # the closing blocks of finished targets
+        self.pending: Ending | None = None  # the latest closing block, until it is printed
         self.saved: list[SavedTrace] = []
-        # The violations that have been announced and are in no result yet, with their files.
+        # By property, the trace file of each announced violation that no result contains yet.
         self.announced: dict[str, Path | None] = {}
-        self.unconfirmed: dict[str, Path | None] = {}  # likewise, the failures without a trace
+        self.unconfirmed: dict[str, Path | None] = {}  # the same for `Unconfirmed` failures
         if self.lines.quiet and tell != "none":
             from .options.common import warn_unused
 
@@ -92,7 +99,7 @@ class Reporter:
 
     @contextmanager
     def model_output(self) -> Iterator[None]:
-        """Hide what the model prints and logs, or else keep it off standard output."""
+        """Hide what the model prints and logs if `hides_output`; else send it to standard error."""
         with (
             report.redirect_model_output(),
             self.output.diverted() if self.hides_output else output_shown(),
@@ -146,7 +153,10 @@ class Reporter:
         return code
 
     def conclude(self, ending: Ending) -> None:
-        """End a target's output with this block. It waits for any notes that are still to come."""
+        """Set `ending` as the current target's closing block.
+
+        It is printed later, so that it follows any remaining notes.
+        """
         if self.lines.quiet:
             return
         if not ending.commands:
@@ -167,7 +177,10 @@ class Reporter:
         name: str = "hunt",
         afterwards: Callable[[], None] = lambda: None,
     ) -> ExitCode:
-        """Put the question about each of its targets. Without any, errors go by `name`."""
+        """Call `run` with a copy of `question` for each target, and return the worst exit code.
+
+        Without targets, `run` is called once, and its errors are reported under `name`.
+        """
         if not question.asked.targets:
             return self.for_each([name], (), lambda *_: run(question), afterwards)
 
@@ -193,9 +206,9 @@ class Reporter:
         name_world: bool = False,
         stops_at_first: bool = False,
     ) -> None:
-        """Save and report violations while the search goes on. `record` replaces their files.
+        """Save and report violations while the search goes on. `record` later replaces the files.
 
-        See `record` for `name_world`.
+        With `name_world`, file names say whether the real or the ideal network was assumed.
         """
         is_first = not self.announced
         for violation in violations:
@@ -206,7 +219,7 @@ class Reporter:
             trace = violation.trace
             path = None
             if self.folder is not None and (stem := trace_stem(trace, name, name_world)):
-                with suppress(FileError):  # `record` reports it, if it persists
+                with suppress(FileError):  # `record` reports the error if it persists
                     path = self.folder.save(trace, stem, is_final=False)
             self.announced[name] = path
             when = f" after {plural(violation.states, 'state')}" if violation.states else ""
@@ -219,7 +232,7 @@ class Reporter:
     def announce_unconfirmed(self, failure: Unconfirmed) -> None:
         """Save a failing run before it is shrunk, so that even a killed search leaves it behind."""
         path = None
-        with suppress(FileError):  # `record` reports it, if it persists
+        with suppress(FileError):  # `record` reports the error if it persists
             path = save_unconfirmed(failure, self.folder)
         if failure.name not in self.unconfirmed:
             where = "" if path is None else f"; {path}"
@@ -227,8 +240,11 @@ class Reporter:
         self.unconfirmed[failure.name] = path
 
     def withdraw_announced(self) -> None:
-        """Take back what no result has confirmed, as when the model turned out to break a rule."""
-        if ExitCode.INTERRUPTED in self.codes:  # nothing has refuted these
+        """Retract each announced violation that no result has confirmed, and delete its file.
+
+        This happens, for example, if the model is rejected later in the search.
+        """
+        if ExitCode.INTERRUPTED in self.codes:  # keep the unconfirmed runs; none was refuted
             self.unconfirmed.clear()
         for name in self.announced | self.unconfirmed:
             report.warn(f"note: the violation of {name} is withdrawn; it was not confirmed")
@@ -253,13 +269,13 @@ class Reporter:
             paths = save_traces(result, self.folder, name_world)
             runs = self.record_unconfirmed(result)
         except FileError as error:
-            self.unconfirmed.clear()  # their files may be all that the user gets
+            self.unconfirmed.clear()  # keep the files of unconfirmed runs; there may be no others
             from .options.common import refuse
 
             self.codes.append(refuse(error))
-        if result.stats.time_limit is not None:  # nothing has refuted these
+        if result.stats.time_limit is not None:  # keep the unconfirmed runs; none was refuted
             self.unconfirmed.clear()
-        is_secondary = name_world and system.world != "real"  # its traces are not printed
+        is_secondary = name_world and system.world != "real"  # only real-world traces are printed
         for name, path in paths.items():
             if name in result.traces:
                 priority = is_secondary, *result.relevance(name)
@@ -269,7 +285,10 @@ class Reporter:
         return paths
 
     def record_unconfirmed(self, result: Result) -> dict[str, Path]:
-        """Save the runs that stay unconfirmed, and remove those that a trace has replaced."""
+        """Save the failing runs that are still unconfirmed, and return their paths by property.
+
+        Delete the saved run of each property that now has a confirmed trace.
+        """
         paths = {}
         for name, prop in result.properties.items():
             if prop.trace is not None:
@@ -287,7 +306,7 @@ class Reporter:
         extra: Mapping[str, Any] | None = None,
         name_world: bool = False,
     ) -> None:
-        """As `record`, for a result whose traces are saved in `paths`."""
+        """Output the result's JSON record, errors and warnings. `paths` has its saved traces."""
         system = result.system
         self.lines.add({**result.to_json(paths), **(extra or {})})
         for disagreement in result.disagreements:
@@ -317,7 +336,10 @@ class Reporter:
         commands: Sequence[Command] = (),
         others: Sequence[Result] = (),
     ) -> Ending:
-        """Return the result's ending, with the commands that deal with it, then `commands`."""
+        """Return the result's closing block, with commands that replay the traces in `paths`.
+
+        `commands` are suggested after the urgent replays, and before the optional ones.
+        """
         ending = result.ending(others=others).adding(*self.stale_trace_notes(result))
         culprit = result.culprit()
         urgent = []
@@ -341,7 +363,7 @@ class Reporter:
         return ending.adding(commands=[*urgent, *commands, *optional])
 
     def stale_trace_notes(self, result: Result) -> Iterator[str]:
-        """Point out old counterexamples of properties that now hold. They are never deleted."""
+        """Yield a note for each old trace file of a property that now holds. The files are kept."""
         stem = result.system.trace_files.stem
         # Traces are not saved in this case, so there is no file to look for.
         if self.folder is None or stem is None:
@@ -354,7 +376,7 @@ class Reporter:
                 yield detail("old trace", f"{shown} holds here; {path} is from {origin}")
 
     def print_worlds(self, real: Result, ideal: Result, paths: Mapping[str, Path]) -> None:
-        """Print the verdicts in the two worlds side by side.
+        """Print the verdicts for the real and the ideal network side by side.
 
         The two ends of a link detect a disconnect separately in the real world, and at once in the
         ideal one. `paths` has the real world's trace files, by property.
@@ -371,7 +393,7 @@ class Reporter:
         report.property_table(columns, rows, [paths.get(name) for name in names])
 
     def print_traces(self, result: Result) -> None:
-        """Print the trace of the failure and of every exception, or as many as `--tell` says."""
+        """Print the traces that `--tell` selects: by default, the main failure and exceptions."""
         if not self.shows_traces(result):
             return
         traces = result.traces
@@ -384,7 +406,7 @@ class Reporter:
         if self.tell == "all" or not names:
             for name, trace in result.warning_traces.items():
                 report.prose(f"\n{name}: the trace of the warning\n{trace}")
-        # The ending cites the culprit's steps, so that trace comes last.
+        # Print the main failure's trace last, because the closing block cites its steps.
         culprit = result.culprit()
         for name in sorted(names, key=lambda name: name == culprit):
             self.print_trace(name, result[name])
@@ -413,7 +435,7 @@ def print_output(trace: Trace) -> None:
 
 
 def trace_folder(traces: str | None, lines: report.JsonLines) -> str | None:
-    """Return where traces go: to `--traces`, else to the default, but nowhere with `--json -`."""
+    """Return the `--traces` folder if given, else the default folder, or None with `--json -`."""
     if traces is not None:
         return traces
     return None if lines.quiet else DEFAULT_FOLDER

@@ -1,6 +1,7 @@
-"""Python reads PYTHONHASHSEED only as it starts, so a command changes it by replacing its process.
+"""Restart the running `roamcheck` command with another hash seed, which sets the order of sets.
 
-That must never happen to a script, profiler or debugger that merely runs the command.
+Python reads PYTHONHASHSEED only at start-up, so the process must be replaced. It is never replaced
+if it belongs to a script, profiler or debugger that merely calls the command.
 """
 
 import os
@@ -18,7 +19,7 @@ def restart_for_trace(path: str) -> None:
     from roamcheck.checker.core.traces.stored.folder import read_header
     from roamcheck.checker.support.storage.files import FileError, read_text
 
-    with suppress(FileError):  # the command reports it, after any wrong option
+    with suppress(FileError):  # the command reports the error later, after checking its options
         restart_under(str(read_header(read_text(path)).get("hash_seed")))
 
 
@@ -27,13 +28,14 @@ def restart_under(seed: str) -> None:
     if not is_seed(seed) or seed == hash_seed() or not owns_process():
         return
     environment = dict(os.environ)
-    options = sys.orig_argv[1 : -len(sys.argv)]  # the interpreter's
-    if sys.flags.ignore_environment:  # as under pipx; it must heed this variable, and no other
+    options = sys.orig_argv[1 : -len(sys.argv)]  # the options of Python itself, such as -u
+    # With -E or -I, as under pipx, Python ignores PYTHON* variables. Make it read only the seed.
+    if sys.flags.ignore_environment:
         environment = {k: v for k, v in environment.items() if not k.startswith("PYTHON")}
         options = [heeding for each in options if (heeding := heeding_environment(each)) != "-"]
     environment[VARIABLE] = seed
     arguments = [*options, *sys.orig_argv[-len(sys.argv) :]]
-    # If nothing would change, an option such as -R overrides the variable.
+    # Avoid an endless loop: if the variable is already set, an option such as -R overrides it.
     if arguments != sys.orig_argv[1:] or os.environ.get(VARIABLE) != seed:
         with suppress(OSError):
             if os.name == "nt":
@@ -44,14 +46,17 @@ def restart_under(seed: str) -> None:
 
 
 def heeding_environment(option: str) -> str:
-    """Return an option of Python without the effect of -E: "-uE" gives "-u", and "-I" "-sP"."""
+    """Return a Python option, changed so that it no longer ignores the environment.
+
+    For example, "-uE" becomes "-u", and "-I" becomes "-sP".
+    """
     # W and X take a value, which may follow without a space.
     return re.sub(r"^-[^WX-]*", lambda flags: flags[0].replace("E", "").replace("I", "sP"), option)
 
 
 def owns_process() -> bool:
     """Return whether the process was started as `roamcheck` or `python -m roamcheck`."""
-    modules = []  # of the stack, from the innermost frame
+    modules = []  # the module of each stack frame, innermost first
     frame = sys._getframe()
     while frame.f_back:
         frame = frame.f_back

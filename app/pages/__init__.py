@@ -1,10 +1,11 @@
-"""Trace pages and the interactive explorer.
+"""Show executions and results visually: as HTML pages, as plots, and in the browser explorer.
 
-`builder.py` turns a trace into a protocol-independent `TraceView`, with the help of
-`network_presenter.py` or `pubsub_presenter.py`. `chart.py` draws the view as a message sequence
-chart, and `page.py` embeds that in a self-contained HTML page. `server.py` serves such a page for
-every execution that the user steps through in `explorer.py`. `sweeps/page.py` is the report
-of a sweep and `sweeps/hunt.py` that of a hunt; in both, `sweeps/causes.py` draws the same charts.
-`probability_plot.py` plots probabilities against loss rates.
-`notebook.py` shows a chart in a cell.
+* `builder.py` turns a trace (a recorded execution) into a protocol-independent `TraceView`, with
+  the help of `network_presenter.py` or `pubsub_presenter.py`.
+* `chart.py` draws the view as a message sequence chart.
+* `page.py` embeds the chart in a self-contained HTML page, and `notebook.py` in a notebook cell.
+* `explorer.py` lets the user step through a model, and `server.py` serves its pages.
+* `sweeps/page.py` is the report on a batch of checks, and `sweeps/hunt.py` the report on a batch of
+  random runs. `sweeps/causes.py` draws their charts.
+* `probability_plot.py` plots probabilities against loss rates.
 """

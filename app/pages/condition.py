@@ -1,4 +1,4 @@
-"""Evaluate the conditions typed into the explorer's search box.
+"""Evaluate the conditions that a user types to find a state in the browser (`roamcheck explore`).
 
 A small AST interpreter allows only node names, fields, indexing, comparisons, `and`, `or`, `not`,
 `in` and `len`, so a condition cannot run code:
@@ -44,7 +44,7 @@ class ConditionError(UsageError):
 
 
 class MissingValue(ConditionError):
-    """A key, list item or object that this state lacks, and another may have."""
+    """Raised if a condition reads a key, item or object that is missing in the current state."""
 
 
 def readable_fields(record: object) -> dict[str, object]:
@@ -74,8 +74,8 @@ def example_condition(nodes: Mapping[str, object]) -> str:
 
 def parse_expression(text: str, nodes: Mapping[str, object]) -> ast.expr:
     """Parse a Python expression in which any node name, such as `edge-2`, may precede a field."""
-    # Such a name is no identifier, so it is replaced by an alias while Python parses the text.
-    # The pattern also matches string literals, in order to skip the names inside them.
+    # A name like `edge-2` is no identifier, so it is replaced by an alias while Python parses. The
+    # pattern also matches string literals, in order to skip the names inside them.
     aliases = {name: f"__node_{index}" for index, name in enumerate(nodes)}
     names = "|".join(map(re.escape, sorted(nodes, key=len, reverse=True)))
     pattern = rf"{STRING_LITERAL}|(?<![\w.])(?:{names})(?=\.[^\W\d])"
@@ -196,7 +196,11 @@ def get_field(record: object, name: str) -> object:
 
 
 def get_item(sequence: object, index: object) -> object:
-    """Return `sequence[index]`. Raises MissingValue if another state may have the item."""
+    """Return `sequence[index]`.
+
+    Raises MissingValue if the item is absent but may exist in another state, and ConditionError if
+    the condition is mistaken.
+    """
     if isinstance(sequence, dict):
         with suppress(TypeError):  # an unhashable key
             if index in sequence:  # indexing a defaultdict would add the key

@@ -1,7 +1,7 @@
 """Write a table of results as files for a paper: CSV, LaTeX, a caption and a figure.
 
-Equal data produces identical files. Cells and captions may hold users' names, so each kind of file
-escapes what its reader would otherwise execute.
+Equal data produces identical files. Cells and captions may contain names that users chose. So text
+is escaped wherever a spreadsheet, TeX or Matplotlib would treat it as a formula or command.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ STYLE: Any = {
     "svg.fonttype": "none",
     "pdf.fonttype": 42,  # publishers reject the default, Type 3
 }
-# LaTeX's default font encoding has other glyphs in the places of <, >, | and ".
+# By character, the LaTeX that prints it. Unescaped, <, >, | and " would print as other glyphs.
 LATEX_SYMBOLS = {
     **{char: f"\\{char}" for char in "#$%&_{}"},
     **{char: f"{{{char}}}" for char in "[]*"},  # after \\, these would start an argument
@@ -64,7 +64,7 @@ class Exhibit:
     table: Table
     caption: str
     plot: Callable[[], Figure]
-    typeset: Table | None = None  # replaces `table` in LaTeX, where a page limits the width
+    typeset: Table | None = None  # a narrower table that replaces `table` in LaTeX
 
 
 def write_exhibits(
@@ -116,12 +116,12 @@ def csv_cell(cell: Cell) -> Cell:
     if not isinstance(cell, str):
         return f"{cell:.10g}" if isinstance(cell, float) else cell
     text = escape_controls(cell)
-    # A spreadsheet would run such a text as a formula, even in quotation marks.
+    # Prefix an apostrophe if a spreadsheet would run the text as a formula; CSV quotes do not help.
     return f"'{text}" if text.lstrip().startswith(("=", "+", "-", "@")) else text
 
 
 def latex_table(table: Table, caption: str) -> str:
-    """Return a `tabular` to input into a paper. It needs no package, but uses booktabs' rules."""
+    """Return a LaTeX `tabular` for a paper. It uses booktabs' rules if that package is loaded."""
     head, *rows = (" & ".join(map(latex_cell, row)) + r" \\" for row in table)
     columns = zip(*table, strict=True)
     sides = ("l" if any(map(is_words, cells)) else "r" for _, *cells in columns)
@@ -147,7 +147,7 @@ def latex_cell(cell: Cell) -> str:
 
 
 def latex_text(text: str) -> str:
-    """Return ASCII that every TeX engine prints as `text`, or else as its code points."""
+    """Return `text` as ASCII LaTeX source. An unsupported character prints as its code point."""
 
     def escape(char: str) -> str:
         if char in LATEX_SYMBOLS or char.isascii():
@@ -157,7 +157,7 @@ def latex_text(text: str) -> str:
             return f"\\{LATEX_ACCENTS[parts[1:]]}{{{parts[0]}}}"
         return f"{{{code_point(char)}}}"
 
-    # The pieces are escaped apart, since TeX would join -- or '' into one glyph.
+    # Put {} between repeated punctuation, since TeX would join -- or '' into one glyph.
     pieces = re.split(r"(?<=([-',]))(?=\1)", unicodedata.normalize("NFC", escape_controls(text)))
     return "{}".join("".join(map(escape, piece)) for piece in pieces[::2])
 
@@ -172,24 +172,24 @@ def code_point(char: str) -> str:
 def plot_text(text: str) -> str:
     """Escape a user's text, which Matplotlib would otherwise parse as a formula."""
     text = escape_controls(text).replace("$", r"\$")
-    return f"\u200b{text}" if text.startswith("_") else text  # a legend omits such a label
+    return f"\u200b{text}" if text.startswith("_") else text  # legends skip labels like "_x"
 
 
 def own_style() -> AbstractContextManager[None]:
     """Return a context with Matplotlib's defaults and STYLE. Raises EngineSetupError.
 
-    The user's settings could change a figure, or break it, as `text.usetex` does without LaTeX.
-    They apply again afterwards, for a notebook's own plots.
+    The user's own settings could change a figure, or break it, as `text.usetex` does without LaTeX.
+    They are restored afterwards, for the user's plots in a notebook.
     """
     try:
         from matplotlib import rc_context, rcParamsDefault
     except ModuleNotFoundError:
         raise EngineSetupError(f"figures need matplotlib: {install_hint('sweeps')}") from None
-    except ValueError as error:  # the import reads both of these
+    except ValueError as error:  # importing Matplotlib reads MPLBACKEND and matplotlibrc
         raise EngineSetupError(
             f"matplotlib rejects MPLBACKEND or a matplotlibrc: {error}"
         ) from None
-    # `rc_context` would not restore the backend, and saving a figure does not use it.
+    # Leave the backend alone: `rc_context` would not restore it, and saving does not need it.
     defaults = {key: value for key, value in rcParamsDefault.items() if key != "backend"}
     return rc_context(defaults | STYLE)
 
@@ -210,7 +210,7 @@ def write_figures(
 
 
 def inline_svg(plot: Callable[[], Figure]) -> str:
-    """Return a figure for a page or a notebook. Raises EngineSetupError."""
+    """Return the figure as an <svg> element for a page or a notebook. Raises EngineSetupError."""
     with own_style():
         text = saved(plot(), "svg", dict.fromkeys(("Creator", "Format", "Type"))).decode()
     return text[text.index("<svg") :]  # HTML takes no XML prolog
@@ -220,7 +220,7 @@ def saved(figure: Figure, extension: str, omitted: Mapping[str, None] | None = N
     file = BytesIO()
     metadata = {**FORMATS[extension], **(omitted or {})}
     with warnings.catch_warnings():
-        # An SVG file keeps the text, and its viewer has other fonts.
+        # Missing glyphs do not matter in SVG, which stores text and uses the viewer's fonts.
         warnings.filterwarnings("ignore", "Glyph .* missing|Matplotlib currently does not support")
         if extension != "svg":
             spell_missing_glyphs(figure)
@@ -229,7 +229,7 @@ def saved(figure: Figure, extension: str, omitted: Mapping[str, None] | None = N
 
 
 def spell_missing_glyphs(figure: Figure) -> None:
-    """Replace characters that the font lacks by code points. As boxes, all would look alike."""
+    """Replace each character that the font lacks by its code point, instead of a blank box."""
     from matplotlib.font_manager import findfont, get_font
     from matplotlib.text import Text
 
@@ -238,7 +238,7 @@ def spell_missing_glyphs(figure: Figure) -> None:
     def spelled(label: Text) -> str:
         return "".join(c if ord(c) in known else code_point(c) for c in label.get_text())
 
-    # Each drawing sets the ticks' labels anew, so their axis must have the new texts.
+    # Set tick labels through their axis, since Matplotlib regenerates them on every draw.
     for axis in (axis for axes in figure.axes for axis in (axes.xaxis, axes.yaxis)):
         labels = axis.get_ticklabels()
         if any(spelled(label) != label.get_text() for label in labels):

@@ -1,9 +1,14 @@
-"""Render the pages of `roamcheck explore`: an execution and the steps that can extend it.
+"""Render the pages of `roamcheck explore`, in which the user steps through a model in the browser.
 
-The URL encodes the whole execution, so the browser's history and bookmarks work as usual. It names
-steps by ids of the explorer's own, because a model is rebuilt with more steps when a handler turns
-out to have more branches, and the indices then shift. Each next step is marked with what a bounded
-look-ahead knows about the selected property.
+A page shows an execution and the steps that can extend it. A bounded search (the look-ahead) marks
+each next step with whether the selected property can still be violated after it.
+
+The URL encodes the whole execution, so the browser's history and bookmarks work. It names steps by
+permanent ids, not by index. Indices shift when a handler turns out to have more branches, because
+the model is then rebuilt with more steps.
+
+A model is *widened* if its durations were rounded outwards to coarse clock ticks. It may then
+enable steps that the exact durations rule out.
 """
 
 from __future__ import annotations
@@ -62,7 +67,7 @@ from .export import view_of
 from .view import Row, TraceView
 
 LOOKAHEAD_BUDGET = 200_000  # transitions tried per next step, so that pages load quickly
-MAX_SEARCH_STATES = 200_000  # when searching for a condition
+MAX_SEARCH_STATES = 200_000  # the limit of the search for a state that meets a condition
 MAX_NEXT_STEPS = 40
 MAX_TICKS_PER_CLICK = 1_000
 MAX_RESTORED_NODES = 4_096
@@ -92,7 +97,7 @@ def edit_notice(loaded: Mapping[str, str]) -> str:
 
 
 def disabled_if_raising(step: Step) -> Step:
-    """Return a step that is disabled wherever this one raises, so that a search can go on."""
+    """Return a copy of `step` that is disabled where its handler raises, so a search can go on."""
 
     def act(context: StepContext) -> Disabled | None:
         try:
@@ -104,7 +109,7 @@ def disabled_if_raising(step: Step) -> Step:
 
 
 def with_time(trace: Trace, step: TraceStep) -> TraceStep:
-    """Return a step that follows the trace, with its time. Raises ImpossibleTiming."""
+    """Return `step` with the time at which it happens after `trace`. Raises ImpossibleTiming."""
     if not trace.is_widened:
         return next(with_times([step], trace.time or 0))
     timed = extended(trace, *[replace(step, count=1)] * step.count).steps[-1]
@@ -113,13 +118,11 @@ def with_time(trace: Trace, step: TraceStep) -> TraceStep:
 
 
 class Explorer:
-    """Renders the pages for one system. `result` supplies its model and its counterexamples.
+    """Renders the explorer's pages for one model.
 
-    A page shows an execution, with a link for each step that can extend it. A `path` is that
-    execution, as indices of an initial state and of steps. `selected` names the property that the
-    page tracks. `lookaheads` has, by property, a bounded search that tells whether it can still be
-    violated from a state. The model is rebuilt when a handler turns out to have more branches,
-    which shifts the indices of its steps.
+    In its methods, `path` is the execution on the page, as the indices of an initial state and of
+    steps. `selected` names the property that the page tracks. `lookaheads` maps each property to a
+    bounded search that tells whether the property can still be violated from a state.
     """
 
     def __init__(
@@ -137,13 +140,13 @@ class Explorer:
         self.lock = Lock()  # requests arrive on several threads
         # A witness shows that a goal is reachable, so it is not a counterexample.
         self.traces = {name: t for name, t in result.traces.items() if not t.is_witness}
-        # Addresses name steps by these numbers, which survive a rebuild of the model.
+        # By (action, arguments), a step's id in URLs. The ids survive a rebuild of the model.
         self.step_ids: dict[Hashable, int] = {}
         # The inverse: the step that each number stands for.
         self.steps_by_id: dict[int, Step] = {}
-        self.digests = digests or {}  # of the model's files when it was loaded
+        self.digests = digests or {}  # the hashes of the model's files when it was loaded
         # Turns a node's snapshot back into an object.
-        self.restore = lru_cache(MAX_RESTORED_NODES)(live_node)  # conditions only read them
+        self.restore = lru_cache(MAX_RESTORED_NODES)(live_node)  # cached; only ever read
         if result.failure is None:
             self.load(result.model)
         else:  # the result's model may exclude the steps that raise
@@ -173,10 +176,10 @@ class Explorer:
     def respond(
         self, render: Callable[[Execution, str], T], address: Execution, selected: str
     ) -> T:
-        """Call `render` for the path in an address. Rebuild the model if it needs more branches.
+        """Return what `render` gives for the execution in a URL, rebuilding the model if needed.
 
-        `address` comes from the URL, and lists steps by their permanent ids. `render` receives the
-        same execution with the current model's step indices, and `selected`.
+        `address` lists the execution's steps by their permanent ids. `render` receives the same
+        execution with the current model's step indices, and `selected`.
         """
 
         def attempt(model: Model) -> T:
@@ -185,7 +188,7 @@ class Explorer:
             try:
                 steps = indices_in(model, (self.steps_by_id[number] for number in address.steps))
             except KeyError:
-                steps = (-1,)  # `trace` refuses it
+                steps = (-1,)  # an unknown id; `self.trace` rejects this index
             return render(Execution(steps, address.initial), selected)
 
         with self.lock:
@@ -238,10 +241,10 @@ class Explorer:
             Prospect.MUST_FAIL if s.error or has_failed else self.outlook_label(s.after, selected)
             for s in successors
         ]
-        if trace.is_widened:  # the look-ahead does not solve for real times
+        if trace.is_widened:  # the look-ahead ignores whether exact durations allow a failure
             marks = [Prospect.MIGHT_FAIL if m is Prospect.CAN_FAIL else m for m in marks]
         if trace.violation is None:
-            # A longer wait repeats a tick that is already counted.
+            # Skip the options that wait several ticks, since the single tick is already counted.
             single_marks = [m for s, m in zip(successors, marks, strict=True) if s.count == 1]
             view = self.with_progress_headline(view, trace, selected, single_marks)
             view = self.with_earlier_violation(view, states)
@@ -259,7 +262,10 @@ class Explorer:
         )
 
     def trace(self, path: Execution, preferred: str = "") -> Trace:
-        """Return the trace with the violation that it shows, trying property `preferred` first."""
+        """Return the trace of `path`, marked with a property that it violates, if any.
+
+        An exception takes precedence, and then the property `preferred`.
+        """
         is_known = all(0 <= index < len(self.model.steps) for index in path.steps)
         if not is_known or not 0 <= path.initial < len(self.model.initial_states):
             raise UsageError("the model has no such step or initial state")
@@ -286,16 +292,16 @@ class Explorer:
     ) -> Iterator[TraceStep]:
         """Yield the steps that can follow the trace, numbered as rows of the chart.
 
-        `on_impossible` gets a line for each step that only widened durations enable.
+        If the exact durations rule a step out, call `on_impossible` with the reason instead.
         """
         state = trace.vectors[-1]
         indices = [] if trace.error else self.graph.enabled(self.graph.node_of(state))
         numbers = count(trace.length + 2)  # a heading takes the row after the last step
-        # The many partitions come last, so that the limit on next steps hides nothing else.
+        # Network partitions are numerous, so put them last, where MAX_NEXT_STEPS cuts the list.
         for index in sorted(indices, key=lambda i: self.model.steps[i].action == "partition"):
             # The step number 0 is a placeholder, which is replaced below.
             step = execute_step(self.builder.system.presenter, self.model, 0, index, state)
-            if isinstance(step, TraceStep):  # not a tick that waits for an event that is due
+            if isinstance(step, TraceStep):  # skip a tick that is disabled by an event that is due
                 step = trace.following(trace.steps[-1] if trace.steps else None, step)
                 # A clock tick is offered twice: once alone, and once repeated until something
                 # changes.
@@ -339,7 +345,8 @@ class Explorer:
         outlook = self.lookaheads[selected].outlook_from(state)
         if outlook is None:
             return Prospect.UNKNOWN
-        if self.builder.system.learned.clock_readers:  # other readings may lead elsewhere
+        # If a node reads a clock, untried clock values may fail, so never call a step safe.
+        if self.builder.system.learned.clock_readers:
             return Prospect.UNKNOWN if outlook.violation_distance is None else Prospect.CAN_FAIL
         return Prospect.of(outlook)
 
@@ -378,7 +385,7 @@ class Explorer:
 
         `state` is the last state of `path`. Each of `choices` is an enabled step, its row in the
         chart, and a mark such as "safe" or "must fail" for the selected property. `impossible`
-        describes the steps that have no real time.
+        describes the steps that the exact durations rule out.
         """
         lines = []
         for step, row, mark in choices:
@@ -400,7 +407,7 @@ class Explorer:
         return steps + (details if disabled else "")
 
     def disabled_steps(self, state: State) -> Iterator[str]:
-        """Yield each disabled move or tick, and each delivery that must wait, with why.
+        """Yield a line for each disabled move, clock tick or delivery, with its unmet guard.
 
         A move is an action of the environment, such as a link failure. A delivery is listed only if
         its queue holds a message.
@@ -494,9 +501,9 @@ class Explorer:
     # ---- searching for a state -------------------------------------------------------------------
 
     def find(self, path: Execution, condition: str) -> Execution | str:
-        """Extend `path` to the nearest state that satisfies `condition`, or return why none does.
+        """Return `path` extended to the nearest state that satisfies `condition`.
 
-        Raises ConditionError.
+        If no such path is found, return a sentence that says why. Raises ConditionError.
         """
         state = self.trace(path).vectors[-1]
         holds = parse(condition, self.nodes(state))

@@ -1,4 +1,4 @@
-"""Render a trace as a page, as a chart alone, or for ShiViz."""
+"""Export a trace as an HTML page, as an SVG sequence chart, or as a log for the ShiViz viewer."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Draw what lasts for several rows of a sequence chart: partitions and tcp connections."""
+"""Draw network partitions and TCP connections, which span several rows of a sequence chart."""
 
 from __future__ import annotations
 
@@ -16,17 +16,17 @@ BAR_SPACING = 6  # pixels
 
 @dataclass(slots=True)
 class ConnectionBar:
-    """The rows in which a node holds a connection, drawn on the side that faces the peer."""
+    """A vertical bar beside a node's lifeline, over the rows in which it holds a connection."""
 
     label: str
     x: int
     side: int  # 1 if the peer is to the right, otherwise -1
     opened: int
-    ended: float  # from here on the node has yet to notice
+    ended: float  # the row where the connection ends; the node notices only at `released`
     released: float
 
     def svg(self, y: RowCentre) -> str:
-        """Return a path for the rows while the connection is live, and one for those after."""
+        """Return the bar as SVG: one path while the connection is live, and one after it ended."""
         parts = (("live", self.opened, self.ended), ("ended", self.ended, self.released))
         return "".join(
             f'<path class="connection {kind}" d="M{self.x} {y(top):.0f}V{y(bottom):.0f}"/>'

@@ -1,4 +1,4 @@
-"""The plots of sweeps, each with its table and its caption."""
+"""Plot the results of a sweep (a batch of checks or runs), each plot with a table and a caption."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ Row = Mapping[str, Any]
 MAX_RATE_BARS = 60
 MAX_COLUMNS = 100
 CELL_COLOURS = {"holds": "#d9edf7", "undecided": "#ffe5a8", "error": "#d9c8ec"}
-DELIVERY_TERMS = {  # by column: what a caption says about it
+DELIVERY_TERMS = {  # the caption's explanation of each table column
     "of owed": "An event is owed if it met a route to its subscriber",
     "gain": "A gain is in points of all events, over the first protocol on the same seeds",
     "duplicated": "Duplicated counts the further copies of events that were delivered, per run",
@@ -44,7 +44,7 @@ DELIVERY_TERMS = {  # by column: what a caption says about it
 
 def draw_sweep_figures(folder: Path, summary: Summary) -> list[Path]:
     """Write a sweep's figures, tables and captions, and return their paths. Raises FileError."""
-    # These need pyarrow, without which a command must still load, to print its install hint.
+    # Imported late: these need pyarrow, and without it a command must still print its install hint.
     from roamcheck.checker.sweeps.report.hunt_overview import discoveries
     from roamcheck.checker.sweeps.report.matrix import cost_plots
     from roamcheck.checker.sweeps.report.overview import heat_map, violation_rates
@@ -131,7 +131,7 @@ def delivery_exhibit(summary: DeliverySummary) -> Exhibit:
         cells = (texts[column].replace("-", "\u2212") for column in columns)
         typeset.append([name, f"{texts['loss']} {cell['radio']}", f"{cell['runs']:,}", *cells])
     typeset[0] = ["% of owed" if name == "of owed" else name for name in typeset[0]]
-    rules = [*wording.model_rules(summary)]  # they are among the assumptions
+    rules = [*wording.model_rules(summary)]  # already listed under "Assumptions"
     limits = (fact for fact in wording.limits(summary) if fact not in rules)
     sentences = [
         "Events delivered against the loss of messages, with 95% intervals over runs",
@@ -145,12 +145,12 @@ def delivery_exhibit(summary: DeliverySummary) -> Exhibit:
 
 
 def percentages(share: Row | None, key: str) -> list[float | None]:
-    """Return the share under `key` and the ends of its interval, in percent."""
+    """Return the fraction `share[key]` and the ends of its confidence interval, in percent."""
     return [100 * share[each] if share else None for each in (key, "low", "high")]
 
 
 def protocol_name(summary: DeliverySummary, label: str) -> str:
-    """Return a label without the prefix "base+" of a variant, unless two labels would be equal."""
+    """Return a protocol's short label: "mine" for "base+mine", unless short labels would clash."""
     short = {
         row["label"]: row["label"].replace(row["protocol"], row["protocol"].split("+", 1)[-1], 1)
         for row in summary.asked["configurations"]
@@ -198,7 +198,7 @@ def plot_verdicts(groups: HeatMap) -> Figure:
 
 
 def plot_discoveries(hunts: Sequence[Discoveries]) -> Figure:
-    """Return a plot of the causes and the kinds of failure that a hunt found, against its seeds."""
+    """Return a plot of how many distinct failures were found, against the number of random runs."""
     from matplotlib.figure import Figure
     from matplotlib.ticker import MaxNLocator
 
@@ -260,9 +260,11 @@ def plot_rates(rates: Sequence[Row]) -> Figure:
 
 
 def plot_delivery(summary: DeliverySummary) -> Figure:
-    """Return a row of plots for each radio: the delivery rates, and the traffic that they cost.
+    """Return a figure of delivery rates and traffic against message loss, with a row per radio.
 
-    A model has no owed events. So beside a model, the paired gain takes the place of their plot.
+    A second plot of rates counts only owed events, which met a route to their subscriber. A user's
+    own model has no such count. So if a model is among several curves, that plot shows each curve's
+    gain over the first instead.
     """
     from matplotlib.figure import Figure
 
@@ -291,20 +293,20 @@ def plot_delivery(summary: DeliverySummary) -> Figure:
             axes.set_title(f"{radio} loss: {title}")
             if key != "gain":
                 axes.set_ylim(0, 104)
-            elif index == 0:  # the gains are over this curve
+            elif index == 0:  # the first protocol is the baseline of the gains
                 axes.axhline(0, color=style["color"], linewidth=1)
         sent = {100 * c["loss"]: c["median_sent"] for c in cells if wording.has_traffic(c)}
         traffic.plot([*sent], [*sent.values()], **style)
         traffic.set_title("transmissions in the median run")
     for axes in grid[:, -1]:
-        axes.update_datalim([(0, 0)])  # also gives a single rate an axis from zero
+        axes.update_datalim([(0, 0)])  # start at zero, even with a single loss rate
         axes.autoscale()
     grid[0][-1].set_ylim(bottom=0)
     for axes in grid.flat:
         axes.grid(alpha=0.3)
     for axes in grid[-1]:
         axes.set_xlabel("% of messages lost on each link")
-    # A figure travels without its caption, so its legend has what changes the numbers.
+    # The figure may be shared without its caption, so its legend states the assumptions.
     gaps = wording.delivery_ending(summary).cause
     phrases = filter(None, ["95% intervals", gaps, *delivery_assumptions(summary)])
     title = "\n".join(map(plot_text, wrap("; ".join(phrases), 150, break_on_hyphens=False)))
@@ -318,26 +320,30 @@ def interval(estimate: Row) -> list[float]:
     """Return a delivery rate or a gain with the two ends of its interval, in percent."""
     if "ratio" in estimate:
         return [100 * estimate[key] for key in ("ratio", "low", "high")]
-    margin = estimate["margin"] or 0  # a single pair of runs has none
+    margin = estimate["margin"] or 0  # None for a single pair of runs
     return [100 * (estimate["difference"] + offset) for offset in (0, -margin, margin)]
 
 
 def delivery_assumptions(summary: DeliverySummary) -> list[str]:
-    """Return the workload and the settings in words. A setting of only some curves names them."""
+    """Return phrases that describe the measurement's workload and settings.
+
+    If a setting applies to only some curves, its phrase names those curves.
+    """
     from roamcheck.checker.sweeps.report.delivery_wording import model_rules
     from roamcheck.checker.sweeps.report.limits import assumptions, merged
 
     asked = summary.asked
     settings = {}
-    # By world. A model has the links of the protocols beside it, and those come first.
+    # The assumptions about links, by world ("real" or "ideal"). A user's model shares those of the
+    # bundled protocols, whose rows come first.
     links: dict[str, list[str]] = {}
     for row in asked["configurations"]:
-        # The name of a world means nothing to a paper's reader.
+        # Describe how link failures are detected, since "real" or "ideal" tells a reader nothing.
         world = row.get("world", "")
         notice = NOTICES[WORLDS[world]["notice"]] if world in WORLDS else None
         code = None
         if not row.get("is_model"):
-            code, heading, *links[world], _radio = assumptions(row, {})  # titles have the radio
+            code, heading, *links[world], _radio = assumptions(row, {})  # plot titles name it
             notice = notice or heading
         texts = [code, notice, *links.get(world, ())]
         settings[protocol_name(summary, row["label"])] = [Fact(t, t) for t in texts if t]
@@ -345,13 +351,13 @@ def delivery_assumptions(summary: DeliverySummary) -> list[str]:
     if moves := ", ".join(MOVES.get(kind, kind) for kind in asked["kinds"]):
         phrases.append(f"moves, each after the network is quiescent: {moves}")
     phrases += [rule.text for rule in model_rules(summary)]
-    # Shared settings come first. After a curve's name, they would seem to be that curve's.
+    # Put shared settings first. After a curve's name, they would seem to apply only to that curve.
     facts = sorted(merged([*settings.items()]), key=lambda fact: fact.text != fact.label)
     return [*phrases, *(fact.text for fact in facts)]
 
 
 def delivery_svg(summary: DeliverySummary) -> str:
-    """Return the curves for a page or a notebook, whose own settings of Matplotlib stay."""
+    """Return the delivery figure as SVG, for a page or a notebook."""
     from roamcheck.checker.sweeps.report import delivery_wording as wording
 
     def plot() -> Figure:

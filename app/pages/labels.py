@@ -1,4 +1,4 @@
-"""Format user-defined values compactly for trace pages, keeping their field names."""
+"""Format a user's messages and node states as short labels and tables for a trace's HTML page."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from roamcheck.nodes.snapshot import Packet, Snapshot
 from .view import Table, truncate
 
 MAX_LABEL = 34  # characters on an arrow
-MAX_CELL = 2_000  # characters of one value of a class node
+MAX_CELL = 2_000  # the most characters shown for one attribute of a mutable node
 MAX_NAME = 18  # characters in an arrow's shortest label
 
 
@@ -61,7 +61,10 @@ def field_table(value: object) -> Table:
 
 
 def as_data(message: object) -> object:
-    """Unpack a mutable message if it is a dataclass or NamedTuple of plain data."""
+    """Return the dataclass or NamedTuple inside a `Packet` (a frozen copy of a message).
+
+    Return `message` unchanged if it holds anything but plain data, or has its own `__repr__`.
+    """
     data = message.unpack() if isinstance(message, Packet) else None
     is_record = named_fields(data) and not has_own_repr(type(data))
     return data if is_record and is_plain_data(data) else message

@@ -1,4 +1,4 @@
-"""The headline and chart of a trace's page, as a notebook's output. It needs no script."""
+"""Show a trace in a Jupyter notebook, as a headline and a sequence chart without JavaScript."""
 
 import re
 from uuid import uuid4
@@ -10,7 +10,7 @@ from . import page
 from .chart import MARKERS
 from .export import view_of
 
-# A notebook has rules of its own for these elements, which would move the steps off their rows.
+# Undo the notebook's own CSS for these elements, which would misalign the steps with the chart.
 RESET = ":where(header, p, pre, ol, ul, li, button, em) { all: revert }"
 LAYOUT = """
 & { padding: 8px 12px; background: var(--paper); color: var(--ink); contain: inline-size }
@@ -24,7 +24,7 @@ svg { max-width: none }
 
 def trace_html(trace: Trace) -> str:
     view = view_of(trace)
-    # The headline is no <h1>, which would enter the notebook's table of contents.
+    # The headline is a <p>, since an <h1> would appear in the notebook's table of contents.
     colour = "bad" if view.is_failure else ""
     header = (
         f'<header><p class="over">{escape(view.title)}</p>'
@@ -33,9 +33,9 @@ def trace_html(trace: Trace) -> str:
         f"{page.settings_markup(view.setting, '')}</header>"
     )
     markers = f'<svg width="0" height="0" style="position:absolute"><defs>{MARKERS}</defs></svg>'
-    # All outputs share one document. So the rules are nested under an id, and each chart has its
-    # own arrowheads: those of another would vanish when its cell is hidden. The user's quotes are
-    # escaped, so the pattern finds only tags.
+    # All cells share one document, so nest the CSS rules under a unique id. Give each chart its own
+    # arrowheads too, since shared ones would vanish when their cell is hidden. Quotes in the user's
+    # text are escaped, so the pattern matches only our tags.
     scope = f"roamcheck-{uuid4().hex}"
     chart = markers + page.static_chart(view)
     chart = re.sub(r'<marker id="|marker-end="url\(#', rf"\g<0>{scope}", chart)

@@ -1,4 +1,9 @@
-"""Render a `TraceView` as one self-contained HTML file that needs no server or library."""
+"""Render a trace as one self-contained HTML file that needs no server or library.
+
+The input is a `TraceView`, which holds everything to draw. The page shows a sequence chart, with a
+lifeline for each node and a row for each step. A fold is a range of rows that is collapsed into
+one. A deviation is something that went wrong in the run, such as a delay or a crash.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +22,7 @@ from .chart import MARKERS, MAX_ARROWS, Chart, fit_chart
 from .view import Arrow, Topology, TraceView, folded_view
 
 ASSETS = files(__package__)
-MAX_SETTING = 400  # characters, or about four lines
+MAX_SETTING = 400  # characters (about four lines); longer settings start collapsed
 CONNECTION_LEGEND = (
     "A bar beside a lifeline is a connection, with its number in this trace; it is dashed from"
     " when the connection ends until the node notices. "
@@ -64,7 +69,7 @@ def svg(view: TraceView) -> str:
 
 
 def static_chart(view: TraceView) -> str:
-    """Return the sequence chart of a trace's own page, without its controls: folds stay shut."""
+    """Return the sequence chart as HTML with disabled buttons, and with its folds collapsed."""
     fitted = fit_chart(folded_view(view))
     sizes = f"--lanes:{len(view.lifelines)};--pitch:{fitted.pitch}px;--row:{fitted.row_height}px"
     sizes += f";--number:{number_width(view)}px"
@@ -72,7 +77,7 @@ def static_chart(view: TraceView) -> str:
     steps = "".join(step_items(view, can_unfold=False))
     rows = f'<div class="rows">{fitted.svg()}<ol>{steps}</ol>{end_markup(view)}</div>'
     markup = f'<div class="heads">{heads}</div>{rows}'
-    # User text is escaped, so this finds only tags.
+    # The user's text is escaped, so this matches only our own tags.
     markup = markup.replace("<button ", "<button disabled ")
     return f'<div class="scroll"><div class="trace" style="{sizes}">{markup}</div></div>'
 
@@ -117,7 +122,7 @@ def render_page(
     lifelines = len(view.lifelines)
     last = view.last
     chart = fit_chart(view)
-    narrow = max(60, min(100, 348 // max(1, lifelines)))  # the pitch of the chart for small screens
+    narrow = max(60, min(100, 348 // max(1, lifelines)))  # pixels between lifelines on a phone
     # CSS variables, with which the stylesheet aligns the page with the chart.
     sizes = (
         f"--lanes:{lifelines};--wide:{chart.pitch}px;--narrow:{narrow}px;--row:{chart.row_height}px"
@@ -154,7 +159,10 @@ def render_page(
 
 
 def settings_markup(setting: str, navigation: str) -> str:
-    """Fold long settings, since a library's assumptions would push the chart off the screen."""
+    """Return the settings and `navigation` as HTML.
+
+    Long settings start collapsed, so that they do not push the chart off the screen.
+    """
     if len(setting) <= MAX_SETTING:
         return f'<p class="over">{"<br>".join(filter(None, (escape(setting), navigation)))}</p>'
     return (
@@ -164,7 +172,10 @@ def settings_markup(setting: str, navigation: str) -> str:
 
 
 def with_folded_chart(chart: Chart) -> str:
-    """Return the chart and, if there are folds, its shorter twin. The stylesheet shows one."""
+    """Return the chart as SVG, plus a version with its folds collapsed if it has any.
+
+    The stylesheet shows one of the two at a time.
+    """
     if not chart.view.folds:
         return chart.svg()
     short = Chart(folded_view(chart.view), chart.pitch, chart.row_height)
@@ -204,7 +215,7 @@ def legend(view: TraceView) -> str:
 
 def lifeline_headers(view: TraceView) -> Iterator[str]:
     """Yield the button above each lifeline."""
-    # More lifelines leave room for fewer characters. A long name loses its middle.
+    # With more lifelines, fewer characters fit. A long name is shortened in the middle.
     limit = 13 if len(view.lifelines) <= 5 else 8
     for name in view.lifelines:
         kind = view.kinds[name]
@@ -224,7 +235,7 @@ def idle_nodes_note(view: TraceView) -> str:
 
 
 def number_width(view: TraceView) -> int:
-    """Return the pixels that the longest step number needs: 10 a digit, in bold DejaVu Sans."""
+    """Return the width in pixels of the longest step number, at 10 per bold DejaVu Sans digit."""
     return 10 * len(str(view.step_numbers[-1]))
 
 
@@ -289,7 +300,7 @@ def script_data(view: TraceView) -> dict[str, object]:
         "numbers": view.step_numbers,
         "code": view.code,
         "loop": view.loop,
-        # A long trace may end in routine, far from where it went wrong.
+        # Open at the marked row, since a long trace may end far from where it went wrong.
         "opensAt": view.marked_row if view.folds or view.marks_clue else None,
         "order": view.order,
         "subscribers": view.subscribers,

@@ -29,7 +29,7 @@ MAX_TICKS = 10
 # Okabe and Ito's palette, which colour-blind readers can tell apart.
 COLOURS = ("#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000")
 STYLE = "".join(
-    f".probability {rule}"  # in a notebook, the rules would apply to the whole page
+    f".probability {rule}"  # without this prefix, they would style a whole notebook
     for rule in (
         "text{font:11px 'DejaVu Sans',sans-serif;text-anchor:middle;fill:#222}",
         ".start{text-anchor:start}",
@@ -45,7 +45,7 @@ STYLE = "".join(
 
 
 class Band(NamedTuple):
-    """The least and the greatest probability at one rate."""
+    """A violation's least and greatest probability over all fair schedulers, at one loss rate."""
 
     min: float
     max: float
@@ -53,10 +53,10 @@ class Band(NamedTuple):
 
 
 class LogAxis:
-    """Maps values to the pixels from `start` to `end`, over whole powers of ten."""
+    """A logarithmic axis from pixel `start` to pixel `end`. Calling it maps a value to a pixel."""
 
     def __init__(self, values: Sequence[float], start: float, end: float) -> None:
-        # Rounding keeps a value such as 0.01 ± 1e-17 from adding a power.
+        # Round, so that a float error as in 0.01 ± 1e-17 does not extend the axis by a decade.
         powers = [round(log10(value), 5) for value in values if value > 0] or [0]
         self.highest = ceil(max(powers))
         self.lowest = min(floor(min(powers)), self.highest - 1)
@@ -93,7 +93,10 @@ def require_plottable(path: Path, losses: Sequence[Loss]) -> None:
 
 
 def varying_key(losses: Sequence[Loss]) -> str | None:
-    """Return the label of a key that has another rate in each loss, if there is one."""
+    """Return the key whose rate is different in each of `losses`, or None if there is none.
+
+    A key names the node or channel to which a loss rate applies. "" stands for the general rate.
+    """
     rows = [*map(rates_by_label, losses)]
     for key in (key for row in rows for key in row):
         if len({row.get(key, 0) for row in rows}) == len(rows) > 1:
@@ -102,7 +105,7 @@ def varying_key(losses: Sequence[Loss]) -> str | None:
 
 
 def draw_plot(results: Sequence[ProbabilityResult]) -> str:
-    """Return the SVG for results whose losses have a `varying_key`."""
+    """Return the plot as SVG. The results' loss rates must differ, as `varying_key` tests."""
     key = varying_key([result.loss for result in results])
     assert key is not None
     by_rate = {rates_by_label(result.loss).get(key, 0): result for result in results}
@@ -120,10 +123,10 @@ def draw_plot(results: Sequence[ProbabilityResult]) -> str:
     y = LogAxis([value for band in bands for value in (band.min, band.max)] or [0], bottom, top)
     parts = [*title, *subtitle, *draw_axes(x, y, bottom, f"loss rate of {key}" if key else "")]
 
-    row = bottom + 60  # the height of the next line of the legend
+    row = bottom + 60  # the y position of the legend's next line
     for index, (curve, names) in enumerate(curves.items()):
         colour = COLOURS[index % len(COLOURS)]
-        # Dots shrink from curve to curve, so that a nearly equal one does not hide another.
+        # Each curve has smaller dots than the one before, so that close curves all stay visible.
         radius = 3 + min(1.5, 5 / len(curves)) * (len(curves) - 1 - index)
         swatch = f'<rect x="16" y="{row - 2}" width="18" height="4"/>'
         marks = "".join(draw_curve([*map(x, rates)], y, curve, radius))
@@ -146,7 +149,10 @@ def draw_plot(results: Sequence[ProbabilityResult]) -> str:
 
 
 def group_curves(results: Sequence[ProbabilityResult]) -> dict[tuple[Band, ...], list[str]]:
-    """Return the properties' names by their curve, since equal curves would hide each other."""
+    """Return each distinct curve with the names of the properties that share it.
+
+    Drawn separately, equal curves would hide each other.
+    """
     curves: dict[tuple[Band, ...], list[str]] = {}
     for name in results[0].properties:
         curve = tuple(

@@ -1,4 +1,7 @@
-"""Serve the explorer over HTTP, on the loopback interface only and under a random URL prefix."""
+"""Serve the pages of `roamcheck explore`, in which the user steps through a model in the browser.
+
+The HTTP server listens only on the loopback interface, and every URL has a random prefix.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,7 @@ HEADERS = {
 
 
 class ThreadingServer(ThreadingMixIn, WSGIServer):
-    """One thread per connection, because browsers open connections that they leave idle."""
+    """A WSGI server with a thread per connection, because browsers leave connections idle."""
 
     daemon_threads = True
 
@@ -46,12 +49,11 @@ class QuietRequestHandler(WSGIRequestHandler):
 def serve(
     result: Result, port: int, start: Trace | None = None, digests: Mapping[str, str] | None = None
 ) -> tuple[WSGIServer, str]:
-    """Return a server on loopback, and the address of the page for `start`. Raises OSError.
+    """Return a server on loopback, and the URL of its first page. Raises OSError.
 
-    Pages show a notice once a file in `digests` has been edited.
-
-    `result` is the check whose model is explored. `start` is the execution to show first; by
-    default, the initial state.
+    `result` is the check whose model is explored. `start` is the execution to show first, by
+    default the initial state. `digests` has the hash of each source file, so that pages can warn
+    when one is edited.
     """
     token = token_urlsafe(12)
     explorer = Explorer(result, token, digests)

@@ -1,4 +1,4 @@
-"""Export a trace as a file for ShiViz: each event with its vector clock.
+"""Export a trace as a log for ShiViz, a viewer that orders events by their vector clocks.
 
 ShiViz takes the first line of an uploaded file as the parser's regular expression, and the second
 as the delimiter between executions, which is empty here.
@@ -20,13 +20,13 @@ PARSER = r"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})"
 
 
 def host_name(node: str) -> str:
-    """Return a distinct name without white space, which the parser does not allow in a host."""
+    """Return the node's name with white space encoded, since ShiViz allows none in a host name."""
     # Percent-encode. "%" and "\" are encoded too, to keep names distinct; "" becomes "%".
     return escape_controls(re.sub(r"[\s%\\\ufeff]", lambda match: quote(match[0]), node)) or "%"
 
 
 def event_text(text: str) -> str:
-    """Return one line that the parser cannot mistake for a host and its clock."""
+    """Return `text` as one line that `PARSER` cannot mistake for a host and its clock."""
     # A word, one space and "{" would match the clock line, so the space is doubled.
     return re.sub(r"^(\S*) \{", r"\1  {", escape_controls(text))
 

@@ -1,4 +1,4 @@
-"""The source panel of a page: the lines of the user's code that have acted in a step."""
+"""Collect the lines of the user's code that caused a step's changes, for a trace's HTML page."""
 
 from __future__ import annotations
 
@@ -11,7 +11,8 @@ from roamcheck.checker.core.wording.changes import SourceLine
 
 from .view import Excerpt, truncate
 
-CONTEXT = 4  # lines before and after; a page gets shared, so it holds no whole files
+# The lines shown before and after each line. Pages get shared, so they hold no whole files.
+CONTEXT = 4
 MAX_WIDTH = 200  # characters of one line
 
 
@@ -26,7 +27,7 @@ def excerpts(step: TraceStep) -> tuple[Excerpt, ...]:
 
 
 def excerpt(line: SourceLine, effects: list[str]) -> Excerpt | None:
-    """Return None if the file cannot be read."""
+    """Return the code around `line`, with its `effects`, or None if the line cannot be read."""
     linecache.checkcache(line.path)  # one process may load a model again after an edit
     first = max(1, line.number - CONTEXT)
     lines = linecache.getlines(line.path)[first - 1 : line.number + CONTEXT]

@@ -1,4 +1,8 @@
-"""The page of a `roamcheck.pubsub` model: the steps of a network, on the tree of a scenario."""
+"""Describe the trace of a user's `roamcheck.pubsub` model for its HTML page.
+
+Steps are shown as for any Python model. The nodes are drawn as a tree of brokers with their
+clients, and the headline explains a wrong or missing delivery.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`roamcheck probability`: how likely each property is to be violated if messages get lost."""
+"""The `probability` command: how likely is each violation if messages are lost at random?"""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ RATES_REPLACE_LOSSES = "conflicts with --loss, whose rates replace the budget of
 
 
 class ProbabilityCommand(click.Command):
-    """Explains why an option of `check` is missing, instead of calling it unknown."""
+    """A command that explains why it lacks an option of `check`, instead of calling it unknown."""
 
     def parse_args(self, context: click.Context, args: list[str]) -> list[str]:
         try:
@@ -162,7 +162,7 @@ def probability(
             tables.append(ProbabilityTable(results, at_most))
             if results[0].stats.interrupted:
                 break
-        # As for `check`, the real world decides.
+        # With `--world both`, the first table (real network, not ideal) sets the exit code.
         code = ExitCode.INTERRUPTED if results[0].stats.interrupted else tables[0].exit_code()
         if not reporter.lines.quiet:
             reporter.conclude(ending_of(target, *tables)._replace(exit_code=code))
@@ -174,7 +174,7 @@ def probability(
 def print_results(
     reporter: Reporter, results: Probabilities, at_most: float | None, name_world: bool
 ) -> None:
-    """Emit a line of JSON for each rate, the warnings, and one table."""
+    """Print a line of JSON for each loss rate, the warnings, and one table of probabilities."""
     for result in results:
         reporter.lines.add(result.to_json(at_most))
     system = results[0].system
@@ -192,7 +192,10 @@ def print_results(
 def ending_of(
     target: str, table: ProbabilityTable, ideal: ProbabilityTable | None = None
 ) -> Ending:
-    """Return the block of the world that decides, with whatever differs in the `ideal` one."""
+    """Return the final verdict lines for `table`, plus the facts that differ in `ideal`.
+
+    With `--world both`, `ideal` is the table for a network that detects broken links at once.
+    """
     ending = table.ending(is_command=True).adding(commands=[*next_commands(target, table)])
     if ideal is None:
         return ending
@@ -208,7 +211,7 @@ def next_commands(target: str, table: ProbabilityTable) -> Iterator[Command]:
     flags = given_words("given", "world", "mutant", *CONFIG)
     if outcome is ExitCode.VIOLATED and name in result.needed_losses:
         losses = result.needed_losses[name]
-        # A scenario's radio is reliable unless it is told otherwise, whatever its budget.
+        # Pass --radio too: by default a scenario's radio loses nothing, whatever --losses says.
         if losses and not takes_params(target) and not given_words("radio"):
             flags += ["--radio", cast("ScenarioSystem", result.system).config.assume.radio]
         flags += ["--losses", str(losses), "--first"]

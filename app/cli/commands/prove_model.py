@@ -1,4 +1,4 @@
-"""`roamcheck prove MODEL`: prove the `acyclic` properties of a user's model."""
+"""The part of the `prove` command that proves a user's own model free of routing loops."""
 
 from __future__ import annotations
 
@@ -27,11 +27,14 @@ from roamcheck.checker.verdicts.gate import Gate
 
 
 def is_model(target: str) -> bool:
-    """Tell a model from a protocol or a variant. A file that has both means its variant."""
+    """Return whether `target` names a user's model, not a bundled protocol or a variant of one.
+
+    A file that defines both a model and a `Variant` counts as the variant.
+    """
     if not FILE_TARGET.fullmatch(target):
         return takes_params(target)
     project, file, name = locate(target)
-    with model_errors(file), HandlerOutput().diverted():  # the real import will print it
+    with model_errors(file), HandlerOutput().diverted():  # the later import shows the output
         module = project.import_model()
     members = vars(module)
     if name in members:

@@ -1,4 +1,4 @@
-"""`roamcheck replay`: read a trace, re-execute it, and print it in the requested format."""
+"""The `replay` command, which re-executes a saved trace and prints it in a chosen format."""
 
 from __future__ import annotations
 
@@ -172,8 +172,8 @@ def run_schedule(
     lines: report.JsonLines,
     unfolds: bool,
 ) -> ExitCode:
-    """Do what `--steps-only` asks for: print the answer, then the execution that shows it."""
-    # Handlers run for every outcome here, so their output would say little about the result.
+    """Run the trace's steps against changed code (`--steps-only`), and print the result."""
+    # Hide what handlers print: they also run for outcomes that the shown execution does not take.
     with report.redirect_model_output(), HandlerOutput().diverted():
         target = load_changed(path, model, params) if params else model
         result = replay_schedule(*recordings.load_recording(path, target, protocol, any_name=True))
@@ -187,10 +187,13 @@ def run_schedule(
 
 
 def print_schedule(result: ScheduleResult, text: str) -> None:
-    """Print the answer around `text`, since a trace may end while a property is still false."""
+    """Print the result of `--steps-only` and the trace `text`, with the verdict after the trace.
+
+    The verdict comes last because a trace may end while a property is still false.
+    """
     goals = [p.name for p in result.trace.model.properties if p.kind is PropertyKind.REACHABILITY]
     if result.status is Status.IMPOSSIBLE and result.property not in (None, *goals):
-        # Alone, this status and its exit code would read as an error.
+        # Without an explanation, IMPOSSIBLE and its exit code would look like an error.
         news = f"The counterexample to {result.property} can no longer happen."
         remarks = ["A fix often rules out a recorded step; that is what exit code 4 means.", CAVEAT]
     elif result.status is Status.GONE:
@@ -207,12 +210,12 @@ def print_schedule(result: ScheduleResult, text: str) -> None:
 
 
 def load_changed(path: str, model: str | None, params: dict[str, str]) -> System:
-    """Load `model` as the trace at `path` has recorded it, except for `params`."""
+    """Load `model` with the settings that the trace at `path` records, overridden by `params`."""
     text = read_text(path)
     if model is None or not takes_params(model) or "network" not in read_header(text):
         raise UsageError("--set needs the trace of a Python network, and --model FILE.py")
     inputs = network_reader.loads(text, path).inputs
-    # What the trace records under these names would override the parameter.
+    # Clear the recorded "world" or "losses", which would override a parameter of that name.
     unset = dict.fromkeys(params.keys() & {"world", "losses"})
     changed = {**inputs, **unset, "set": inputs["set"] | params}
     changed["typed"] = [*(inputs.get("typed") or ()), *params]

@@ -1,4 +1,4 @@
-"""`roamcheck run`: run a model's nodes as processes, and validate their logs."""
+"""The `run` command, which runs a model's nodes over TCP and validates their logs."""
 
 from __future__ import annotations
 
@@ -51,8 +51,8 @@ from roamcheck.simulator.timing import Span
 
 from .serve import NO_SECRET, SECRET_FILE, STUBS, with_stubs
 
-FAULTS = {"half-open": "200ms", "delay": "5ms", "loss": "0.05"}  # each with an example
-MAX_CHECKED_STATES = 100_000  # for the verdicts that are shown beside the runs
+FAULTS = {"half-open": "200ms", "delay": "5ms", "loss": "0.05"}  # name -> example value
+MAX_CHECKED_STATES = 100_000  # the state limit of `check_for_comparison`
 Runs = list[tuple[RunRecord, ValidationResult]]
 
 
@@ -134,7 +134,7 @@ def run(
         # A `Note` is auxiliary information for properties, which exists only in the model.
         if noted := getattr(next(iter(configs.values())).layout, "noted", None):
             report.warn(f"note: {', '.join(noted)}: `run` does not transmit a Note")
-        # The nodes will run for real, so a model that would do harm must be refused before.
+        # Check the user's code first: the check refuses harmful code before it runs for real.
         has_own_code = any(map(is_source_name, system.source_files()))
         checked = check_for_comparison(system) if has_own_code else None
         if checked is not None and checked.exit_code is ExitCode.INTERRUPTED:
@@ -260,7 +260,7 @@ def upper_bound(flag: str, span: Span) -> float:
 def execute_runs(
     system: System,
     configs: Mapping[str, NodeConfig],
-    addresses: Mapping[str, Address],  # of each node; empty: they run as tasks of this process
+    addresses: Mapping[str, Address],  # by node; if empty, nodes run as tasks of this process
     timing: RunTiming,
     times: int,
     seed: int,
@@ -320,7 +320,7 @@ def outcome(
         f"{s}: {', '.join(received_events(record.logs[s])) or '–'}"
         for s in system.deployment.subscribers
     )
-    # `Conformance.NONE`: the logs match no execution of the model, so violations may be unknown.
+    # If the logs match no execution of the model (`NONE`), the violations may be unknown.
     unknown = "?" if validation.verdict is Conformance.NONE else "–"
     possible = [f"possibly {prop}" for prop in (*validation.ambiguous, *validation.undecided)]
     violated = ", ".join([*validation.violations, *possible]) or unknown
@@ -411,7 +411,7 @@ def print_violations(
     if (index := first.get(NO_EXCEPTION)) is not None:
         report.say(f"{NO_EXCEPTION} is violated in run {index + 1}: {runs[index][1].exception}")
     if violated and not logs:
-        # `validate` must be told a Python model (`required_target`); a scenario's logs name theirs.
+        # `validate` needs --of for a Python model. The logs of a scenario name their model.
         option = (
             "" if system.trace_files.required_target is None else f" --of {shell_command(name)}"
         )
@@ -422,10 +422,9 @@ def print_violations(
 
 
 def outcome_notes(runs: Runs) -> Iterator[str]:
-    """Explain the outcomes that the table abbreviates.
+    """Yield the notes that explain entries of the table of runs, such as "cut off".
 
-    Each of `runs` is the record of one run on sockets, and the result of validating its logs. A
-    quiescent run is one that ended because the nodes had nothing left to do.
+    Each of `runs` is the record of one run on sockets, and the result of validating its logs.
     """
     yield from dict.fromkeys(note for _, result in runs for note in result.clock_notes())
     if any(r.ambiguous or r.undecided != r.clock_properties for _, r in runs):

@@ -1,4 +1,7 @@
-"""`check` with sizes of networks: close each scope, and print what that shows."""
+"""The part of the `check` command that searches all networks of a given size, such as 3 nodes.
+
+A scope is the set of all networks of one size.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,11 @@ from .hunt_output import FindingOutput
 
 
 def check_sizes(reporter: Reporter, question: Scopes | GraphScopes) -> ExitCode:
-    """Check the scopes in one world or in both; with both, the real one decides the exit code."""
+    """Search the scopes, print the results, and return the exit code.
+
+    `--world both` adds a search in which nodes detect broken links at once. That search does not
+    decide the exit code.
+    """
     real: Result | None = None
     for world in WORLDS if question.world == BOTH_WORLDS else (question.world,):
         limit = question.time_limit()

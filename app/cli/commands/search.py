@@ -1,4 +1,4 @@
-"""`roamcheck search`: randomized search of models that are too large to check exhaustively."""
+"""The `search` command, which samples random runs of a model too large to check exhaustively."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`roamcheck serve`: one node as a process, so that several machines can take part."""
+"""The `serve` command, which runs one node of a model, so that a run can span several machines."""
 
 from __future__ import annotations
 
@@ -165,10 +165,10 @@ def serve_broker(
 
 
 def with_stubs(configs: Mapping[str, NodeConfig], uses_stubs: bool) -> dict[str, NodeConfig]:
-    """Apply `--stubs`. Raises UsageError if it would have no effect.
+    """Return each node's configuration, set to call either its stubs or the real functions.
 
-    A stub is a function that the model substitutes for a real one. Return each node's
-    configuration, set to call its stubs or the real functions.
+    A stub is a function that the model substitutes for a real one. Raises UsageError if `--stubs`
+    was given but no node has any.
     """
     if not any(stub_names(config.layout) for config in configs.values()):
         reject_options(["stubs"], "does not apply: no node of this model has `stubs`")
@@ -186,7 +186,7 @@ async def serve_forever(
 
 
 class RequiredLog:
-    """A node's log. The command stops rather than take a step that it cannot write down."""
+    """A node's log file. If a write fails, the command exits rather than take unlogged steps."""
 
     def __init__(self, node: SocketNode, path: Path) -> None:
         """Open the log at `path` for the entries of `node`. Raises FileError."""
@@ -215,7 +215,7 @@ class RequiredLog:
         try:
             action()
         except OSError as error:
-            self.node.has_raised = True  # no step while the loop closes
+            self.node.has_raised = True  # stops the node's steps while the event loop closes
             self.node.journal = None
             text = f"{self.writer.path}: cannot write the log: {error.strerror}"
             sys.exit(refuse(FileError(text)))
@@ -247,7 +247,7 @@ def serve_until_signal(
 
 @contextmanager
 def cancelled_by_signals(task: asyncio.Task[None]) -> Iterator[None]:
-    """Let a signal stop the task between two steps. A second one interrupts a stuck handler."""
+    """Cancel `task` between two steps on a signal. A second signal interrupts a stuck handler."""
     numbers = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
     # The handlers to restore. A signal that is ignored, as under nohup, stays ignored.
     previous = {n: handler for n in numbers if (handler := signal.getsignal(n)) != signal.SIG_IGN}

@@ -1,4 +1,4 @@
-"""`roamcheck simulate`: estimate how often each property is violated."""
+"""The `simulate` command, which estimates how often each property fails under random delays."""
 
 from __future__ import annotations
 
@@ -50,7 +50,9 @@ from .papers.radio_simulation import (
 
 DEFAULT_TIMING = Timing()
 DEFAULT_RUNS = 200
-AMPLE_LOSSES = 1000  # a rate stops once the budget is spent, so advise one that outlasts a run
+# The --losses value to suggest. It should last a whole run, because --loss stops dropping messages
+# once that many are lost.
+AMPLE_LOSSES = 1000
 RADIO_OPTIONS = {
     *("name", "given", "runs", "seed", "json_to", "log"),
     *("speed", "loss", "mutant", "protocol", "readings", "reading"),
@@ -209,7 +211,7 @@ def simulate(
         reject_options(["speed"], "is for C2 to C32, the papers' evaluation")
         system = load_target(name, {**options, "mutant": mutant}, given)
         runs = runs or DEFAULT_RUNS
-        # Without a stem for file names, traces cannot be saved. That is the case with a mutant.
+        # A protocol with an injected bug has no stem for file names, so it cannot save traces.
         if system.trace_files.stem is None:
             reject_options(("traces", "log"), "does not go with --mutant")
         for folder in filter(None, (traces, log)):
@@ -255,7 +257,7 @@ def simulate(
 
 
 def lossy_command(result: SimulationResult, given_budget: int | None) -> Command | None:
-    """Return the command in which the rate takes effect, if the model's settings rule loss out."""
+    """Return a command line that lets `--loss` take effect, or None if no option is missing."""
     options = []
     has_budget = result.unused_option is None
     if isinstance(result.system, ScenarioSystem):
@@ -269,9 +271,9 @@ def lossy_command(result: SimulationResult, given_budget: int | None) -> Command
 
 
 def uncapped_command(result: SimulationResult, radio: str | None) -> Command:
-    """Return the command with a budget of losses that should outlast a run."""
+    """Return this command line again, with `--losses` high enough to last a whole run."""
     options = ["--losses", str(max(AMPLE_LOSSES, 10 * result.most_lost))]
-    if radio and ":" in radio:  # as in silent:2, which is a budget too
+    if radio and ":" in radio:  # as in silent:2, which also limits the losses
         options += ["--radio", radio.partition(":")[0]]
     return again(*options, purpose="to lose messages at that rate until each run ends")
 
@@ -284,14 +286,17 @@ def next_command(target: str, result: SimulationResult, paths: dict[str, Path]) 
     if violated is not None and system.trace_files.stem is not None:
         return again("--traces", DEFAULT_FOLDER, purpose="to save a failing run for replay")
     budget = given_words("losses")
-    if budget and int(budget[1]) >= AMPLE_LOSSES:  # a search with so many might never end
+    if budget and int(budget[1]) >= AMPLE_LOSSES:  # `check` might never end with that many losses
         budget = ["--losses", "1"]
     flags = [*given_words("given", "world", "mutant", *CONFIG), *budget]
     return Command.of("check", target, *flags, purpose="to try every order of steps")
 
 
 def save_runs(result: SimulationResult, traces: str | None, log: str | None) -> dict[str, Path]:
-    """Save every run to `log`, and the counterexamples to `traces`; return the latter's paths."""
+    """Save every run in the folder `log`, and the counterexamples in the folder `traces`.
+
+    Return the counterexamples' paths by property.
+    """
     stem = result.model.name
     # The result keeps its runs only with `--log`, so this loop is empty if `log` is None.
     for number, trace in enumerate(result.all_traces(), 1):

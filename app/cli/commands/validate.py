@@ -1,4 +1,4 @@
-"""`roamcheck validate`: check that logs are an execution of the model."""
+"""The `validate` command, which checks that the nodes' logs match an execution of the model."""
 
 from __future__ import annotations
 

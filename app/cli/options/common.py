@@ -69,7 +69,7 @@ def refuse(error: Exception) -> ExitCode:
 
 
 def refuse_target(target: str, error: Exception, lines: report.JsonLines) -> ExitCode:
-    """Report bad input for one target, on standard error and as JSON."""
+    """Report `error` about the model `target` on standard error and as JSON; return exit code 2."""
     lines.add(
         {"scenario": None, "network": None, "name": target, "file": target, "error": str(error)}
     )
@@ -91,13 +91,19 @@ def given_options(names: Iterable[str]) -> list[str]:
 
 
 def warn_unused(names: Iterable[str], when: str) -> None:
-    """Warn about options that cannot affect a verdict and have no effect in this call."""
+    """Warn that each option in `names` that the user passed "has no effect", followed by `when`.
+
+    Use this only for options that cannot affect a verdict.
+    """
     for flag in given_options(names):
         report.warn(f"warning: {flag} has no effect {when}")
 
 
 def reject_options(names: Iterable[str], why: str) -> None:
-    """Refuse options that do not apply, and that could misreport a verdict if ignored."""
+    """Raise UsageError, with the reason `why`, if the user passed any option in `names`.
+
+    Use this for options that do not apply, if ignoring them could misreport a verdict.
+    """
     if flags := given_options(names):
         raise UsageError(f"{flags[0]} {why}")
 
@@ -109,7 +115,7 @@ def load_options(options: Mapping[str, Any], params: Sequence[str] = ()) -> dict
 
 
 def load_target(target: Target, options: Mapping[str, Any], params: Sequence[str] = ()) -> System:
-    """Load a target with a command's options. What the model prints goes to standard error."""
+    """Load the model `target` with a command's options, and send its prints to standard error."""
     with report.redirect_model_output():
         return load(target, **load_options(options, params)).select(options.get("properties", ()))
 
@@ -121,7 +127,7 @@ def warn_of_params(system: System) -> None:
 
 
 def to_config(scenario: Scenario, question: OfModel) -> ScenarioConfig:
-    """Return the configuration for the features that apply only to scenarios."""
+    """Return the configuration of a TOML scenario, with the options in `question` applied."""
     from roamcheck.checker.papers.config import make_config
 
     # A scenario's configuration has no parameters, and an injected bug is applied separately.

@@ -1,4 +1,9 @@
-"""The flags that the fields of questions give, and a command that has all those of its verb."""
+"""Generate a command's click options from dataclasses, and parse a command line into one of them.
+
+Such a dataclass is a `Question`: one kind of request, such as an exhaustive check, with a field for
+each option. A command may accept several kinds. It then has the options of all of them, and the
+given options decide which kind is meant.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +40,7 @@ class ByteSize(click.ParamType[int]):
 
 class Flag(click.Option):
     def get_help_extra(self, ctx: click.Context) -> Any:
-        return {}  # a range such as [0<=x<=9223372036854775807] is left to the error
+        return {}  # hide ranges like [0<=x<=9223372036854775807]; errors still show them
 
 
 verbose_option = click.option(
@@ -49,7 +54,10 @@ verbose_option = click.option(
 
 
 def flag_settings(about: Option) -> dict[str, Any]:
-    """Return the keywords of `click.Option`. It has no default, since that depends on the kind."""
+    """Return the keyword arguments of `click.Option` for the option `about`.
+
+    They include no default, because the default depends on the kind of question.
+    """
     if about.form == SWITCH:
         return {"is_flag": True}
     if isinstance(about.form, tuple):
@@ -60,7 +68,7 @@ def flag_settings(about: Option) -> dict[str, Any]:
 
 
 def flags_of(kind: type[Question], *names: str) -> Callable[..., Any]:
-    """Return a decorator that lends these options to a command which asks no such question."""
+    """Return a decorator that adds the options `names`, as `kind` declares them, to a command."""
 
     def add(command: Callable[..., Any]) -> Callable[..., Any]:
         for name in reversed(names):  # click lists the last decorator first
@@ -73,7 +81,7 @@ def flags_of(kind: type[Question], *names: str) -> Callable[..., Any]:
 
 
 def field_values(options: Mapping[str, Option], parsed: Mapping[str, Any]) -> dict[str, Any]:
-    """Return those of click's values that are set, as Python would pass them."""
+    """Convert the options that are set in `parsed` to the values that the Python API takes."""
     values = {}
     for name, about in options.items():
         value = parsed.get(name)
@@ -85,7 +93,8 @@ def field_values(options: Mapping[str, Option], parsed: Mapping[str, Any]) -> di
             value = as_sizes(about.spelled(name), value)
         elif about.is_mapping:
             value = parse_assignments(value, about.spelled(name))
-            if name == "params" and about.form == "NAME=VALUE":  # the model's function types them
+            # The annotations of the model's function decide the types of these values.
+            if name == "params" and about.form == "NAME=VALUE":
                 value = as_params(value)
         values[name] = value
     return values
@@ -105,7 +114,7 @@ def parse_assignments(assignments: Sequence[str], option: str) -> dict[str, str]
 
 
 def ask(verb: str, targets: Sequence[str], flags: Mapping[str, Any]) -> Question:
-    """Return the question of a command line, and print its warnings. Raises UsageError."""
+    """Return the `Question` that a command line states. Prints its warnings; raises UsageError."""
     entry = Entry(verb, COMMAND)
     question = question_from(entry, targets, field_values(entry.options(), flags))
     for text in question.asked.warnings:
@@ -114,7 +123,10 @@ def ask(verb: str, targets: Sequence[str], flags: Mapping[str, Any]) -> Question
 
 
 class QuestionCommand(click.Command):
-    """`--help` lists the flags in `everyday`, in that order, and `--help-all` also the rest."""
+    """A command whose options are generated from the kinds of `Question` that it accepts.
+
+    `--help` lists the flags in `everyday`, in that order. `--help-all` lists all flags.
+    """
 
     def __init__(self, name: str, *, everyday: str, **settings: Any) -> None:
         super().__init__(name, **settings)
@@ -156,7 +168,7 @@ class QuestionCommand(click.Command):
                 declarer = next((base for base in kind.mro() if name in vars(base)), kind)
                 assert issubclass(declarer, Question)
                 sections.setdefault(declarer.section, {})[flag] = record[0], text
-        # What every model needs comes first.
+        # Sections that apply only to the bundled protocols come last.
         for title in sorted(sections, key=lambda title: title.startswith("Bundled")):
             with formatter.section(title):
                 formatter.write_dl([*sections[title].values()], col_max=20)

@@ -1,4 +1,4 @@
-"""The options of the commands that run or read a sweep: its folder and session."""
+"""Spark options and helpers for the commands that run a sweep (a batch of checks) or read one."""
 
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager
@@ -30,7 +30,10 @@ def spark_properties(master: str | None, conf: tuple[str, ...]) -> dict[str, str
 
 @contextmanager
 def starting_spark(session: AbstractContextManager[T], *, on_spark: bool) -> Iterator[T]:
-    """Enter `session` behind a spinner. `report.status` would not do: nothing updates it here."""
+    """Enter the context `session`, and show a spinner while Spark starts.
+
+    `report.status` would show nothing, since it draws only when it is updated.
+    """
     with ExitStack() as stack:
         with ExitStack() as spinner:
             if on_spark and report.has_status_line():
@@ -40,13 +43,13 @@ def starting_spark(session: AbstractContextManager[T], *, on_spark: bool) -> Ite
 
 
 def report_command(folder: str, gate: Gate, *options: str) -> Command:
-    """Return the command that reports on the sweep in `folder`, and judges it by `gate`."""
+    """Return the `report` command for `folder`, with the `--strict` and `--accept` of `gate`."""
     words = [f"./{folder}" if folder.startswith("-") else folder]
     if gate.is_strict:
         words.append("--strict")
     for label in gate.accept:
         words += ["--accept", label]
-    # A session's options are not repeated, since they may hold a password.
+    # Leave out --master and --conf, since they may hold a password.
     is_local = isinstance(parse_location(folder), Path)
     purpose = "" if is_local else "with the same --master and --conf, if any"
     return Command.of("report", *words, *options, purpose=purpose)

@@ -1,1 +1,1 @@
-"""What the commands print: tables, progress and the next step."""
+"""Terminal output for all commands: tables, progress lines and suggestions of what to run next."""

@@ -1,4 +1,8 @@
-"""The commands with which a closing block ends, and the block for several runs."""
+"""Build the command lines that roamcheck suggests running next, such as a `replay` of a failure.
+
+They appear in the closing block (`Ending`), the summary with PASSED or FAILED that ends the output.
+`overall` combines the closing blocks of several models.
+"""
 
 from __future__ import annotations
 
@@ -28,10 +32,13 @@ def replay_command(path: Path, system: TraceSource, purpose: str = "") -> Comman
 
 
 def again(*options: str, purpose: str) -> Command:
-    """Return the running command with further options. One with a value replaces its former use."""
+    """Return the current command line with `options` added.
+
+    An option that has a value replaces an earlier use of the same flag.
+    """
     words = sys.argv[1:]
     for flag in options[:-1:2]:
-        if flag == "--accept":  # its values add up
+        if flag == "--accept":  # repeatable, so keep its earlier values
             continue
         words = [word for word in words if not word.startswith(f"{flag}=")]
         if flag in words:
@@ -45,7 +52,7 @@ def again(*options: str, purpose: str) -> Command:
 
 
 def accepting(ending: Ending, result: Result) -> Ending:
-    """Turn the advice to accept the refused warnings into a command."""
+    """Return `ending` with a command that passes `--accept` for each warning that fails the run."""
     labels = dict.fromkeys(each.label for each in result.gate.objections(result.doubts))
     if not labels:
         return ending
@@ -56,7 +63,10 @@ def accepting(ending: Ending, result: Result) -> Ending:
 
 
 def overall(endings: Sequence[Ending], targets: int) -> Ending:
-    """Return the last block of a command with several targets, so that no pass hides a failure."""
+    """Return one closing block for several models, with the worst of their verdicts.
+
+    It is printed last, so that a later pass cannot hide an earlier failure.
+    """
     ranked = sorted(endings, key=lambda each: [*Word].index(each.word))
     worst = ranked[0]
     facts = [Fact(each.word.lower(), each.headline) for each in ranked]
@@ -87,5 +97,5 @@ def given_words(*names: str) -> list[str]:
 
 
 def details_command() -> list[Command]:
-    """Return the next step for a run that has no better one."""
+    """Return the fallback suggestion: this command again with `-v`, unless it has `-v` already."""
     return [] if report.is_verbose() else [again("-v", purpose="for the details")]

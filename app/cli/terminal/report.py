@@ -25,12 +25,14 @@ from roamcheck.checker.verdicts.verdict import Progress
 
 from .streams import CheckedStream, print_message
 
-VERBOSE = "roamcheck.verbose"  # the key of `-v` in the context of a command
+VERBOSE = "roamcheck.verbose"  # the key under which click's `context.meta` stores `-v`
 BAR_WIDTH = 12
 SPINNER_WIDTH = 2
 SECONDS_BEFORE_STATUS = 2
-LOG_SECONDS = 30.0  # often enough to show that a job is alive, and an hour is only 120 lines
-# A process that is forked while another thread prints would find the stream locked for ever.
+# The time between progress lines in a log. It shows that a job is alive, with 120 lines an hour.
+LOG_SECONDS = 30.0
+# A fork waits for this lock. If another thread were printing during the fork, the child's stream
+# would stay locked for ever.
 PRINTING = threading.Lock()
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(
@@ -54,7 +56,7 @@ def warn(text: str) -> None:
 
 
 def warn_with_command(text: str, command: str) -> None:
-    """The command is not wrapped, so that it can be pasted."""
+    """Print `text` on standard error, then `command` unwrapped, so that it can be pasted."""
     warn(text)
     print(f"  {escape_controls(command)}", file=sys.stderr)
 
@@ -71,7 +73,7 @@ def is_verbose() -> bool:
 
 
 def paint(text: str, style: str) -> str:
-    """Return `text` in a style of rich, if standard output is to have colours."""
+    """Return `text` in a Rich style such as "bold red", or unchanged if colours are off."""
     can_show = is_terminal() and os.environ.get("TERM") != "dumb"
     if os.environ.get("NO_COLOR") or not (can_show or os.environ.get("FORCE_COLOR")):
         return text
@@ -81,7 +83,7 @@ def paint(text: str, style: str) -> str:
 
 
 def print_ending(ending: Ending) -> None:
-    """Print the closing block, after an empty line. Nothing should follow it."""
+    """Print an empty line and the final summary with the verdict. No output should follow."""
     print("", *closing_lines(ending, is_verbose(), paint), sep="\n", flush=True)
 
 
@@ -122,7 +124,7 @@ class JsonLines:
     def add(self, record: object) -> None:
         """Append `record` as one line."""
         if self.target == "-":
-            # JSON is UTF-8. In any other encoding, only its own escapes are read back correctly.
+            # Readers of JSON expect UTF-8. In any other encoding, write non-ASCII as JSON escapes.
             is_utf8 = (sys.stdout.encoding or "utf-8").lower() == "utf-8"
             say(encode_line(record, ensure_ascii=not is_utf8), flush=True)
         elif self.target is not None:
@@ -148,8 +150,8 @@ def has_status_line() -> bool:
 def periodic_log(describe: Callable[[float], str | None]) -> Iterator[None]:
     """Print `describe(seconds so far)` on standard error every LOG_SECONDS, unless it is None.
 
-    A thread does that, since one run may take minutes. Meanwhile a model's clocks and streams may
-    stand in for the real ones, so it looks up neither.
+    A thread prints the lines, since one run may take minutes. While a model runs, the clocks and
+    `sys.stderr` may be replaced. So the thread reads no clock, and keeps the original stream.
     """
     stream = sys.stderr
     working = threading.Lock()
@@ -159,7 +161,7 @@ def periodic_log(describe: Callable[[float], str | None]) -> Iterator[None]:
         while not working.acquire(timeout=LOG_SECONDS):
             seconds += LOG_SECONDS
             if (line := describe(seconds)) is not None:
-                with PRINTING, suppress(OSError, ValueError):  # broken or closed
+                with PRINTING, suppress(OSError, ValueError):  # the stream is broken or closed
                     stream.write(escape_controls(line) + "\n")
                     stream.flush()
 
@@ -174,7 +176,7 @@ def status(label: str = "") -> Iterator[Callable[..., None]]:
     """Yield a function that updates a progress line on standard error.
 
     The line appears after two seconds, and only on a terminal. The function takes a text and, for a
-    bar, the share of the work that is done.
+    bar, the fraction of the work that is done.
     """
     if not has_status_line():
         yield lambda *_: None
@@ -198,7 +200,7 @@ def status(label: str = "") -> Iterator[Callable[..., None]]:
 
 
 def with_bar(prefix: str, text: str, share_done: float) -> str:
-    """Return a progress line with a bar. It goes without `prefix` if it would not fit otherwise."""
+    """Return a progress line with a bar. `prefix` is left out if the line would be too wide."""
     filled = int(share_done * BAR_WIDTH)
     line = f"{'█' * filled}{'░' * (BAR_WIDTH - filled)} {text}"
     return prefix + line if len(prefix + line) + SPINNER_WIDTH <= text_width() else line
@@ -237,7 +239,7 @@ def progress(label: str) -> Iterator[Callable[[Progress], None]]:
                 f"depth {snapshot.depth}",
                 f"{resident() >> 20:,} MiB",
             ]
-            if snapshot.frontier > 0:  # an engine may report none between two levels
+            if snapshot.frontier > 0:  # an engine may report 0 between two depths
                 parts.append(f"frontier {snapshot.frontier:,}")
             # `expected` estimates the final number of states. Extrapolate at the rate so far.
             if snapshot.expected and snapshot.expected > states:
@@ -271,8 +273,8 @@ def prose(text: str) -> None:
 
 
 def print_trace(text: str) -> None:
-    """As `prose`, with a colour for the critical step."""
-    from roamcheck.checker.core.traces.marks import CRITICAL  # a pass loads no traces
+    """Print a trace's text with wrapped lines, and colour the step that is marked as critical."""
+    from roamcheck.checker.core.traces.marks import CRITICAL  # a passing run skips this import
 
     for line in wrap_lines(text.split("\n")):
         print(paint(line, "bold red") if line.startswith(CRITICAL) else line)

@@ -1,4 +1,7 @@
-"""An error handler for encodings that lack roamcheck's symbols, such as a pipe's on Windows."""
+"""Print symbols such as → as ASCII ("->") on streams that cannot encode them.
+
+Importing this module registers a codec error handler. A pipe on Windows needs it, for example.
+"""
 
 import codecs
 
@@ -10,7 +13,10 @@ IN_ASCII = str.maketrans(
 
 
 def spell_out(error: UnicodeError) -> tuple[str, int]:
-    """Write a symbol in ASCII, and escape any other character, so that names stay distinct."""
+    """Return an ASCII replacement for the unencodable text, and the position at which to go on.
+
+    Characters outside `IN_ASCII` become backslash escapes, so that different names stay distinct.
+    """
     assert isinstance(error, UnicodeEncodeError)
     text = error.object[error.start : error.end].translate(IN_ASCII)
     return text.encode("ascii", "backslashreplace").decode(), error.end

@@ -14,8 +14,8 @@ from roamcheck.checker.support.text import escape_controls, wrap_lines
 def print_message(text: str, is_bad_input: bool | None = None) -> None:
     """Print `text` on standard error, after the program's name, and wrapped between words.
 
-    An error about bad input is not wrapped, so that scripts and editors can read it as one line.
-    Unless `is_bad_input` says otherwise, that is any text that starts with "error:".
+    An error about bad input is not wrapped, so that scripts and editors can read it as one line. By
+    default, `is_bad_input` is true if `text` starts with "error:".
     """
     if is_bad_input is None:
         is_bad_input = text.startswith("error:")
@@ -31,7 +31,7 @@ class OutputError(Exception):
     def __init__(self, cause: OSError) -> None:
         super().__init__(cause.strerror or str(cause))
         self.is_disconnected = cause.errno in (EPIPE, EIO)  # the pipe or terminal was closed
-        self.is_disconnected |= os.name == "nt" and cause.errno == EINVAL  # its name for EPIPE
+        self.is_disconnected |= os.name == "nt" and cause.errno == EINVAL  # EPIPE on Windows
 
 
 def null_stream() -> TextIO:

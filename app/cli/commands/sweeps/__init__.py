@@ -1,1 +1,1 @@
-"""The commands `sweep` and `report`, and what they print for each kind of sweep."""
+"""The commands `sweep`, which runs many checks as one batch, and `report`, which sums them up."""

@@ -1,4 +1,4 @@
-"""What `sweep` and `report` print for a measurement of delivery."""
+"""Print the delivery rates that a batch of runs has measured, for `sweep` and `report`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""`roamcheck sweep --deviations K`: what `check --deviations K` does, with a sweep's workers."""
+"""Run `check --deviations K` on the parallel workers of `sweep`, and print the result.
+
+That check tries every execution with at most K deviations, such as a late message or a crash.
+"""
 
 from __future__ import annotations
 
@@ -76,7 +79,8 @@ def sweep_point(reporter: Reporter, next_step: Command, question: DeviationSweep
             else:
                 keep_conclusion(store, found, paths)
     code = jobs.verdict(found, workers).exit_code
-    # Otherwise the reporter would advise repeating the command, which the full folder refuses.
+    # Without a violation, `reporter.ending` could suggest a rerun, which fails because the output
+    # folder is in use.
     ending = reporter.ending(result, paths) if code is ExitCode.VIOLATED else result.ending()
     if ending.word is Word.PASSED and code is not ExitCode.HOLDS:
         ending = ending._replace(word=Word.UNDECIDED, cause=f"a job has failed; {RESUME_HINT}")
@@ -94,7 +98,7 @@ def summarize_deviations(store: Store, asked: dict[str, Any]) -> DeviationSummar
 def print_deviations(
     folder: str, summary: DeviationSummary, verdict: SweepVerdict, lines: report.JsonLines
 ) -> Ending:
-    """Print the stored verdicts, and return their ending. Raises FileError."""
+    """Print the stored verdicts, and return the final summary lines. Raises FileError."""
     conclusion = summary.pop("conclusion")
     try:
         lines.add({**summary, "result": conclusion and conclusion["result"]})
@@ -107,7 +111,7 @@ def print_deviations(
             report.property_table(COLUMNS, conclusion["rows"], paths)
             report.prose("\n".join(conclusion["footer"]))
             for warning in () if "row" in conclusion else shown_warnings(conclusion):
-                report.warn(f"warning: {warning}")  # the verdict lacks those of an older release
+                report.warn(f"warning: {warning}")  # `verdict` lacks an older release's warnings
         print_warnings(verdict, lines.quiet, is_asked=not lines.quiet and "row" in conclusion)
         facts = merged([("", stored_facts(conclusion))])
         return ending.adding(*facts, commands=replay_commands(folder, conclusion, verdict))
@@ -118,7 +122,10 @@ def print_deviations(
 def replay_commands(
     folder: str, conclusion: dict[str, Any], verdict: SweepVerdict
 ) -> list[Command]:
-    """Return a command for each violation. The stored paths start from where the sweep ran."""
+    """Return a `replay` command for each violation whose trace file exists.
+
+    The stored paths are relative to the folder in which the sweep was started.
+    """
     location = parse_location(folder)
     folders = source_folders(LocalStore(location)) if isinstance(location, Path) else ["."]
     result = conclusion["result"]

@@ -1,4 +1,4 @@
-"""The output of a sweep of a Python model or of probabilities: a line for each configuration."""
+"""Print the results of a sweep (a batch of checks) over a model's parameters or loss rates."""
 
 from __future__ import annotations
 
@@ -23,11 +23,9 @@ from .tables import print_fault_models, print_matrix, print_probabilities, print
 def print_grid(
     target: str, plan: SweepPlan, store: Store, verdict: SweepVerdict, lines: report.JsonLines
 ) -> None:
-    """Print the finished combinations of the plan.
+    """Print a table with a row per checked combination of parameters, and a column per property.
 
-    A sweep of the Python model `target` checks each combination of parameter values. `store` holds
-    the results, and `lines` receives them as JSON. The table has a row per combination and a column
-    per property.
+    `target` names the Python model. `store` holds the results, and `lines` receives them as JSON.
     """
     # A job's payload is its parameter values and its world (network assumptions), if one was
     # chosen. All jobs have the same parameters, so the first one supplies the column names.
@@ -66,7 +64,7 @@ def print_grid(
 def print_models(
     plan: SweepPlan, store: Store, verdict: SweepVerdict, lines: report.JsonLines
 ) -> None:
-    """As `print_grid`, for several models."""
+    """Print the results of a sweep of several Python models, as tables that compare the models."""
     doubtful = []
     for record in json_results(store, plan.jobs, verdict.configuration_json):
         lines.add(record)
@@ -110,11 +108,11 @@ def warn_problems(where: str, record: Mapping[str, Any]) -> None:
 
 
 def verdict_cells(record: Mapping[str, Any]) -> dict[str, str]:
-    """Return each property's verdict: the exploration's, unless only a search found a trace.
+    """Return the table cell with each property's verdict.
 
     `record` is the JSON result of one combination of parameters: an exhaustive exploration, with
-    any random "searches" that followed it. A property's "length" is that of its trace, or None
-    without one.
+    any random "searches" that followed it. A search's verdict replaces the exploration's if its
+    `evidence` ranks higher. "length" is the length of a property's trace, or None.
     """
     results = dict(record.get("properties", {}))
     for search in record["searches"]:
@@ -134,6 +132,6 @@ def verdict_cells(record: Mapping[str, Any]) -> dict[str, str]:
 
 
 def evidence(result: Mapping[str, Any]) -> tuple[bool, bool]:
-    """Rank a property's JSON result: a conclusive trace, then a suspicion, then neither."""
+    """Return a sort key that ranks a conclusive trace above a suspected failure, above no trace."""
     has_trace = result.get("length") is not None
     return has_trace and "suspicion" not in result, has_trace

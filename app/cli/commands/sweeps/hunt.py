@@ -1,4 +1,7 @@
-"""What `roamcheck sweep` prints for a hunt."""
+"""Print the results of a hunt (many runs on random networks) for the `sweep` command.
+
+Each seed determines one run. A finding is a failing run that was shrunk to a small example.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +45,10 @@ def print_hunt(
     lines: report.JsonLines,
     gate: Gate,
 ) -> Ending:
-    """Print all stored results, and return their ending. `total` is as in `print_totals`."""
+    """Print the hunt's stored results, and return the final summary lines.
+
+    `total` has the JSON keys "out", "questions" and "complete".
+    """
     verdict = replace(judge_hunts(store, gate), has_ended_early=not total["complete"])
     counts = verdict.counts
     out = total["out"]
@@ -75,7 +81,7 @@ def print_hunt(
 
 
 def hunt_json(number: int, counts: Tally, has_files: bool) -> Row:
-    """Return the results of one configuration."""
+    """Return the JSON results of the configuration with index `number`."""
     outcomes = Counter({name: n for (owner, name), n in counts.outcomes.items() if owner == number})
     findings = [row for row in counts.findings if row["number"] == number]
     errors = [(*error,) for (owner, _), error in counts.errors.items() if owner == number]
@@ -104,7 +110,7 @@ def hunt_json(number: int, counts: Tally, has_files: bool) -> Row:
 
 
 def finding_json(row: JobRow, has_files: bool) -> Row:
-    """Return a finding, with the paths of its files within the sweep's folder."""
+    """Return a finding as JSON, with file paths that are relative to the sweep's folder."""
     names = finding_files(row) if has_files else ()
     paths = {name: f"{FINDINGS}/{name}" for name in names}
     traces = {

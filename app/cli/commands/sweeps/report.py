@@ -1,4 +1,4 @@
-"""`roamcheck report DIR`: summarize the results of a sweep."""
+"""The `report` command, which summarizes the stored results of a sweep (a batch of checks)."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ if TYPE_CHECKING:
     from roamcheck.checker.sweeps.report.overview import Row
     from roamcheck.checker.sweeps.report.verdict import SweepVerdict
 
-REMOTE_TRACES = "roamcheck-traces"  # for a sweep that is not on this machine
+REMOTE_TRACES = "roamcheck-traces"  # the default --traces of a sweep stored on a cluster
 SESSION_DEFAULTS = {
     # The tallies are small, so a task should not open a file for each of 200 partitions.
     "spark.shuffle.sort.bypassMergeThreshold": "0",
@@ -195,7 +195,7 @@ def conclude(ending: Ending, code: ExitCode, lines: report.JsonLines) -> NoRetur
 
 
 def report_ending(folder: str, summary: Summary, verdict: SweepVerdict | HuntsVerdict) -> Ending:
-    """Return the sweep's ending, with the files that were written and the next step."""
+    """Return the final summary: the verdict, the written files and the commands to run next."""
     from roamcheck.checker.sweeps.report.endings import sweep_ending
     from roamcheck.checker.sweeps.report.overview import replay_command
 
@@ -206,7 +206,7 @@ def report_ending(folder: str, summary: Summary, verdict: SweepVerdict | HuntsVe
     commands = []
     example = worst_example(summary) if ending.word is Word.FAILED else None
     if example is not None:
-        if not isinstance(summary, HuntSummary):  # whose cause is that example already
+        if not isinstance(summary, HuntSummary):  # a hunt's ending already names this example
             ending = ending._replace(cause=example_text(summary, example))
         if can_replay(example):
             commands.append(Command(f"{replay_command(example)} --open"))
@@ -219,7 +219,7 @@ def report_ending(folder: str, summary: Summary, verdict: SweepVerdict | HuntsVe
 
 
 def worst_example(summary: Summary) -> Row | None:
-    """Return the violation to look at first: if possible, one that only a variant has."""
+    """Return the violation to show first, preferring one that the unchanged protocol lacks."""
     from roamcheck.checker.sweeps.report.hunt_overview import worst_causes
     from roamcheck.checker.sweeps.report.overview import is_required
 
@@ -256,7 +256,7 @@ def example_text(summary: Summary, row: Row) -> str:
 
 
 def can_replay(example: Row) -> bool:
-    """Return whether its trace is saved, and the Python file that it needs is on this machine."""
+    """Return whether the example's trace is saved, and any Python file it needs exists here."""
     if "network" not in example and "+" not in example["protocol"]:
         return bool(example["trace"])
     target = example.get("local_file") or example["place" if "network" in example else "variant"]
@@ -270,7 +270,7 @@ def needs_spark(folder: str, master: str | None, conf: Collection[str]) -> bool:
 
 
 def inspect_location(folder: str) -> str:
-    """Reject a local folder without a sweep before Spark starts; return the default --traces."""
+    """Return the default of `--traces`. Raises FileError if a local `folder` holds no sweep."""
     from roamcheck.checker.sweeps.report.migration import sweep_manifest
     from roamcheck.checker.sweeps.stores.storage import LocalStore
 
@@ -329,7 +329,8 @@ def run_queries(
 
                 verdict = judge_sweep(store, gate)
                 return summarize_deviations(store, manifest["asked"]), verdict
-            # A row says whether it passes, unless a gate or another scope overrules its warnings.
+            # Each stored row says whether it passes --strict. But --accept, or the result for
+            # another network size, can overrule a row's warnings. So compute the verdict first.
             if gate != Gate() or manifest["kind"] == SCOPES:
                 verdict = judge_sweep(store, gate)
                 passing = verdict.passing if isinstance(verdict, SweepVerdict) else ()
@@ -337,8 +338,8 @@ def run_queries(
             # The summary comes first, since its reader explains a damaged file better.
             summary = summarize(store, set_status)
             verdict = judge_sweep(store, gate)
-            # Unasked, the page and JSON only count warnings. But this one means that a pass is not
-            # about the protocol that failed.
+            # By default, the page and JSON only count warnings. Spell out OTHER_PROTOCOL: it means
+            # that a saved failure passed with a different protocol than the one that failed.
             if isinstance(summary, ScenarioSummary) and any(
                 row["holds_not_strict"] for row in summary.outcomes
             ):
@@ -351,7 +352,10 @@ def run_queries(
 def write_page(
     path: Path, folder: str, summary: Summary, texts: dict[str, str], models: Sequence[str]
 ) -> str | None:
-    """Write the page, given each trace's text by its name. Return why one did not replay, if so."""
+    """Write the HTML report to `path`. Return the first reason why a trace did not replay, if any.
+
+    `texts` maps the name of each trace to its text.
+    """
     from roamcheck.app.pages.sweeps.causes import Traces
     from roamcheck.app.pages.sweeps.hunt import render_hunt
     from roamcheck.app.pages.sweeps.matrix import render_matrix
@@ -400,9 +404,10 @@ def gate_sentences(verdict: SweepVerdict | HuntsVerdict) -> Iterator[str]:
 
 
 def targets_by_place(places: Collection[str], models: Sequence[str]) -> dict[str, str]:
-    """Match the files that the user allows to run with those that were swept, which may have moved.
+    """Map each swept model in `places` to the `--model` file that may be run to replay it.
 
-    A trace records the name of its function.
+    Files match by path, or else by name, since they may have moved. A `:NAME` suffix is ignored,
+    because a trace records the name of its model's function.
     """
     swept = {place: Path(split_target(place)[0]) for place in places}
     targets = {}
@@ -416,7 +421,7 @@ def targets_by_place(places: Collection[str], models: Sequence[str]) -> dict[str
 
 
 def save_scenarios(causes: list[dict[str, Any]], folder: Path | None) -> None:
-    """Write the scenario of each cause beside its trace, as its "scenario_file"."""
+    """Write each cause's scenario to `folder` as TOML, and put the path in its "scenario_file"."""
     from roamcheck.checker.sweeps.report.summary import trace_name
 
     for cause in causes:
@@ -428,15 +433,15 @@ def save_scenarios(causes: list[dict[str, Any]], folder: Path | None) -> None:
 
 
 def save_traces(rows: list[dict[str, Any]], folder: Path | None) -> dict[str, str]:
-    """Replace the text under each row's "trace" by the path that it is written to, or by None.
+    """Write each row's trace to `folder`, and return the traces' texts by file name.
 
-    Return the texts by the names of their files.
+    Each row's "trace" changes from the text to the file's path, or to None if `folder` is None.
     """
     from roamcheck.checker.sweeps.report.summary import trace_name
 
     texts = {}
     for row in rows:
-        if row["trace"] is None:  # a hunt stores none for a mutant or a suspect
+        if row["trace"] is None:  # none is stored for injected bugs or suspected failures
             continue
         name = trace_name(row)
         texts[name] = row["trace"]

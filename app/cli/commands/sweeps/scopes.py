@@ -1,4 +1,4 @@
-"""What `roamcheck sweep` prints for scopes."""
+"""Print the results of the `sweep` command for scopes. A scope is all networks of one size."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def print_scopes(
     seconds: float,
     lines: report.JsonLines,
 ) -> None:
-    """Print all stored results. `total` is as in `print_totals`."""
+    """Print all stored results. `total` has the JSON keys "out", "questions" and "complete"."""
     summary = scopes.summarize_scopes(store, dict(plan.asked), verdict.passing)
     out = total["out"]
     has_files = isinstance(store, LocalStore)

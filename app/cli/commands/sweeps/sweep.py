@@ -1,4 +1,4 @@
-"""`roamcheck sweep`: check many configurations, on Spark or in one process."""
+"""The `sweep` command, which checks many configurations, on Spark or in one process."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ if TYPE_CHECKING:
     from roamcheck.checker.sweeps.stores.store import Store
 
 ENUMERATION_BOUNDS = (*SIZES, "kinds", "leaders", "unordered", "where", "at_most")
-# The axes, under their names in the manifest.
+# The options that a sweep varies: key in the stored manifest -> name of the option.
 STORED_AXES = {"protocols": "protocol", "radios": "radio", "worlds": "world"}
 STORED_AXES |= {name: name for name in ("readings", "in_flight", "bounce", "client_links")}
 
@@ -145,9 +145,9 @@ def sweep(models: tuple[str, ...], **flags: Any) -> None:
 
 
 def report_unplanned(question: Sweep, lines: report.JsonLines) -> ExitCode:
-    """Say that the time was up before the scenarios were all known.
+    """Report that the time limit expired while the scenarios were still being listed.
 
-    To check only the first would not do, since `--resume` needs the same scenarios each time.
+    No scenario is checked then, since `--resume` needs the same complete list each time.
     """
     code = ExitCode.UNDECIDED
     lines.add({"out": str(question.out), "questions": 0, "complete": False, "exit_code": int(code)})
@@ -168,7 +168,7 @@ def page_options(question: Sweep) -> list[str]:
 
     if isinstance(question, DeliverySweep):
         return ["--html", "report.html"]
-    if "loss" in question.asked.given:  # it has none
+    if "loss" in question.asked.given:  # a sweep of probabilities has no traces
         return []
     files = [*question.asked.targets]
     if isinstance(question, ProtocolAxes):  # a page can draw only one variant
@@ -184,13 +184,14 @@ def make_plan(question: Sweep) -> SweepPlan:
     from roamcheck.checker.sweeps.plans.networks import NetworkChecker
 
     if isinstance(question, ScenarioSweep):
-        losses = losses_of(question)  # a bad one is refused before a long enumeration
+        losses = losses_of(question)  # refuses a bad --loss before a long enumeration
         is_slow = question.enumerate or question.generate is not None
         limit = TimeLimit(question.seconds if is_slow else None)
         return limit.run(partial(scenario_plan, question)).at_losses(losses)
     with report.redirect_model_output():
         plan = plan_of(question)
-    # A lower default would leave a model undecided that the present one proves.
+    # Warn that random runs may start only after hours. A lower default of --max-states would avoid
+    # that, but would leave some models undecided.
     note = plan.execute.late_start_note if isinstance(plan.execute, NetworkChecker) else ""
     if note and plan.limits.seeds and "max_states" not in question.asked.given:
         report.warn(note.format(max_states=plan.limits.max_states))
@@ -285,9 +286,10 @@ def manifest_options(question: ScenarioSweep) -> dict[str, Any]:
 
 
 def execute_sweep(plan: SweepPlan, store: Store, seconds: float | None) -> ExitCode | None:
-    """Run the unfinished jobs. Return an exit code only if the sweep ends early.
+    """Run the unfinished jobs. Return None if all finish, and otherwise an exit code.
 
-    It is 0 if the time was up, which leaves the answer to the rows and to those that are missing.
+    If `seconds` ran out, the code is 0, so that the caller derives the verdict from the stored
+    results and the missing ones.
     """
     from roamcheck.checker.sweeps.plans.sweep import run_phases
     from roamcheck.checker.sweeps.report.verdict import look_for_violation
@@ -313,7 +315,10 @@ def print_results(
     seconds: float,
     lines: report.JsonLines,
 ) -> Ending:
-    """Print the stored results, and return their ending. `total` is as in `print_totals`."""
+    """Print the stored results, and return the final summary lines.
+
+    `total` has the JSON keys "out", "questions" and "complete".
+    """
     from roamcheck.checker.sweeps.report.endings import sweep_ending
     from roamcheck.checker.sweeps.report.verdict import SweepVerdict, judge_sweep
 

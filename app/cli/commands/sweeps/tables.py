@@ -1,4 +1,8 @@
-"""What `sweep` and `report` print above their closing block."""
+"""Print the tables of the `sweep` and `report` commands, which sum up a batch of checks.
+
+A cause is a group of similar violations. The closing block, with PASSED or FAILED, is printed
+elsewhere.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +58,7 @@ if TYPE_CHECKING:
 
 MAX_PRINTED_ROWS = 20  # the JSON output and the trace files are complete
 MAX_PRINTED_CAUSES = 10
-MAX_BRIEF = 3  # entries of a list without -v
+MAX_BRIEF = 3  # the most entries that a list shows without -v
 SETBACKS = ("broken", "first_undecided", "first_not_applicable")  # only the second protocol fails
 OUTCOME_ROWS = {
     "holds": "hold",
@@ -66,7 +70,7 @@ OUTCOME_ROWS = {
 }
 BRIEF_SHRUNK_NOTE = "A few seeds were shrunk; the others were only counted, and can hide a cause."
 MAX_WIDTH = 80
-DETAIL = " " * 6  # deeper than the continuation of the line above
+DETAIL = " " * 6  # indented further than the wrapped part of the line above
 
 
 def print_report(summary: Summary) -> None:
@@ -92,14 +96,14 @@ def print_report(summary: Summary) -> None:
 
 
 def print_result(summary: Summary) -> None:
-    """Print the sentences with which the page begins. `print_warnings` has the warnings."""
+    """Print the sentences that state the sweep's result, except for the warnings."""
     for sentence in summary.result:
         if not isinstance(sentence, hunt_overview.WarningOutcome):
             print_text(sentence)
 
 
 def print_verbose_result(summary: Summary) -> None:
-    """Without -v, a table and the closing block take the place of the sentences."""
+    """Print the sentences that state the sweep's result, but only with -v."""
     if report.is_verbose():
         print_result(summary)
         report.say("")
@@ -108,7 +112,10 @@ def print_verbose_result(summary: Summary) -> None:
 def print_warnings(
     verdict: SweepVerdict | HuntsVerdict, is_quiet: bool, is_asked: bool = False
 ) -> None:
-    """Print the warnings: on standard error if a gate asks for them, and else as a section."""
+    """Print the sweep's warnings, normally as a section of the report.
+
+    With `is_asked`, `--strict` or `--accept`, they all go to standard error instead.
+    """
     if isinstance(verdict, SweepVerdict) and not is_quiet:
         print_unreached(verdict)
     warnings = verdict.notices
@@ -121,7 +128,7 @@ def print_warnings(
     if is_quiet or are_in_tables or not warnings:
         return
     report.say("")
-    # Thousands of configurations may each word a warning in their own way.
+    # Group similar warnings, since thousands of configurations may each have their own wording.
     alike: dict[str, list[str]] = {}
     for warning in warnings:
         has_own_command = warning.code is Code.OTHER_PROTOCOL
@@ -148,7 +155,7 @@ def page_width() -> int:
 
 
 def print_text(text: str, indent: str = "") -> None:
-    """Print a paragraph that may contain a user's text."""
+    """Print a wrapped paragraph, and escape control characters, since it may quote the user."""
     for line in wrap_words(indent + escape_controls(text), page_width(), indent + "  "):
         report.say(line)
 
@@ -159,12 +166,12 @@ def print_title(title: str) -> None:
 
 
 def print_table(columns: Sequence[str], rows: Sequence[Sequence[str]], keys: int = 1) -> None:
-    """Print a table, in several parts if it is too wide. Each repeats the first `keys` columns."""
+    """Print a table, split into parts if too wide. Each part repeats the first `keys` columns."""
     widths = [max(map(len, cells)) + GAP for cells in zip(columns, *rows, strict=True)]
     parts = [[*range(keys)]]
     for index in range(keys, len(columns)):
         needed = sum(widths[i] for i in (*parts[-1], index)) - GAP
-        # A column of prose wraps instead.
+        # A wide last column is wrapped instead of starting a new part.
         is_prose = index == len(columns) - 1 and widths[index] > page_width() // 2
         if needed > page_width() and len(parts[-1]) > keys and not is_prose:
             parts.append([*range(keys)])
@@ -201,7 +208,7 @@ def text_cells(row: Row, columns: Iterable[str]) -> list[str]:
 
 
 def print_work(summary: CheckSummary, names: Sequence[str]) -> None:
-    """Print what took the time, with -v. `names` are the columns that identify a job."""
+    """With -v, print the slowest jobs and the totals. `names` are the columns that name a job."""
     if report.is_verbose():
         print_slowest(summary.slowest, names)
         print_totals(summary.totals)
@@ -282,7 +289,7 @@ def print_probabilities(rows: Sequence[JobRow]) -> None:
         print_section(title, columns, cells, keys=len(columns))
     report.say("")
     for note in probabilities.notes(rows):
-        if as_fact(note).label != "assumes":  # the closing block has that
+        if as_fact(note).label != "assumes":  # the closing block lists the assumptions
             print_text(note)
 
 
@@ -387,7 +394,10 @@ def print_network_causes(summary: CheckSummary) -> None:
 
 
 def print_matrix(table: Row) -> None:
-    """Print one column after another, since 80 characters have no room for them side by side."""
+    """Print a comparison of several models, with a separate table for each column of `table`.
+
+    The columns would not fit side by side in 80 characters.
+    """
     models = [*matrix.rows_of(table)]
     print_text(matrix.headline(table))
     for index, column in enumerate(table["columns"]):
@@ -465,7 +475,7 @@ def print_protocols(summary: CheckSummary) -> None:
         judged[row["property"], row["protocol"]] += row["violated"] + row["holds"]
     for name in overview.ordered_properties(row for row in summary.verdicts if row["violated"]):
         remark = "" if overview.is_required(summary.asked, name) else " (not promised)"
-        # A bare 0 would clear a protocol for which the property was never decided.
+        # Write "no verdict" if the property was never decided: 0 would suggest that it holds.
         cells = (
             f"{violated[name, each]:,}" if judged[name, each] else "no verdict" for each in models
         )
@@ -513,7 +523,7 @@ def print_causes(causes: Sequence[Row]) -> None:
         )
         if row["cause_lines"] and report.is_verbose():
             print_text(f"runs {describe(parse_citations(row['cause_lines']))}", INDENT)
-        is_variant = "variant" in row  # whose trace needs an option to replay
+        is_variant = "variant" in row  # a variant's trace needs an option to replay
         report.say(
             INDENT + escape_controls(overview.replay_command(row) if is_variant else row["trace"])
         )
@@ -539,14 +549,14 @@ def print_scope_report(summary: ScopeSummary) -> None:
                 if cause["scenario_file"] or cause["trace"]:
                     report.say(INDENT + escape_controls(hunt_overview.cause_command(cause)))
     report.say("")
-    print_text(scopes.legend(summary))  # it says which bounds the names stand for
+    print_text(scopes.legend(summary))  # explains the bounds in the scopes' names
 
 
 # ---- hunts ---------------------------------------------------------------------------------------
 
 
 def print_hunt_tables(summary: HuntSummary) -> None:
-    """Print the failing seeds and the names of the causes, as `sweep` does at the end of a hunt."""
+    """Print the failing seeds and their causes, after `sweep` has made its random runs."""
     if isinstance(summary, MatrixSummary):
         print_matrix(summary.table)
         return
@@ -554,7 +564,8 @@ def print_hunt_tables(summary: HuntSummary) -> None:
     print_failing_seeds(summary, room() if summary.asked.get("regressions") else None)
     for hunt, causes in hunt_overview.causes_by_hunt(summary):
         for blame, title, group in hunt_overview.cause_groups(hunt, causes):
-            if blame is None or report.is_verbose():  # the closing block sums up the others
+            # Without -v, leave causes that were compared with a base protocol to the closing block.
+            if blame is None or report.is_verbose():
                 (print_cause_extents if blame == "own" else print_cause_names)(title, group)
 
 

@@ -1,8 +1,8 @@
-"""Record what the steps of a search reach: lines of the user's code, and messages hit by faults.
+"""Measure the coverage of a search: the user's lines that ran, and the messages that met a fault.
 
-A `Recorder` is active only while a step asks a node for its reaction. So properties, constructors
-and executions on live objects add nothing to it. Memoization hides nothing either, since it records
-the first call on each input and outlives the rebuilds of a model.
+A `Recorder` is active only while a step of the search calls a node's handler. Properties,
+constructors and reruns outside the search are not recorded. Caching of handler results hides
+nothing: the first call on each input is recorded, and the recorder is kept if the model is rebuilt.
 
 A line is watched only until it has run once. From Python 3.12, `sys.monitoring` then stops
 reporting it. Python 3.11 has only `sys.settrace`, which slows down all code. There, `traced` wraps
@@ -32,7 +32,8 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 MONITORING: Any = getattr(sys, "monitoring", None)
-UNRESERVED_TOOLS = (3, 4)  # the others are for debuggers, coverage, profilers and optimizers
+# The tool IDs of `sys.monitoring` that are not reserved for debuggers, coverage and the like.
+UNRESERVED_TOOLS = (3, 4)
 BACKWARD_JUMPS = frozenset(opcode for name, opcode in opmap.items() if "BACKWARD" in name)
 # Why a message from one node to another did not arrive as usual.
 LINK_DOWN = "link down"
@@ -40,12 +41,13 @@ RECEIVER_DOWN = "receiver down"
 LOST = "lost"
 DUPLICATED = "duplicated"
 DIAL_DROPPED = "dial dropped"
-# The causes of a partition. A direction's slot holds them as bits, because they heal separately.
+# A partition is caused by a move that the model declares, or by its budget of faults. The state
+# holds the causes as bits for each direction of a link, because they heal separately.
 BY_MOVE, BY_BUDGET = 1, 2
 
 
 def blocked_by(causes: int) -> str:
-    """Return the reason for a direction that partitions block, given the value of its slot."""
+    """Return the reason to record for a message that a partition blocks. `causes` has BY_* bits."""
     return f"blocked by {causes}"
 
 
@@ -58,7 +60,7 @@ class WatchedFunction(Protocol):
         """A name that is the same in every process."""
 
     def line_groups(self) -> Iterable[frozenset[int]]:
-        """Return the lines to watch. Those of one group count as executed together."""
+        """Return the lines to watch, in groups. If one line runs, its whole group counts as run."""
 
 
 class LineWatch:
@@ -88,7 +90,7 @@ class LineWatch:
         self.trace: TraceFunction = trace
 
     def last_useful_line(self) -> float:
-        """Return the line after which a call cannot get to any that has yet to run."""
+        """Return the line beyond which a call cannot reach any line that has yet to run."""
         return inf if self.has_loop else max(self.groups, default=0)
 
     def hit(self, line: int) -> None:
@@ -101,15 +103,17 @@ class LineWatch:
 
 
 class Recorder:
-    """What the steps of one check have reached in this process."""
+    """The executed lines and the disturbed messages of one check, in this process."""
 
     def __init__(self, functions: Iterable[WatchedFunction]) -> None:
-        self.lines: set[tuple[str, int]] = set()  # the executed ones, with their function's key
+        self.lines: set[tuple[str, int]] = set()  # (function key, line) of each executed line
         self.disturbed: set[tuple[str, str, str]] = set()  # (cause, sender, receiver) of messages
         self.has_gaps = False  # whether lines may have run unobserved
-        self.observe_node: Callable[[object], None] | None = None  # if the nodes' code has limits
+        # Called with each new node state, if the nodes' code has a limit such as a window size.
+        self.observe_node: Callable[[object], None] | None = None
         watches = (LineWatch(self, function) for function in functions)
-        # By address, since code objects compare by value.
+        # The watches are keyed by the address of the code object, since code objects compare by
+        # value.
         self.watches = {id(watch.code): watch for watch in watches if watch.groups}
         self.monitored: list[CodeType] = []
         self.uses_settrace = monitoring_tool() is None
@@ -125,7 +129,7 @@ class Recorder:
             self.native_tracer = extension.LineTracer(self.watches)
 
     def start_monitoring(self) -> None:
-        """Ask for the watched lines, including those that an earlier recorder has switched off."""
+        """Enable line events for the watched code, even where an earlier recorder disabled them."""
         MONITORED.add(self)
         self.monitored = [watch.code for watch in self.watches.values()]
         for code in self.monitored:
@@ -133,7 +137,7 @@ class Recorder:
             MONITORING.set_local_events(monitoring_tool(), code, MONITORING.events.LINE)
 
     def stop_monitoring(self) -> None:
-        """Leave the user's code uninstrumented, until the next call of `recorded`."""
+        """Disable this recorder's line events, until the next call of `recorded`."""
         MONITORED.discard(self)
         while self.monitored:
             code = self.monitored.pop()
@@ -142,11 +146,12 @@ class Recorder:
 
 
 ACTIVE = PerThread[Recorder]()
-MONITORED: WeakSet[Recorder] = WeakSet()  # several, if checks run in threads or within one another
+# The recorders that use `sys.monitoring`. Checks in threads, or nested checks, each have one.
+MONITORED: WeakSet[Recorder] = WeakSet()
 
 
 def claim_tool(name: str, **callbacks: Callable[..., object]) -> int | None:
-    """Return an identifier for `sys.monitoring` with these callbacks by event, if one is free."""
+    """Register the callbacks under a free tool ID of `sys.monitoring`. Return the ID or None."""
     for tool in UNRESERVED_TOOLS if MONITORING else ():
         if MONITORING.get_tool(tool) is None:
             MONITORING.use_tool_id(tool, name)
@@ -162,7 +167,7 @@ def monitoring_tool() -> int | None:
 
 
 def on_line(code: CodeType, line: int) -> object:
-    """Record a line for `sys.monitoring`, and switch it off unless a recorder still awaits it."""
+    """Record an executed line, and disable its event unless another recorder still watches it."""
     if (recorder := ACTIVE.value) is not None and (watch := recorder.watches.get(id(code))):
         watch.hit(line)
     watches = (each.watches.get(id(code)) for each in [*MONITORED])
@@ -182,13 +187,13 @@ def recorded(recorder: Recorder | None, function: Callable[..., T], *args: Any) 
 
 
 def traced(function: Callable[..., T], *args: Any) -> T:
-    """Call a function that runs a handler. Without `sys.monitoring`, only such calls are seen."""
+    """Call a function that runs a handler, under `sys.settrace` if monitoring is unavailable."""
     recorder = ACTIVE.value
     if recorder is None or not (recorder.uses_settrace and recorder.watches):
         return function(*args)
     native_tracer = recorder.native_tracer
     tracer = native_tracer or recorder.trace_call
-    # There is only one trace function, and a debugger or coverage.py has the better claim to it.
+    # Python allows only one trace function, so leave that of a debugger or coverage.py in place.
     if (previous := sys.gettrace()) is not None:
         recorder.has_gaps |= previous is not tracer
         return function(*args)
@@ -202,16 +207,16 @@ def traced(function: Callable[..., T], *args: Any) -> T:
         if sys.gettrace() is tracer:
             recorder.has_gaps |= native_tracer is not None and not native_tracer.is_recording()
             sys.settrace(None)
-        else:  # a breakpoint has replaced it, or a stack overflow has removed it
+        else:  # a breakpoint has replaced our tracer, or a stack overflow has removed it
             recorder.has_gaps = True
 
 
 @contextmanager
 def tracer_restored() -> Iterator[None]:
-    """Remove a trace function of roamcheck that is still installed when the block ends.
+    """Remove roamcheck's trace function if it is still installed when the block ends.
 
-    An interrupt or a timeout can arrive at any instruction, even in the `finally` clause that
-    would remove it. Later checks would take it for a debugger's, and report no unreached lines.
+    An interrupt or a timeout can arrive even in the `finally` clause of `traced`, and leave the
+    tracer installed. Later checks would mistake it for a debugger's, and report no unreached lines.
     """
     previous = sys.gettrace()
     try:
@@ -227,7 +232,10 @@ def is_own_tracer(tracer: object) -> bool:
 
 
 def untraced(function: Callable[..., T], *args: Any) -> T:
-    """Call a function of the checker from a handler, unseen and not slowed by the guards' hook."""
+    """Call checker code from inside a handler, with the profile hook (`sys.setprofile`) off.
+
+    That hook watches handlers for side effects. It should neither see nor slow down the checker.
+    """
     if type(hook := sys.getprofile()) is not FunctionType:
         return function(*args)
     sys.setprofile(None)

@@ -1,8 +1,8 @@
-"""`Runtime`: how a feature tells the checker that its nodes are not plain state machines.
+"""Define the hooks through which the checker supports nodes that are not plain state machines.
 
-A plain node has handlers, and attributes that can be copied. A node class may instead run code on
-a runtime of its own, as `Program` does with an event loop. It then sets `__runtime__`, a name that
-cannot clash with the attributes of a user's subclass.
+A *plain* node is an object with event handlers, and with attributes that can be copied. Other nodes
+need extra machinery: a `Program` runs asyncio code on an event loop. Their class sets `__runtime__`
+to a `Runtime`, which the checker consults. That name cannot clash with a user's attributes.
 """
 
 from __future__ import annotations
@@ -16,27 +16,29 @@ from .learned import Learned
 from .support.inspection import stored_attribute
 from .support.records import record
 
-# A runtime adds its own code to these, so that stack frames can be attributed.
-RUNTIME_PACKAGES: set[str] = set()  # each ends in a dot; what they call counts as the model's code
-STEP_MODULES: set[str] = set()  # a frame of these lasts for one step, unlike a coroutine's
+# A runtime registers its own code in these sets, so that the checker can classify stack frames.
+RUNTIME_PACKAGES: set[str] = set()  # prefixes like "a.b."; what they call counts as model code
+STEP_MODULES: set[str] = set()  # modules whose stack frames last for exactly one step
 
-# In timed mode, each tick is this event. A node's handler for it gets its length in microseconds.
+# The event that tells a node that a tick of model time has passed. Its handler gets the tick's
+# length in microseconds.
 ELAPSE = "_elapse"
 
 
 class Hashes(Protocol):
-    """Keeps the order of sets equal in all copies of a node."""
+    """Replacements for address-based hashes, so that sets iterate alike in a node's copies."""
 
-    twins: dict[type, type]  # grows when a set shows another class whose hash must be replaced
-    has_met_order: bool  # whether a state has had a set of several members
+    twins: dict[type, type]  # has an entry for each class whose hash is replaced
+    has_met_order: bool  # whether any state so far has held a set with several members
 
     def has_fixed_order(self, members: Sequence[Any]) -> bool: ...
 
     def applied(self, loop: object) -> AbstractContextManager[None]: ...
 
 
-# Takes the effects, a node and the call of its handler, and returns that call's result. If the call
-# is cut, it leaves the node as it was at that moment, and sends a `Cut`.
+# A function that runs a handler which a crash may interrupt. It takes the handler's `Effects`, the
+# node and the call, and returns the call's result. After a crash, it leaves the node as it was at
+# that moment, and sends a `Cut`.
 CutRunner = Callable[[Any, Any, Callable[[], bool]], bool]
 
 
@@ -47,52 +49,60 @@ class Runtime:
     A subclass passes the fields by keyword, since mypy would not notice a misnamed attribute.
     """
 
-    name: str = "Node"  # of the base class, for messages
-    deeper_engine: str = ""  # to suggest when a limit has stopped an exhaustive search
-    entry_points: Sequence[str] = ()  # the user's methods that it calls
-    unrepeatable_advice: str = ""  # for a step that does something else when it runs again
-    # As `Node.stubs`, but part of the semantics.
+    name: str = "Node"  # the name of the nodes' base class, for error messages
+    deeper_engine: str = ""  # the command to suggest if an exhaustive search hits a limit
+    entry_points: Sequence[str] = ()  # the user's methods that the runtime calls
+    unrepeatable_advice: str = ""  # shown if a step behaves differently when it runs again
+    # Replacements for library functions, by name. Unlike `Node.stubs`, the runtime itself needs
+    # them.
     stubs: Mapping[str, Callable[..., Any]] = field(default_factory=dict)
-    served: Collection[str] = ()  # other clock, random and file functions that it answers itself
-    sealed: Collection[str] = ()  # as `Network.sealed`, but for every network
-    patient_timers: Collection[str] = ()  # without time, they wait until no message is in flight
-    run_cut: CutRunner | None = None  # if a call's sends do not show where a crash can cut it
-    reports_disconnects: bool = False  # to a node that has no `link_down`, as a socket does
+    served: Collection[str] = ()  # further clock, random and file functions that it simulates
+    sealed: Collection[str] = ()  # packages whose globals are only caches, in every network
+    # In a model without time, these timers fire only when no message is in flight.
+    patient_timers: Collection[str] = ()
+    # Needed if a crash can interrupt a handler at points other than its sends.
+    run_cut: CutRunner | None = None
+    reports_disconnects: bool = False  # even to a node without `link_down`, as a socket does
     supports_counters: bool = True  # whether a check can renumber a `counter` in such a node
-    reruns_handlers: bool = True  # in each order of the sets that they build; see `built_sets.py`
-    has_cheap_states: bool = True  # so that a warning is worth a second search
-    serves_clocks: bool = False  # by itself, with or without a `latency`
-    isolates_globals: bool = False  # each node has its own
+    # Whether a handler is rerun for each iteration order of the sets that it builds.
+    reruns_handlers: bool = True
+    has_cheap_states: bool = True  # whether extra analyses, such as a second search, are affordable
+    serves_clocks: bool = False  # whether it simulates clocks itself, even without a `latency`
+    isolates_globals: bool = False  # whether each node has its own module globals
 
     def why_not_handlers_alone(self) -> str | None:
         """Return why a run of the network needs more than calls of its nodes' handlers, or None."""
         return None
 
     def with_open_set_orders(self, library_code: list[Any]) -> list[Any]:
-        """Return the code of large libraries for whose sets no verdict states an order."""
+        """Return the part of `library_code` that the warning about set order must cover.
+
+        A runtime omits code if its verdicts already say that only one set order was tried there.
+        """
         return library_code
 
     def own_timer_ticks(self, name: str) -> int | None:
-        """Return the most ticks that a timer takes, or None if its duration decides that."""
+        """Return the most ticks that the runtime's timer `name` takes. None for a user's timer."""
         return None
 
     def uncollected(self) -> AbstractContextManager[None]:
-        """Return a context in which no garbage collection changes a live node."""
+        """Return a context in which garbage collection cannot change a running node object."""
         return nullcontext()
 
     def stepping(self) -> AbstractContextManager[None]:
-        """As `uncollected`, for many steps of live nodes, which may then share their set-up."""
+        """Return a context for running many steps: like `uncollected`, but set up only once."""
         return nullcontext()
 
     def holding_rest(self, node: Any, met: Container[int]) -> AbstractContextManager[None] | None:
-        """Return a context in which a node refers to all of its state, unless it does already.
+        """Return a context that attaches a node's unreferenced state to it, or None if needless.
 
-        `met` has the addresses of the objects to which it refers.
+        An example is an asyncio task that nothing refers to, but that must be saved with the node.
+        `met` has the addresses of the objects that are reachable from the node.
         """
         return None
 
     def excuse_property(self, node: Any) -> bool:
-        """Return whether to skip a property that has raised on this node, and note it if so."""
+        """Return whether to ignore a property's exception on this node. If so, record the skip."""
         return False
 
     def outline(self, node: object) -> object:
@@ -100,11 +110,11 @@ class Runtime:
         return node
 
     def outside_state(self, shared: Sequence[object]) -> Sequence[object]:
-        """Return those of these shared objects whose changes no state would record."""
+        """Return the objects in `shared` whose changes would not be recorded in any state."""
         return shared
 
     def atomic_nodes(self, kinds: Mapping[str, type]) -> set[str]:
-        """Return the nodes of which a verdict says that each handler is one indivisible step."""
+        """Return the names of the nodes whose handlers a verdict may describe as atomic steps."""
         return {*kinds}
 
     def require_plain(self, kind: type, feature: str, advice: str) -> None:
@@ -119,19 +129,19 @@ class Runtime:
         return nullcontext()
 
     def spill_limit(self, max_memory: int | None) -> int | None:
-        """Return the bytes beyond which states go to disk, or None if they never do."""
+        """Return the memory limit in bytes above which states go to disk, or None for never."""
         return max_memory
 
     def widened(self, learned: Learned) -> Learned:
-        """Return `learned`, with the permission to use coarser ticks if that is sound."""
+        """Return the model's facts `learned`, permitting coarser clock ticks if that is sound."""
         return learned | Learned(may_widen=True)
 
     def as_stored(self, learned: Learned) -> Learned:
-        """Return the facts in a trace's header, with what the absence of others implies."""
+        """Return the facts `learned` from a trace's header, plus old defaults for missing facts."""
         return learned
 
     def as_released(self, version: str | None, learned: Learned) -> Learned:
-        """Return `learned`, with what makes the nodes behave as in the traces of a release."""
+        """Return `learned`, plus the settings that make nodes behave as in release `version`."""
         return learned
 
 
@@ -139,10 +149,10 @@ PLAIN_RUNTIME = Runtime()
 
 
 class Hooks:
-    """The base of what a higher layer lets a `Runtime` replace, in terms of that layer's types.
+    """The base class for further hooks of a `Runtime`, whose types belong to a higher package.
 
-    Each layer has one subclass, whose methods serve plain nodes. A runtime inherits from it and
-    marks its own methods with `@override`, so that mypy notices a renaming on either side.
+    Each such package defines one subclass, with the defaults for plain nodes. A runtime inherits
+    from that subclass and marks its methods with `@override`, so that mypy notices a renamed hook.
     """
 
     @classmethod
@@ -151,11 +161,11 @@ class Hooks:
 
 
 def runtime_of(kind: object) -> Runtime:
-    """Return the runtime of a node class, which may be a frozen one."""
+    """Return the runtime of a node class, or PLAIN_RUNTIME if the class sets none."""
     runtime: Runtime = stored_attribute(kind, "__runtime__", PLAIN_RUNTIME)
     return runtime
 
 
 def shared_runtime(runtimes: Iterable[Runtime]) -> Runtime:
-    """Return the runtime of a group of nodes. Any other can serve plain nodes too."""
+    """Return the first runtime that is not the plain one, since it can serve plain nodes too."""
     return next((each for each in runtimes if each is not PLAIN_RUNTIME), PLAIN_RUNTIME)

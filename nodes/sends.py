@@ -1,4 +1,8 @@
-"""What a handler can send, and where the order of its sends matters."""
+"""Define what a node's event handler can emit: messages, and requests such as opening a link.
+
+Both are called *sends*. `SendOrder` sorts them, so that two results of a handler compare equal if
+they differ only in an order that nobody can observe.
+"""
 
 from __future__ import annotations
 
@@ -8,10 +12,10 @@ from typing import Any, Final, NamedTuple
 from .support.records import record
 from .values.identity import encode_tuple, encoders, identity
 
-# A plain string passes wherever a name does. No link has this name, so only a send that has found
-# no link needs to test for it.
+# IN_RANGE is a string, so it is accepted wherever a node's name is. No link leads to that name, so
+# code needs to test for it only after a send has found no link.
 IN_RANGE: Final = "<IN_RANGE>"
-"""As a receiver: every other node that has `receive`, and to which the sender is linked now."""
+"""The receiver of a broadcast: every other node that has `receive` and a link to the sender now."""
 
 
 @record(frozen=True, slots=True)
@@ -23,7 +27,7 @@ class Send:
 
     to: str
     message: Any
-    connection: int | None = None  # the sender's own number for it
+    connection: int | None = None  # the sender's own number for the connection
 
 
 @record(frozen=True, slots=True)
@@ -45,7 +49,7 @@ class Open:
 
     @property
     def is_idempotent(self) -> bool:
-        """If so, it is dropped while enough equal requests are pending."""
+        """Whether this request may be dropped while enough equal requests are pending."""
         return True
 
 
@@ -53,11 +57,12 @@ class Open:
 class Close:
     """A request, listed among the sends, to close the link to `other`.
 
-    With an `Open`, it is a hand-over. Over TCP, it closes `connection`, or else the newest.
+    Together with an `Open`, it is a hand-over to another peer. Over TCP, it closes `connection`, or
+    by default the newest connection.
     """
 
     other: str
-    connection: int | None = None  # the node's own number for it; None: the newest
+    connection: int | None = None  # the node's own number for the connection; None: the newest
 
     def arguments(self) -> tuple[Any, ...]:
         """Return the fields, without an unset `connection`."""
@@ -68,7 +73,8 @@ class Close:
         return f"Close(other={self.other!r}{keyword})"
 
 
-# A node may store a request, and stored digests are those of a `Close` with one field.
+# Encode a `Close` without its unset `connection`. A node's state may hold a `Close`, and the state
+# hashes in old traces were computed before that field existed.
 encoders[Close] = lambda close: identity(Close) + encode_tuple(close.arguments())
 
 
@@ -81,7 +87,7 @@ class ResetTimer:
 
 @record(frozen=True, slots=True)
 class Raised:
-    """Internal: the only send of an outcome in which the handler raised, when it has others."""
+    """An internal send that carries a handler's exception, if the call has other outcomes too."""
 
     error: Exception
 
@@ -90,10 +96,11 @@ class Raised:
 class Cut:
     """Internal: the last send of a handler that a crash has cut short."""
 
-    moment: str = ""  # in words, if the call has chosen it: "after its send at a.py:7"
+    moment: str = ""  # when the crash came, if known, such as "after its send at a.py:7"
 
 
-# The events of sends that enter no channel. Their arguments are the receiver and the message.
+# The events that a trace shows for a message that never enters a channel. Their arguments are the
+# receiver and the message.
 UNLINKED = "not linked"  # the sender has no link to the receiver, and the message is lost
 SENT_BACK = "sent back"  # the sender has no link, and its `returned` gets the message
 DISCARDED = "discarded"  # the link or connection has failed, and the sender has yet to notice
@@ -103,10 +110,10 @@ UNSENT_EVENTS = (UNLINKED, SENT_BACK, DISCARDED, UNRECEIVED, BOUNCED)
 
 
 class LinkedSends(tuple[Any, ...]):
-    """The sends of a handler, without those to unlinked peers. It equals the plain tuple.
+    """The sends of a handler, except messages to peers without a link.
 
-    `unsent` has an event for each omitted send. Only traces read these events, so they must not
-    tell two outcomes apart.
+    `unsent` has an event for each omitted message. Only traces read these events, so an instance
+    compares like the plain tuple.
     """
 
     unsent: list[tuple[str, str, tuple[Any, ...]]]
@@ -139,11 +146,12 @@ class SendOrder(NamedTuple):
     observed: Collection[str] = ()  # sends to these nodes take effect one by one within the step
 
     def normalize(self, sends: Iterable[Any], across_receivers: bool) -> tuple[Any, ...]:
-        """Sort the sends, keeping the order that each receiver can observe.
+        """Return the sends in a canonical order, keeping the order that each receiver can observe.
 
-        With `across_receivers`, also keep the order of all sends that take effect one by one.
+        With `across_receivers`, also keep the order among all `Open` and `Close` requests, and
+        among all messages to `observed` nodes.
         """
-        # A send to IN_RANGE may share a channel with any other message, so none may pass it.
+        # A broadcast may share a channel with any other message, so no message is sorted past it.
         broadcasts = 0
 
         def queue(send: Any) -> tuple[int, str, str]:

@@ -1,14 +1,14 @@
-"""The handlers of a `Node`, as a base class that only type checkers see.
+"""Declare the event handlers that a user's `Node` subclass may define, for type checkers only.
 
-At run time, a class gets an event only if it has the handler, so `Node` itself must have none.
+At run time, a node gets an event only if its class has the handler, so `Node` must not define any.
 """
 
 from typing import Any
 
 
 class Handlers:
-    # The parameters are positional, so an override may rename them. Those that can be None are
-    # `Any`, since `sender: str` is right in a model that injects nothing.
+    # The parameters are positional, so an override may rename them. A parameter that can be None
+    # has the type `Any`, so that a model which never gets None may write `sender: str`.
 
     def start(self) -> Any:
         """The node starts, initially or after a restart."""

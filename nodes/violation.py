@@ -1,4 +1,4 @@
-"""The result of a property that does not hold."""
+"""Define `Violation`, which describes how a checked property of a model has failed."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""`CodedWarning`, a warning with a code, and the table of what each code does in strict mode.
+"""List the codes of roamcheck's warnings, and say which warnings fail a run under `--strict`.
 
-Users write these codes into their CI scripts, so none is ever renamed or removed. There is one for
-each remedy, not for each sentence. Each has a heading in docs/reference/warnings.md.
+Users write these codes into their CI scripts, so none is ever renamed or removed. Warnings with the
+same remedy share a code. Each code has a heading in docs/reference/warnings.md.
 """
 
 from __future__ import annotations
@@ -15,13 +15,14 @@ from .support.quoting import printable
 class Effect(Enum):
     """What a warning does in strict mode."""
 
-    INFORMS = auto()  # it is about speed, or about a result that has failed anyway
-    # A check passes, as in every release. A hunt has always failed on it.
+    INFORMS = auto()  # fails nothing: it is about speed, or about a result that has failed anyway
+    # Fails only a hunt (runs on random networks). `check` still passes, as it always has.
     FAILS_HUNTS = auto()
     FAILS_SUBJECT = auto()  # only the property that is its subject does not pass
     FAILS = auto()  # a violation may have been missed, so nothing holds
-    FAILS_GOALS = auto()  # other code may have been checked, so not even a reached goal counts
-    BLOCKS = auto()  # it fails, and nobody can accept it
+    # As FAILS, and even a reached goal does not count: the wrong code may have been checked.
+    FAILS_GOALS = auto()
+    BLOCKS = auto()  # fails, and `--accept` cannot override that
 
 
 class Code(StrEnum):
@@ -138,7 +139,7 @@ class Code(StrEnum):
 
 
 class CodedWarning(str):
-    """A warning. As a string it is its text, by which it also compares.
+    """A warning with a code. It is a `str` that holds the warning's text, and compares by that.
 
     Attributes:
         code: Its kind, such as "unused-move".
@@ -146,7 +147,8 @@ class CodedWarning(str):
     """
 
     code: Code
-    # To accept a subject must hide no other. So a warning that stands for several has none.
+    # A warning about several subjects has None here, so that accepting one subject cannot hide the
+    # others.
     subject: str | None
 
     def __new__(cls, code: Code, text: str, subject: str | None = None) -> Self:
@@ -160,9 +162,10 @@ class CodedWarning(str):
 
     @classmethod
     def stored(cls, label: str | None, text: str) -> Self:
-        """Return the warning that was stored with this `label`.
+        """Rebuild a warning from its stored `label` and `text`.
 
-        Another release may have stored none, or an unknown one. Such a warning may be serious.
+        If another release stored no label or an unknown one, the code is OLD_RESULT, which fails
+        strict mode, since the warning may be serious.
         """
         name, _, subject = (label or "").partition(":")
         try:
@@ -178,7 +181,8 @@ class CodedWarning(str):
     @property
     def shown(self) -> str:
         """The text with its code, as it is printed. Further lines are details."""
-        # A line break in the subject, which is the user's name for something, starts no detail.
+        # Escape line breaks in the subject, a name that the user chose, so that they do not end the
+        # first line.
         text = self.replace(self.subject, printable(self.subject)) if self.subject else self
         first, newline, rest = text.partition("\n")
         return f"{first} [{self.code}]{newline}{rest}"

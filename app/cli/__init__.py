@@ -1,7 +1,7 @@
 """The `roamcheck` command. No other package imports click or rich.
 
-`launcher.py` starts the process, and `group.py` dispatches to one of `commands/`. These share
-`options/` for their input, and `reporter.py` and `terminal/` for their output.
+`launcher.py` starts the process, and `group.py` dispatches to a subcommand in `commands/`. The
+subcommands parse their input with `options/`, and print with `reporter.py` and `terminal/`.
 """
 
 

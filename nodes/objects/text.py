@@ -1,4 +1,10 @@
-"""Formats forms much as Python prints values, without addresses or the user's `__repr__`."""
+"""Format a saved node or message for display, as in a counterexample.
+
+The checker saves an object as a *form*: nested tuples, `(root, record 0, record 1, ...)`. A
+*record* describes one object, a *term* is any value in a form, and a *link* is a term that refers
+to a record by number. The text resembles `repr`, but has no addresses and runs no user's
+`__repr__`.
+"""
 
 from __future__ import annotations
 
@@ -40,8 +46,8 @@ from .references import References
 from .thawing import thaw
 from .traversal import FreezeOptions, run_freezer
 
-MAX_DEPTH = 24  # deeper parts are elided
-MAX_OBJECTS = 2_000  # in one text
+MAX_DEPTH = 24  # Parts that are nested more deeply are printed as "…".
+MAX_OBJECTS = 2_000  # The most objects that one formatted value shows.
 MAX_DECIMAL_BITS = 2_000
 QUALIFIER = re.compile(r"^[\w.?]+:|[\w.<>]*<locals>\.")
 PRINTABLE_MODULES = ("datetime", "decimal", "re", "array", *PYTHON_VALUE_MODULES)
@@ -50,7 +56,7 @@ BRACKETS = {list: "[{}]", dict: "{{{}}}", set: "{{{}}}", tuple: "({})"}
 
 @record(frozen=True)
 class Verbatim:
-    """Stands for an object in a value that is only displayed, and prints as `text`."""
+    """A placeholder that prints as `text`, for a value that is only displayed."""
 
     text: str
     serial: int = 0  # tells apart the keys of a dict that print alike
@@ -62,9 +68,9 @@ def format_form(form: Form, references: References) -> str:
 
 
 def paths(form: Form, references: References) -> dict[str, str]:
-    """Return the text of each innermost part by its path, such as `streams[1].state`.
+    """Flatten a form into {path: text}, with a path such as `streams[1].state` for each leaf.
 
-    An object with parts is listed under its shortest path, to which its aliases refer.
+    If several paths lead to one object, its parts are listed under the shortest path only.
     """
     printer = FormPrinter(form, references)
     for path, term in printer.walk():
@@ -99,28 +105,27 @@ def printable(text: str) -> str:
 
 
 class FormPrinter:
-    """Formats the parts of one form.
+    """A formatter for the parts of one form.
 
-    The content of a sequence is its maximum length, then the items. That of a mapping is its
-    default factory, then keys and values in turn. `references` resolves the names. The *home* of a
-    shared object is the one path under which its parts are listed.
+    `references` resolves the names of classes and constants. The *home* of a shared object is the
+    one path under which its parts are listed.
     """
 
     def __init__(self, form: Form, references: References) -> None:
         self.form = form
         self.references = references
         self.homes: dict[int, str] = {}  # by record number: the path under which it is listed
-        self.ancestors: list[Record] = []  # those being formatted, to detect cycles
-        self.remaining = MAX_OBJECTS  # before the rest of the current text is elided
+        self.ancestors: list[Record] = []  # the records being formatted, to detect cycles
+        self.remaining = MAX_OBJECTS  # how many more objects the current text may show
 
     def follow(self, term: Term) -> Term:
         """Return the record to which a link refers, or any other term as it is."""
         return self.form[term[1] + 1] if is_link(term) else term
 
     def walk(self, is_exhaustive: bool = False) -> Iterator[tuple[str, Term]]:
-        """Yield each part once, with its path, in breadth-first order.
+        """Yield each part of the form once, with its path, in breadth-first order.
 
-        Only an exhaustive walk enters the values that are printed as one text.
+        A value that is printed on one line, such as a set, is entered only if `is_exhaustive`.
         """
         queue = deque([("", self.form[0], 0)])
         seen = set()
@@ -139,7 +144,7 @@ class FormPrinter:
                 queue += [(path, part, depth + 1) for part in record[2] if type(part) is tuple]
 
     def leaves(self, path: str, term: Term, depth: int) -> Iterator[tuple[str, str]]:
-        """Yield the (path, text) lines of a term. An alias gets one line that names its home."""
+        """Yield (path, text) for each leaf of a term. An object listed elsewhere gets one line."""
         record = self.follow(term)
         if is_link(term) and self.homes.get(term[1], path) != path:
             yield path, self.format(term)
@@ -163,14 +168,14 @@ class FormPrinter:
             return False
         # term[0] is the tag or style. In a record, 1 is the class, 2 the content, 3 the attribute
         # names.
-        if term[0] in (TUPLE, SEQUENCE):  # only if it holds an object that is expanded
+        if term[0] in (TUPLE, SEQUENCE):  # expanded only if it holds an expanded object
             parts = map(self.follow, subterms(term[1] if term[0] == TUPLE else term[2]))
             return any(part[0] in (OBJECT, OPAQUE) and self.is_expanded(part) for part in parts)
-        if term[0] == OBJECT:  # if it has attributes, and is mutable or the root
+        if term[0] == OBJECT:  # expanded if it has attributes, and is mutable or the root
             layout = class_layout(self.references.resolve(term[1]))
             is_value = layout.is_frozen or issubclass(layout.kind, BaseException)
             return bool(term[3]) and (not is_value or term is self.follow(self.form[0]))
-        return term[0] in (MAPPING, OPAQUE) and bool(term[2][1:] or term[3])  # unless it is empty
+        return term[0] in (MAPPING, OPAQUE) and bool(term[2][1:] or term[3])  # if not empty
 
     def children(self, term: Term) -> list[tuple[str, Term]]:
         """Return a term's items and attributes, each with a label such as "[0]" or ".x"."""
@@ -189,7 +194,7 @@ class FormPrinter:
         return [*parts.items(), *((f".{name}", part) for name, part in self.fields(term).items())]
 
     def fields(self, record: Record) -> dict[str, Term]:
-        """Return a record's attributes; those of a dataclass with slots in declaration order."""
+        """Return a record's attributes by name, with a dataclass's fields in declaration order."""
         # Positions 3 and 4 hold the names and the values. The name of a slot starts with a dot.
         names = [printable(name.removeprefix(".")) for name in record[3]]
         stored = dict(zip(names, record[4], strict=True))
@@ -198,12 +203,12 @@ class FormPrinter:
         return {name: stored[name] for name in declared if name in stored} | stored
 
     def format(self, term: Term) -> str:
-        """Return a term as one line, with a fresh budget of objects."""
+        """Return a term as one line that shows at most MAX_OBJECTS objects."""
         self.remaining = MAX_OBJECTS
         return self.text(term)
 
     def text(self, term: Term) -> str:
-        """Return a term as one line, within the current budget of objects."""
+        """Return a term as one line, and count its objects against `self.remaining`."""
         if type(term) is not tuple:
             # repr() refuses an integer with too many digits.
             is_huge = type(term) is int and term.bit_length() > MAX_DECIMAL_BITS
@@ -223,10 +228,11 @@ class FormPrinter:
         return self.nested_text(self.follow(term))
 
     def reference_text(self, name: str) -> str:
-        """Return a reference's name, or the value of a frozen constant, as its copies print."""
+        """Return the name of a class, function or global, or the value of a frozen constant."""
         value = self.references.resolve(name)
         if issubclass(type(value), Symbolic):
-            return "counter"  # only the diagnosis reads this, to which its size is no growth
+            # Hide the value, so that the diagnosis of growing states does not count it as growth.
+            return "counter"
         layout = self.references.describe(type(value))[0]
         if (
             layout.is_program
@@ -275,8 +281,8 @@ class FormPrinter:
         if package(kind) == "random":
             return f"<{short_name(name)} in state {digest(content)[:8]}>"
         is_printable = package(kind) in PRINTABLE_MODULES or kind in (range, complex)
-        # A standard value such as a date is rebuilt for its repr. One with links cannot be rebuilt
-        # apart from the other records.
+        # Rebuild a standard value such as a date, to get its repr. That is impossible if its record
+        # links to other records.
         if style == NATIVE and is_printable and not links(record):
             with suppress(UnsupportedState):
                 return repr(thaw((record,), self.references))

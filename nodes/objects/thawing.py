@@ -1,20 +1,23 @@
-"""Rebuilds an object graph from its form, without calling constructors written in Python.
+"""Rebuild ("thaw") Python objects from a saved state, without calling their Python constructors.
 
-The problem is order. A graph may have cycles, so its parts cannot always be made before their
-owners. But a dict or set hashes its keys, and a C constructor reads its arguments, so those must be
-complete beforehand. `pickle` fails on such graphs, for example on a cycle through a hashed key.
+The saved state is a *form*: nested tuples, with a numbered *record* for each object. A *term* is
+any value in a form, and a *link* is a term that refers to a record.
 
-1. Every object that can be filled in later (an instance, list, dict or set) is created empty. It
-   now has an address, so anything may refer to it. The others, such as frozensets, are UNBUILT.
-2. The first pass completes the records from last to first. They are numbered breadth-first, so
-   this usually meets parts before their owners. It never hashes a linked object, and never recurses
-   into another record. Where it would have to, it leaves a *gap* and postpones the record.
-3. The second pass completes the postponed records again, in depth-first postorder, and builds
-   UNBUILT objects on demand. Filling is repeatable, so this overwrites the gaps.
-4. In a cycle, a key may still have been incomplete when it was inserted. `rehash` refills such
-   tables until each finds all its keys.
+The problem is order. Objects may form cycles, so parts cannot always be made before their owners.
+But the keys of a dict or set, and the arguments of a C constructor, must be complete before use.
+`pickle` fails on a cycle through a hashed key, for example.
 
-Most forms have no gaps, and so cost one linear pass without any ordering.
+1. Every instance, list, dict and set is created empty, so that anything may refer to it. Objects
+   that cannot be filled later, such as frozensets, are marked UNBUILT.
+2. The first pass fills the objects from last to first, which usually meets parts before their
+   owners. It never hashes a linked object or recurses into another record. Instead it leaves that
+   part out (a *gap*) and postpones the record.
+3. The second pass fills the postponed records again, parts first, and builds UNBUILT objects on
+   demand. This overwrites the gaps.
+4. In a cycle, a key may still have been incomplete when it was inserted. `rehash` refills those
+   dicts and sets until each finds all its keys.
+
+Most forms have no gaps, and need only the first pass.
 """
 
 from __future__ import annotations
@@ -50,7 +53,9 @@ from .hash_tables import has_current_hashes
 from .references import References
 
 UNBUILT = object()  # stands for an object that needs its content in order to be created
-BUILDING = object()  # its content is being thawed; to meet it now is a cycle that cannot be built
+# Marks an object whose constructor arguments are being thawed. If they refer to the object itself,
+# it cannot be built.
+BUILDING = object()
 HashTable = tuple[Any, ClassLayout, list[Any]]  # a dict or set, with its intended content
 
 
@@ -73,7 +78,7 @@ def thaw(
 class Thawer:
     """Rebuilds the objects of one form.
 
-    `sets` maps the set types to the subclasses to create in their place.
+    `sets` maps `set` and `frozenset` to the subclasses to create in their place.
     """
 
     def __init__(self, form: Form, references: References, sets: Mapping[type, type]) -> None:
@@ -83,9 +88,9 @@ class Thawer:
         self.sets = sets
         self.is_first_pass = True
         self.gaps = 0  # how often the first pass has left something out
-        self.tables: list[HashTable] = []  # filled in the second pass
+        self.tables: list[HashTable] = []  # the dicts and sets filled in the second pass
         self.layouts = [*map(self.layout, self.records)]  # how to rebuild each record's class
-        self.objects = [  # by record number; an adapter without `build` starts from an empty object
+        self.objects = [  # by record number; objects that `fill` can complete start empty
             UNBUILT
             if layout.adapter.build
             else layout.base.__new__(sets.get(layout.kind, layout.kind))
@@ -129,7 +134,7 @@ class Thawer:
         return class_layout(kind)
 
     def postorder(self, starts: list[int]) -> Iterator[int]:
-        """Yield the records that `starts` lead to, each after its parts unless in a cycle."""
+        """Yield the numbers of the records reachable from `starts`, in depth-first postorder."""
         # An explicit stack, since a linked list may be longer than the recursion limit. Its bottom
         # entry, -1, is not a record: it is the common parent of `starts`, and is yielded last.
         stack = [(-1, iter(starts))]
@@ -150,19 +155,19 @@ class Thawer:
         layout = self.layouts[number]
         objects = self.objects
         if objects[number] is UNBUILT:
-            # The mark reveals an object that is needed for its own construction.
+            # BUILDING lets `unbuilt` detect an object that is needed for its own construction.
             objects[number] = BUILDING
             objects[number] = self.build(record, layout)
         if objects[number] is not UNBUILT:
             self.fill(objects[number], record, layout)
 
     def values(self, terms: Iterable[Term]) -> list[Any]:
-        """Return the values of terms. An atom, which is any term but a tuple, is its own value."""
+        """Return the values of terms. A term that is not a tuple is its own value."""
         value = self.value
         return [value(term) if type(term) is tuple else term for term in terms]
 
     def value(self, term: Term) -> Any:
-        """Return the value of a tagged term. In the first pass it may be, or contain, UNBUILT."""
+        """Return the value of a term that is a tuple. In the first pass, parts may be UNBUILT."""
         tag = term[0]
         if tag == LINK:
             value = self.objects[term[1]]
@@ -185,7 +190,10 @@ class Thawer:
         return value
 
     def unbuilt(self, number: int) -> Any:
-        """Build an object that is needed before its turn. The first pass leaves a gap instead."""
+        """Build and return the object `number`, which is needed before its turn.
+
+        The first pass instead counts a gap, and returns UNBUILT.
+        """
         if self.is_first_pass:
             self.gaps += 1
             return UNBUILT
@@ -196,8 +204,8 @@ class Thawer:
         return self.objects[number]
 
     def must_wait(self, terms: tuple[Term, ...]) -> bool:
-        """Return whether the terms may refer to incomplete objects, and count a gap if so."""
-        # Atoms are not tuples, so the second test spares most containers the search for links.
+        """Return whether links in `terms` must wait for the second pass. If so, count a gap."""
+        # Only a tuple can hold a link, so testing the types usually avoids the call of `links`.
         if self.is_first_pass and tuple in map(type, terms) and links((TUPLE, terms)):
             self.gaps += 1
             return True
@@ -207,7 +215,7 @@ class Thawer:
         """Create a record's object without its attributes, or return UNBUILT if it must wait."""
         style, _, terms, _, _ = record
         kind = self.sets.get(layout.kind, layout.kind)
-        # Such an object starts empty; `fill` supplies its content.
+        # An object whose adapter has no `build` starts empty, and `fill` supplies its content.
         if layout.adapter.build is None:
             return layout.base.__new__(kind)
         # Tuples and bound methods only store their parts, which may therefore still be empty.
@@ -233,7 +241,8 @@ class Thawer:
             if not layout.slots and OWN_DICT not in names:
                 own_dict(value).update(zip(names, parts, strict=True))
             elif self.gaps == gaps_before or not layout.nullable:
-                # Only exceptions have nullable slots. They check types, so would refuse UNBUILT.
+                # Only exceptions have `nullable` slots. These check the type of a value and would
+                # refuse UNBUILT, so they are set only if there is no gap.
                 set_attributes(value, layout, zip(names, parts, strict=True))
         if not content or (fill := layout.adapter.fill) is None:
             return

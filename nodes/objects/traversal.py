@@ -1,12 +1,15 @@
-"""The traversal that builds a form, numbering objects in breadth-first order.
+"""Save ("freeze") a graph of Python objects as nested tuples, so that states can be compared.
 
-Two graphs that differ only in their addresses must get the same form. So an object with an identity
-is numbered when it is first met, and every reference to it becomes a link to that number. A value
-without identity, such as a tuple or a date, is written inline.
+The result is a *form*, `(root, record 0, record 1, ...)`. A *record* describes one object. A *term*
+is any value in a form, and an *atom* is None, a str, an int or bytes.
 
-Sets are the difficulty, because their own order depends on hashes and addresses. Their members are
-sorted by their forms, each computed by a nested traversal. Sets of objects are visited last: by
-then, a member to which something else refers has a number, which tells it from an equal member.
+Graphs that differ only in their addresses must get the same form. So objects are numbered in
+breadth-first order, and each reference becomes a *link* to that number. A value whose identity does
+not matter, such as a tuple or a date, is written inline.
+
+The order of a set depends on hashes and addresses, so its members are sorted by their own forms.
+Sets of objects are visited last. By then, a member that is also referenced elsewhere has a number,
+which distinguishes it from an equal member.
 """
 
 from __future__ import annotations
@@ -46,14 +49,20 @@ from .references import References
 
 TRUE = (BOOL, 1)  # tagged, because True == 1
 FALSE = (BOOL, 0)
-MAX_DEPTH = 16  # of nested terms; a deeper value gets a record of its own
-MAX_COPIES = 10_000  # of frozen objects in an unordered form, since they may form a cycle
-MAX_KEY_NESTING = 2  # a sort key has only the size of the sets of objects below this depth
+MAX_DEPTH = 16  # A value that is nested more deeply gets a record of its own.
+# The most immutable objects that an unordered form writes inline. Without a bound, a cycle of them
+# would never end.
+MAX_COPIES = 10_000
+# In a sort key, a set of objects that is nested in more sets than this is reduced to its size.
+MAX_KEY_NESTING = 2
 
 
 @record(slots=True)
 class FreezeOptions:
-    """What a traversal sorts, omits and copies. `freeze` describes the first three."""
+    """The options of a traversal. The function `freeze` describes the first three.
+
+    An `unordered` form disregards the order of dict entries and attributes.
+    """
 
     unordered: bool = False
     ignore: Collection[str] = ()
@@ -65,7 +74,10 @@ class FreezeOptions:
 def run_freezer(
     value: object, references: References, options: FreezeOptions
 ) -> tuple[Freezer, Form]:
-    """Freeze a value, and do so again if the `__dict__` of some object turns out to be shared."""
+    """Return the `Freezer` and the form of a value.
+
+    If the `__dict__` of some object turns out to be shared, the value is frozen a second time.
+    """
     freezer = FastFreezer(references, options)
     form = freezer.run(value)
     if shared := freezer.shared_dicts():
@@ -75,13 +87,13 @@ def run_freezer(
 
 
 class Freezer:
-    """Turns an object graph into its form.
+    """One traversal, which turns an object graph into its form.
 
-    `references` names code and constants. A `layout` says how to read the instances of a class, and
-    `name` is that class's name.
+    `references` gives names to code and constants. In the methods, `layout` says how to read the
+    instances of a class, and `name` is that class's name.
 
-    A set's members are sorted by their forms. Each is computed by a nested Freezer, whose `outer`
-    are the traversals that it is part of.
+    To sort a set, a nested Freezer computes the form of each member. Its `outer` lists the
+    enclosing traversals.
     """
 
     def __init__(
@@ -90,22 +102,22 @@ class Freezer:
         self.references = references
         self.options = options
         self.outer = outer
-        self.links: dict[int, Term] = {}  # by address
+        self.links: dict[int, Term] = {}  # the link to each numbered object, by its address
         self.objects: list[tuple[Any, ClassLayout, str]] = []  # by record number
         self.postponed: deque[int] = deque()  # the numbers of containers whose keys need sorting
         self.instance_dicts: list[int] = []  # the address of each object's `__dict__`
-        self.unreadable: list[tuple[Record, str]] = []  # with the reason
-        self.depth = 0  # of the terms being nested
-        self.copies = 0  # of frozen objects, written inline in an unordered form
-        self.needs_trial = False  # see `Adapter`
-        # What the traversal has found; see `Frozen`.
+        self.unreadable: list[tuple[Record, str]] = []  # placeholder records, with the reason
+        self.depth = 0  # how deeply the current term is nested
+        self.copies = 0  # how many immutable objects an unordered form has written inline
+        self.needs_trial = False  # whether only a trial can show that thawing is faithful
+        # The flags below describe the value. `freeze` copies them into its result, `Frozen`.
         self.is_thawable = True
         self.has_order = False
         self.has_sets = False
         self.holds_node = False
 
     def run(self, value: object) -> Form:
-        """Return the form. Sets of objects come last, so that aliases tell equal members apart."""
+        """Return the form of `value`. Sets of objects are recorded last."""
         form = [*self.terms([value])]  # the root comes first, so record n is at index n + 1
         objects = self.objects  # grows as the records meet new objects
         while True:
@@ -123,7 +135,7 @@ class Freezer:
             form[number + 1] = self.record(*objects[number])
 
     def shared_dicts(self) -> set[int]:
-        """Return the addresses of the instance dicts to which more than their owner refers."""
+        """Return the address of each `__dict__` that is referenced by more than its owner."""
         addresses = set(self.instance_dicts)
         shared = (self.links.keys() & addresses) | (self.references.constants.keys() & addresses)
         # A repeated address means that several objects have the same `__dict__`.
@@ -158,7 +170,8 @@ class Freezer:
             self.holds_node = True
         if not layout.has_identity:
             return references.constants.get(address) or self.inline(value, layout, name)
-        # Equal frozen objects may be shared or not. An unordered form hides that by copying them.
+        # Two equal immutable values may be one object or two. An unordered form hides the
+        # difference by writing them inline.
         if layout.is_frozen:
             self.has_order = True
             if self.options.unordered and self.copies < MAX_COPIES:
@@ -170,7 +183,7 @@ class Freezer:
             or (self.options.copies_frozen and layout.is_frozen)
         ):
             return references.constants[address]
-        for freezer in self.outer:  # in a sort key, an object that has a number is not entered
+        for freezer in self.outer:  # a sort key links to objects that are already numbered
             if address in freezer.links:
                 # The nesting level tells apart the record numbers of different traversals.
                 return len(freezer.outer), freezer.links[address]
@@ -179,7 +192,7 @@ class Freezer:
         return link
 
     def tuple_term(self, value: tuple[Any, ...]) -> Term:
-        """Return the term of a plain tuple. One that holds only atoms is reused without a copy."""
+        """Return the term of a plain tuple. A tuple of atoms is not copied."""
         if ATOMS.issuperset(map(type, value)):
             return TUPLE, value
         # Deeper nesting could overflow the stack. At this depth, `inline` queues the tuple for a
@@ -193,10 +206,11 @@ class Freezer:
 
     def inline(self, value: Any, layout: ClassLayout, name: str) -> Term:
         """Return the term of an object whose identity does not count."""
-        if layout.kind is tuple and type(value) is not tuple:  # one of the SUBSTITUTES
+        if layout.kind is tuple and type(value) is not tuple:  # the checker's `ExactTuple`
             return self.tuple_term(tuple(value))
-        # A numbered record is written later. That bounds the recursion, and lets a set of objects
-        # be sorted last. The link is not remembered, so sharing leaves no trace.
+        # Queue the value for a numbered record, which bounds the recursion and lets a set of
+        # objects be sorted last. The link is not put in `self.links`, so the form does not show
+        # whether the value is shared.
         if self.depth >= MAX_DEPTH or self.sorts_objects(value, layout):
             self.objects.append((value, layout, name))
             return LINK, len(self.objects) - 1
@@ -237,12 +251,13 @@ class Freezer:
         return record
 
     def content(self, value: Any, layout: ClassLayout, parts: Any) -> tuple[Term, ...]:
-        """Return the terms of the parts that an adapter has read, sorted if order is no state."""
+        """Return the terms of an object's built-in `parts`, sorted if order does not matter."""
         style = layout.adapter.style
         if style == SET:
             self.has_sets = True
             members = parts
-            # The order of a program's set is part of its state, like that of a dict.
+            # In an asyncio `Program`, a set whose order is reproducible keeps that order as part of
+            # the state, like a dict.
             if (hashes := self.references.hashes) and hashes.has_fixed_order(members):
                 self.has_order |= len(members) > 1
                 if not self.options.unordered:
@@ -282,7 +297,8 @@ class Freezer:
             # The same attributes could have been set in another order.
             if len(stored) > 1:
                 self.has_order = True
-            # The hash that attrs caches depends on the hash seed. It is recomputed if it is None.
+            # The `attrs` library caches a hash that depends on the hash seed. None makes it
+            # recompute the hash.
             if CACHED_HASH in stored:
                 stored = stored | {CACHED_HASH: None}
         if layout.slots:
@@ -298,7 +314,7 @@ class Freezer:
         return stored
 
     def attribute_names(self, attributes: dict[str, Any]) -> tuple[tuple[str, ...], bool]:
-        """Return the names to store, and whether they are all the names in their own order."""
+        """Return the attribute names to store, and a flag that none was omitted or reordered."""
         names = tuple(attributes)
         options = self.options
         if options.ignore:
@@ -308,7 +324,7 @@ class Freezer:
         return shared_names(names, options.unordered), not (options.ignore or options.unordered)
 
     def sorts_objects(self, value: Any, layout: ClassLayout) -> bool:
-        """Return whether a container's keys must be sorted and may have an identity."""
+        """Return whether freezing a container must sort keys that are more than atoms or tuples."""
         is_sorted = layout.adapter.style == SET or (
             self.options.unordered and is_plain_mapping(layout)
         )
@@ -322,9 +338,9 @@ class Freezer:
         )
 
     def order(self, keys: Any) -> list[int]:
-        """Return the positions of a container's keys in an order that is free of hash values.
+        """Return the indices of `keys` in a sorted order that does not depend on hash values.
 
-        Returns [] for objects nested too deeply in other sets; the caller then stores only a count.
+        Returns [] for objects nested too deeply in other sets. The caller then stores only a count.
         """
         kinds = set(map(type, keys))
         if kinds == {str} or kinds == {int}:
@@ -338,7 +354,7 @@ class Freezer:
         return sorted(range(len(keys)), key=ranks.__getitem__)
 
     def object_ranks(self, keys: Collection[Any]) -> list[Any]:
-        """Rank objects by their forms, and equal ones by what else refers to their parts."""
+        """Return a sort key for each object: its form, and on a tie, what it shares with others."""
         freezers = [self.nested() for _ in keys]
         ranks = [form_bytes(freezer.run(key)) for freezer, key in zip(freezers, keys, strict=True)]
         # Only the outermost traversal breaks ties, and only if there are any.
@@ -357,7 +373,7 @@ class Freezer:
         return form_bytes(self.nested().run(value))
 
     def nested(self) -> Freezer:
-        """Return a traversal for a sort key."""
+        """Return a nested Freezer, which computes the sort key of one set member or dict key."""
         return type(self)(self.references, self.options, (*self.outer, self))
 
 
@@ -383,7 +399,7 @@ def kept_names(names: tuple[str, ...], ignore: tuple[str, ...]) -> tuple[str, ..
 
 @lru_cache(maxsize=4096)
 def shared_names(names: tuple[str, ...], is_sorted: bool) -> tuple[str, ...]:
-    """Return one tuple for all the records that have these attributes, to save memory."""
+    """Return the attribute names as a cached tuple, which records share to save memory."""
     return tuple(map(str.__str__, sorted(names) if is_sorted else names))
 
 

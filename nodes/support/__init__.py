@@ -1,1 +1,1 @@
-"""Helpers that know no node: records, caches, and access to objects without their hooks."""
+"""General Python helpers: fast dataclasses, caches, and inspection that runs no user code."""

@@ -1,9 +1,9 @@
-"""Caches whose keys are the classes and functions of models.
+"""Cache facts about the user's classes and functions, without keeping old models alive.
 
-Every load of a model file creates its classes anew, and a class keeps its whole module alive. Weak
-keys would not help, since most results refer to their key, and would slow down the lookups. So
-these caches are emptied whenever a model is built. That may happen during another check, so
-nothing may rely on getting the same object twice.
+Every load of a model file creates its classes anew, and a cached class keeps its whole module
+alive. Weak keys would not help: most results refer to their key, and lookups would be slower. So
+the caches are emptied whenever a model is built. That may happen during another check, so a caller
+must not rely on getting the same object twice.
 """
 
 from __future__ import annotations
@@ -26,11 +26,11 @@ def class_cache(function: Function) -> Function:
 
 
 def on_forget(cleaner: Callable[[], None]) -> None:
-    """Make `forget_classes` call a function that empties a cache of another kind."""
+    """Register `cleaner`, a function that empties some cache, for `forget_classes` to call."""
     _cleaners.append(cleaner)
 
 
 def forget_classes() -> None:
-    """Let the garbage collector have the models that are no longer in use."""
+    """Empty all registered caches, so that unused models can be garbage-collected."""
     for cleaner in _cleaners:
         cleaner()

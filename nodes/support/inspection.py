@@ -1,11 +1,10 @@
-"""Look at an object without running any of its code.
+"""Inspect the user's objects without running any of their code.
 
-Python's usual tools ask the object. `isinstance` reads `__class__`, which a lazy proxy answers by
-building its target. `getattr` and `hasattr` run properties, and `__getattr__` for whatever is
-missing, such as an unset slot. Even `vars` goes through `__getattribute__`. Such code may raise,
-connect to a database or change the state under test, at a moment when the program would not run it.
+Python's usual tools run such code. `isinstance` reads `__class__`, which makes a lazy proxy build
+its target. `getattr` and `hasattr` run properties and `__getattr__`. Even `vars` calls
+`__getattribute__`. That code may raise, connect to a database or change the state under test.
 
-So whatever walks over the user's objects asks these functions, which read only what is stored.
+So the checker uses the functions here, which read only what an object stores.
 """
 
 from __future__ import annotations
@@ -55,7 +54,7 @@ def stored_attribute(value: object, name: str, default: Any = None) -> Any:
             return member.__get__(value)
         except AttributeError:
             return default
-    if member is MISSING and type(value) is MethodType:  # it shows its function's attributes
+    if member is MISSING and type(value) is MethodType:  # a method has its function's attributes
         return stored_attribute(value.__func__, name, default)
     own = class_member(value, name) if is_a(value, type) else own_dict(value).get(name, MISSING)
     if own is not MISSING:
@@ -64,7 +63,7 @@ def stored_attribute(value: object, name: str, default: Any = None) -> Any:
 
 
 def store_attribute(value: object, name: str, part: object) -> None:
-    """Set an instance's slot or entry of `__dict__`, past any descriptor. MISSING deletes it."""
+    """Like `setattr`, but bypass properties and hooks. Pass MISSING to delete the attribute."""
     member = class_member(type(value), name)
     if type(member) in NATIVE_FIELDS:
         member.__delete__(value) if part is MISSING else member.__set__(value, part)
@@ -84,7 +83,7 @@ def unwrapped(function: object) -> Any:
 
 
 def tuple_fields(kind: type) -> tuple[str, ...]:
-    """Return the fields of a named tuple. Other classes use `_fields` for things of their own."""
+    """Return a named tuple's field names, or () for any other class, even one with `_fields`."""
     names = stored_attribute(kind, "_fields") if issubclass(kind, tuple) else None
     return names if type(names) is tuple else ()
 
@@ -99,7 +98,7 @@ def is_routine(value: object) -> bool:
 
 
 def contents_of(container: Any) -> list[Any]:
-    """Return the items of a built-in container, whatever a subclass overrides. A dict has pairs."""
+    """Return a built-in container's items (a dict's as pairs), ignoring a subclass's overrides."""
     base: Any = next(base for base in CONTAINERS if is_a(container, base))
     return [*(base.items(container) if issubclass(base, dict) else base.__iter__(container))]
 
@@ -119,7 +118,7 @@ def own_dict(value: object) -> Any:
 
 @class_cache
 def dict_reader(kind: type) -> Callable[[Any], Any]:
-    """Return `own_dict` for the instances of one class. That is `vars` itself where it is safe."""
+    """Return a function that reads the `__dict__` of a `kind` instance without running hooks."""
     is_hooked = type(class_member(kind, "__getattribute__")) is not WrapperDescriptorType
     if issubclass(kind, local):  # it has a dict for each thread
         return thread_dict if is_hooked else vars

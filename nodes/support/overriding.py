@@ -1,4 +1,7 @@
-"""`typing.override`, which Python 3.11 lacks. Type checkers bring `typing_extensions` with them."""
+"""Provide `typing.override`, which Python 3.11 lacks.
+
+Only type checkers import `typing_extensions`, which they bundle, so it is not a dependency.
+"""
 
 from typing import TYPE_CHECKING
 

@@ -1,4 +1,4 @@
-"""`PerThread`: a variable that describes the call that is running in this thread."""
+"""A thread-local variable, for data about the call that is currently running."""
 
 from __future__ import annotations
 
@@ -9,16 +9,16 @@ T = TypeVar("T")
 
 
 class PerThread(local, Generic[T]):
-    """Used like a `ContextVar` whose default is None.
+    """A thread-local value, used like a `ContextVar` whose default is None.
 
-    A `ContextVar` would outlive the call: an asyncio task copies its context, and would still see
-    the value from the step that created it. A task may also be given an empty context.
+    A real `ContextVar` would fail in asyncio code. A task copies its context, so it would keep the
+    value from the step that created it. A task may also be given an empty context.
     """
 
     value: T | None = None
 
     def set(self, value: T | None) -> T | None:
-        """Return the previous value, for `reset`."""
+        """Set the value, and return the previous value for `reset`."""
         previous = self.value
         self.value = value
         return previous

@@ -1,13 +1,14 @@
-"""Tells the watchdog that programs are making progress, so that it need not look at their stacks.
+"""Count the steps of checked asyncio programs, for the watchdog that detects endless steps.
 
-A sample refers to frames, and so may delay the finalizer of a variable that a program drops.
+While the count rises, the watchdog need not sample the stack. A sample holds references to frames,
+which may delay the finalizer of an object that the program has dropped.
 """
 
 from __future__ import annotations
 
 
 class Progress:
-    steps = 0  # that programs have begun in this process
+    steps = 0  # how many steps programs have begun in this process
 
 
 PROGRESS = Progress()

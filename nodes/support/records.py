@@ -1,9 +1,9 @@
-"""`record`: a `dataclass` that takes a fifth of the time to define.
+"""Provide `@record`, a `@dataclass` that takes a fifth of the time to define, for a quick start.
 
-`dataclass` compiles six methods for a frozen class, which for all our classes would take a quarter
-of a small check. Here only `__init__`, `__eq__` and `__hash__` are compiled, since their speed
-matters, and each only when it is first used. The result is a real dataclass, and the tests compare
-it with the standard one. It is for the classes that most checks define.
+`dataclass` compiles six methods for each frozen class. For all our classes, that would take a
+quarter of the time of a small check. `record` compiles only `__init__`, `__eq__` and `__hash__`,
+whose speed matters, and each only on first use. The result is a real dataclass. Use `record` for
+classes that most checks import.
 """
 
 from __future__ import annotations
@@ -31,11 +31,11 @@ def record(
 
     def define(plain: Any) -> Any:
         plain.__doc__ = plain.__doc__ or plain.__name__  # `dataclass` is slow to make one up
-        must_freeze = frozen and hasattr(plain, "__dataclass_params__")  # as its base is frozen
+        must_freeze = frozen and hasattr(plain, "__dataclass_params__")  # it inherits a dataclass
         cls: Any = dataclass(
             init=False, repr=False, eq=False, frozen=must_freeze, slots=slots, kw_only=kw_only
         )(plain)
-        # From these, `dataclass` tells whether a subclass may be frozen.
+        # `dataclass` reads these parameters to decide whether a subclass may be frozen.
         params = cls.__dataclass_params__
         params.init = True
         params.repr = repr
@@ -60,7 +60,7 @@ def record(
 
 
 class Deferred:
-    """Stands for a method until it is first looked up, and then compiles it from its `lines`."""
+    """A descriptor that compiles a method from `lines` on first lookup, and replaces itself."""
 
     def __init__(self, cls: Any, name: str, lines: Callable[[Any], Iterator[str]]) -> None:
         self.cls = cls
@@ -124,7 +124,7 @@ def init_lines(cls: Any) -> Iterator[str]:
 
 
 def frozen_methods(cls: Any) -> dict[str, Any]:
-    """Return the methods that refuse changes. A plain subclass may add attributes of its own."""
+    """Return a frozen class's `__setattr__` and `__delattr__`. A subclass may add attributes."""
     names = {member.name for member in fields(cls)}
 
     def assign(self: Any, name: str, value: object) -> None:

@@ -1,23 +1,23 @@
-"""Replace a function for every reference to it, and not just under its name.
+"""Patch a function in place, so that checked code gets a simulated clock or file system.
 
-A stub replaces an attribute of a module. That misses `default_factory=time.time`, a default
-argument, and `from os import replace` in the standard library, all of which took the function
-during an import. So for the length of a step, the function object itself is changed to call
-another. All threads see that, so a replacement must call the original for those that run no step.
+Replacing a module's attribute would miss references taken at import time, such as
+`default_factory=time.time` or `from os import replace`. So during a step of the model, the function
+object itself is changed to call a replacement. All threads see the change, so the replacement must
+call the original in any thread that is not running a step.
 
-A function object that is written in C points to a definition, and holds the first argument for it,
-usually its module. Here they become `PyObject_Vectorcall`, which calls its first argument, and the
-replacement. The barrier diverts the original definition instead (`nodes/guards/interception.py`),
-so it still sees each real call. Its way cannot serve here: it passes no keywords, as in
-`now(tz=UTC)`, and has no way to return None.
+A C function object points to a definition (`PyMethodDef`), and holds a first argument, usually its
+module. The patch swaps in a definition for `PyObject_Vectorcall`, which calls its first argument,
+and makes the replacement that argument.
+
+`nodes/guards/interception.py` patches the original definition instead, so it still sees each real
+call. That technique cannot pass keywords, as in `now(tz=UTC)`, or return None.
 
 Invariants:
 
 * Building a `Change` alters no function. Only entering `Redirections` does.
 * No Python code runs while a function is half changed.
 * Whatever a changed C function points to is never freed.
-* The structs are private to CPython, so importing this module tests them, and refuses other
-  layouts.
+* The structs are private to CPython, so importing this module fails if their layout differs.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ class Definition(ctypes.Structure):
 
 
 class Change(NamedTuple):
-    """The calls that make a change, and those that undo it. All are written in C."""
+    """One patch: the calls that apply it, and the calls that undo it. None runs Python code."""
 
     make: list[Callable[[], object]]
     undo: list[Callable[[], object]]
@@ -61,18 +61,18 @@ class Change(NamedTuple):
 
 
 class Redirections:
-    """A context in which these changes are made. It may be entered again meanwhile."""
+    """A reentrant context manager that applies `changes` on entry, and undoes them on exit."""
 
     def __init__(self, changes: Iterable[Change]) -> None:
         self.changes = [*changes]  # keeps their owners alive
         self.make = [each for change in self.changes for each in change.make]
         self.undo = [each for change in self.changes for each in change.undo]
-        self.depth = 0  # of nested entries; only the last exit undoes the changes
-        self.is_held = False  # whether `held` has made them, so that an entry need not
+        self.depth = 0  # the number of nested entries; only the last exit undoes the changes
+        self.is_held = False  # whether `held` keeps the changes applied
 
     @contextmanager
     def held(self) -> Iterator[None]:
-        """Keep the changes through many steps. To make them takes as long as a simple step."""
+        """Keep the changes applied across many steps, since applying them is as slow as a step."""
         with self:
             was_held, self.is_held = self.is_held, True
             try:
@@ -81,9 +81,10 @@ class Redirections:
                 self.is_held = was_held
 
     def __enter__(self) -> None:
-        """Make the changes, unless `held` keeps them. The empty deque runs the calls from C."""
+        """Apply the changes, unless `held` has already done so."""
         self.depth += 1
-        # No bytecode runs in between, so no thread or signal handler sees a function half changed.
+        # The `deque` runs all calls from C, with no bytecode between them. So no thread or signal
+        # handler sees a function half changed.
         if not self.is_held:
             deque(map(call, self.make), maxlen=0)
 
@@ -100,27 +101,28 @@ def fields_of(function: object) -> memoryview:
 
 
 def unredirected(function: Any) -> Any:
-    """Return a copy of a C function, by which a replacement can still call the real one.
+    """Return a copy of a C function, through which a replacement can call the original.
 
-    Take it while the function is not redirected, since it copies the present pointers.
+    Call this while the function is not redirected, since it copies the current pointers.
     """
-    if type(function) is not BuiltinFunctionType:  # without the extension, the barrier wraps some
+    # Without our C extension, the isolation guards replace some built-ins with Python wrappers.
+    if type(function) is not BuiltinFunctionType:
         return function
     return new_function(*fields_of(function)[:WEAK_REFERENCES])
 
 
 def native_change(function: Any, replacement: object) -> Change:
-    """Return the change that makes a function that is written in C call `replacement`.
+    """Return the change that makes a C function call `replacement`.
 
-    It keeps its name and docstring. CPython builds a `model` function from the new definition, and
-    the change copies the pointers in which that differs.
+    The function keeps its name and docstring. CPython builds a template function, `model`, from the
+    new definition. The change copies the pointers in which `model` differs from `function`.
     """
     fields = fields_of(function)
     definition = Definition.from_buffer_copy(Definition.from_address(fields[DEFINITION]))
     definition.code = ctypes.cast(pythonapi.PyObject_Vectorcall, c_void_p)
     definition.flags = FASTCALL_WITH_KEYWORDS
-    # Neither is ever freed: the collector takes the function's pointer for a counted reference,
-    # and another thread may still be in the call when the change is undone.
+    # Never free the definition or the replacement. The garbage collector treats the function's
+    # pointer as a counted reference, and another thread may still be in the call after the undo.
     for each in (definition, replacement):
         pythonapi.Py_IncRef(py_object(each))
     model = new_function(ctypes.addressof(definition), id(replacement), None)
@@ -134,7 +136,7 @@ def native_change(function: Any, replacement: object) -> Change:
 
 
 def class_change(kind: type, members: Mapping[str, object]) -> Change:
-    """Replace members of a class that is written in C, and so may refuse `setattr`.
+    """Return a change that replaces members of a C class, which may refuse `setattr`.
 
     `vars(kind)` is a read-only proxy, but the garbage collector reveals the dict behind it. CPython
     caches look-ups on classes, so it must be told of each change.
@@ -155,20 +157,20 @@ def attribute_change(owner: object, name: str, value: object) -> Change:
 
 
 def forward(*arguments: Any, **options: Any) -> Any:
-    """A template for `code_change`, which puts a function in place of the string constant.
+    """Call `target`. This is a template, in which `code_change` replaces the string by a function.
 
-    The code will run with another function's globals and no closure, so only a constant can lead it
-    to its target.
+    The code will run with another function's globals and no closure, so it can reach its target
+    only through a constant.
     """
     target: Any = "replacement"
     return target(*arguments, **options)
 
 
 def code_change(function: FunctionType, replacement: Callable[..., Any]) -> Change:
-    """Make a Python function without a closure call `replacement(original, *arguments)`.
+    """Return a change that makes a Python function call `replacement(original, *arguments)`.
 
-    The change gives it the code of `forward`, under its own name. `original` is a new function with
-    the old code.
+    `function` must have no closure. It gets the code of `forward`, under its own name. `original`
+    is a new function with the old code.
     """
     code = function.__code__
     original = FunctionType(code, function.__globals__, None, function.__defaults__)
@@ -187,7 +189,7 @@ def code_change(function: FunctionType, replacement: Callable[..., Any]) -> Chan
 def has_known_layout() -> bool:
     """Return whether this Python lays out its C functions as this module assumes.
 
-    Try it all on a private copy of a function. Each test makes the next one safe.
+    The last test redirects a private copy of `abs`. Each test makes the next one safe to run.
     """
     # Without the GIL, another thread could see a function half changed.
     if not getattr(sys, "_is_gil_enabled", lambda: True)():

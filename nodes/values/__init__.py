@@ -1,1 +1,1 @@
-"""When two immutable values are the same state, and in which orders their sets are iterated."""
+"""Decide when two values are the same model state, and explore the iteration orders of sets."""

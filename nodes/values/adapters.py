@@ -1,4 +1,7 @@
-"""The functions that frozen objects name. Stored digests include this module's path."""
+"""Rebuild a read-only NumPy array from a saved state.
+
+Saved states name this function by its module path, so moving it would break stored traces.
+"""
 
 from __future__ import annotations
 

@@ -1,12 +1,15 @@
-"""Add a field to a released dataclass without invalidating the traces that contain it."""
+"""Add a field to a released dataclass without invalidating stored traces.
+
+A trace stores hashes of states. A field marked `ADDED` is left out of them while it is empty.
+"""
 
 from __future__ import annotations
 
 from dataclasses import Field, fields
 from typing import Any
 
-# Field metadata. `omit_if_empty` alone affects only scenario traces: released network traces
-# include such fields.
+# The metadata of an added field. `omit_if_empty` alone omits a field only from the traces of TOML
+# scenarios, since old traces of Python networks include such fields.
 ADDED = {"omit_if_empty": True, "added": True}
 
 

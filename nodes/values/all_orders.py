@@ -1,4 +1,8 @@
-"""Collect the results of a frozen node's handler, or of a move, under every order of its sets."""
+"""Call a function of the user's model once for each order in which it may iterate over its sets.
+
+Python's set order is arbitrary, so a check must cover every order. The function, such as a handler
+of an immutable node, gets *views*: set subclasses whose order a `Schedule` controls.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +16,7 @@ from .sets import CHOICE_SETS, PLAIN_SETS
 
 
 def node_view(node: Any) -> Any:
-    """Return a node whose sets are views. An immutable one is converted once for all inputs."""
+    """Return a copy of a node whose sets are views. The copy of an immutable node is cached."""
     kind: Any = type(node)
     is_mutable = MUTABLE in node_identity(node) or kind.__eq__ is object.__eq__
     return convert_sets(node, CHOICE_SETS, is_node=True) if is_mutable else cached_view(node)
@@ -24,7 +28,7 @@ cached_view: Callable[[Any], Any] = memoize(
 
 
 class Orders(NamedTuple, Generic[T]):
-    results: list[T]  # the first is that of the sorted order
+    results: list[T]  # one for each order tried, starting with the sorted order
     is_complete: bool
     places: set[str]  # where a set was ordered, as "file:line"
 
@@ -32,32 +36,32 @@ class Orders(NamedTuple, Generic[T]):
 def try_orders(
     call: Callable[[], T], is_broadcast: Callable[[list[T]], bool] | None = None
 ) -> Orders[T]:
-    """Return the result of `call` under each set iteration order; a sample beyond MAX_ORDERS.
+    """Return the results of `call` under all set orders, or a sample if there are over MAX_ORDERS.
 
-    If its loops only send one message per member, and `is_broadcast` confirms that from the results
-    of three orders, the other orders are skipped.
+    Only three orders are tried if the loops just send one message to each member, and
+    `is_broadcast` confirms this from the three results.
     """
     first = Schedule()
     results = [first.run(call)]
     if not first.widths:  # no order had to be chosen
         return Orders(results, True, set())
     enumeration = Enumeration(first)
-    # With one or two choices, trying every order is no dearer than the two probes.
+    # With one or two choices, trying every order costs no more than the two probes.
     if is_broadcast and first.only_broadcasts() and len(first.widths) > 2:
         probes = [Schedule(is_reversed=True), Schedule(rotation=1)]
         results += [probe.run(call) for probe in probes]
         if all(probe.only_broadcasts() for probe in probes) and is_broadcast(results):
             return Orders(results, True, enumeration.places())
     results += [schedule.run(call) for schedule in enumeration]
-    # Equal sets may have been built differently. These results come last, to keep the numbers of
-    # the others.
+    # Two equal sets may iterate differently, so try independent orders too. These results come
+    # last, because stored traces refer to results by position.
     if enumeration.met_equal_sets():
         results += results_in_any_order(call, Schedule(separates_equal=True))
     return Orders(results, enumeration.is_complete, enumeration.places())
 
 
 def results_in_any_order(call: Callable[[], T], first: Schedule) -> Iterator[T]:
-    """Yield the result of `call` under the schedule `first`, and under each that follows it."""
+    """Yield the result of `call` under the schedule `first`, and then under every other order."""
     yield first.run(call)
     if first.widths:
         yield from (schedule.run(call) for schedule in Enumeration(first))
@@ -78,7 +82,7 @@ def call_order_free(
 
 
 def single_result(where: str, call: Callable[[], T], key: Callable[[T], Hashable]) -> T:
-    """Return the result of a call on views. Raises ModelError if its `key` depends on order."""
+    """Return the result of `call`. Raises ModelError if `key(result)` depends on a set's order."""
     results = try_orders(call).results
     if results[1:] and len({*map(key, results)}) > 1:
         raise order_error(where, "but must have a single result")

@@ -1,12 +1,12 @@
-"""The canonical encoder, which decides whether two values are the same state.
+"""Encode any value as text, so that the checker can tell whether two values are the same state.
 
-Python's `==` is too coarse for that: `True == 1`, NamedTuples of different classes are equal, and
-a dataclass ignores its `compare=False` fields. `identity` encodes the type and every part of a
-value as text, without calling its `__eq__`.
+Python's `==` is too coarse for that: `True == 1`, NamedTuples of different classes are equal, and a
+dataclass ignores its `compare=False` fields. `identity` encodes the type and every part of a value,
+without calling its `__eq__`.
 
-Classes, functions and other objects that Python compares by address are encoded as a name and a
-process-local serial number. `canonical` drops the numbers, so its text is the same in every
-process. Control characters mark the special parts of an encoding; strings have theirs escaped.
+A class, function or other object that compares by address is encoded as its name and a *serial*, a
+number that is valid only in this process. `canonical` drops the serials, so traces can store hashes
+(*digests*) of its text. Control characters mark such special parts, and are escaped in strings.
 """
 
 from __future__ import annotations
@@ -59,32 +59,35 @@ MUTABLE = "\2"  # occurs in the encoding of a value with a part that can change
 SET = "\3"  # occurs in the encoding of a value that contains a frozenset
 HIDDEN = "\4{}\5"  # encloses the state that a value's usual encoding misses
 INNERMOST_HIDDEN = re.compile(b"\4[^\4\5]*\5")
-MAY_HIDE = HIDDEN.format(MUTABLE)  # there is no such state yet, but there is room for it
+MAY_HIDE = HIDDEN.format(MUTABLE)  # marks a value that has no hidden state yet, but could gain some
 CACHE_BYTES = 1 << 23
 ENTRY_BYTES = 200  # the approximate overhead of one cached encoding
-MAX_REVISITS = 100_000  # for one key; 7 objects that all refer to each other stay below it
-SHALLOW_DEPTH = 2  # of the mutable objects that the encoding of a tangled key shows
+# How often the encoding of one dict key may meet an object again before it is cut short. Seven
+# objects that all refer to each other stay below this limit.
+MAX_REVISITS = 100_000
+SHALLOW_DEPTH = 2  # the levels of mutable objects that a shortened encoding shows
 SCALARS = (NoneType, bool, int, float, complex, str, bytes)
 PICKLING_HOOKS = ("__reduce__", "__reduce_ex__", "__getstate__")
-PLAIN = frozenset({NoneType, bool, int, str})  # their repr() is exact
+PLAIN = frozenset({NoneType, bool, int, str})  # the types whose repr() is an exact encoding
 
-referents: dict[str, Any] = {}  # by serial; keeps the objects alive, so no address is reused
-_released: dict[str, weakref.ref[Any]] = {}  # the referents of earlier models, while they live
+# The object for each serial. This keeps the objects alive, so that no address is reused.
+referents: dict[str, Any] = {}
+_released: dict[str, weakref.ref[Any]] = {}  # weak references to earlier models' objects
 _derived: list[type] = []  # the keys of `encoders` that were filled on demand
-_references: dict[int, str] = {}  # by address
-_dict_records: set[type] = set()  # dataclasses whose identity is that of their __dict__
-_constant_nodes: dict[int, str] = {}  # by address: the serial; see `mark_constant_node`
-_shapes: dict[Encoder, Shape] = {}  # lets the native code do what these encoders do
+_references: dict[int, str] = {}  # the result of `_reference`, by the object's address
+_dict_records: set[type] = set()  # dataclasses that can be compared by their __dict__
+_constant_nodes: dict[int, str] = {}  # the serial of each marked node, by its address
+_shapes: dict[Encoder, Shape] = {}  # tells the native code how to imitate each encoder
 _serials = count()
 _recent: dict[int, tuple[str, Any]] = {}  # by address: the encoding, and the value itself
 _recent_bytes = 0
 _ancestors: dict[int, list[int]] = {}  # by thread: the mutable objects that are being encoded
-_key_walks: dict[int, KeyWalk] = {}  # by thread, during `canonical_key`
+_key_walks: dict[int, KeyWalk] = {}  # each thread's running call of `canonical_key`
 _tangled: dict[int, Any] = {}  # by address: the keys that have exceeded MAX_REVISITS
 
 
 class Shape(NamedTuple):
-    """What the encoder of a frozen dataclass or of a subclass of tuple reads."""
+    """The parts that the encoder of a frozen dataclass or tuple subclass reads, for native code."""
 
     tag: str
     fields: tuple[str, ...] | None = None  # None for a tuple
@@ -123,7 +126,10 @@ def _encode(value: Any) -> str:
 
 
 def _node_identity(node: Any, /) -> str:
-    """Return `identity`, but ignore the address of a node without `__eq__`, unless a constant."""
+    """Return a node's encoding. Unlike `identity`, omit the address of a node without `__eq__`.
+
+    The address still counts if `mark_constant_node` has marked the node.
+    """
     kind: Any = type(node)
     if kind.__eq__ is not object.__eq__:
         return identity(node)
@@ -131,7 +137,10 @@ def _node_identity(node: Any, /) -> str:
 
 
 def mark_constant_node(node: Any) -> None:
-    """Tell a node without `__eq__` from its copies, because code can compare a node with it."""
+    """Make `node_identity` distinguish this node object from its copies.
+
+    This is for a constant without `__eq__`, which the user's code may compare with other nodes.
+    """
     if id(node) not in _constant_nodes:
         # Only the serial is added, so that stored digests stay the same.
         _constant_nodes[id(node)] = SERIAL.findall(_reference(node))[-1]
@@ -142,7 +151,7 @@ SERIALIZATION_TAGS: dict[object, str] = {}  # by class; subclasses do not inheri
 
 
 def serialized_as(tag: str) -> Callable[[T], T]:
-    """Fix the name under which a class enters stored digests, so that it can be renamed."""
+    """Return a decorator that encodes a class as `tag`, so that a rename keeps stored digests."""
 
     def register(cls: T) -> T:
         SERIALIZATION_TAGS[cls] = tag
@@ -158,7 +167,7 @@ def canonical(value: Any) -> bytes:
 
 
 class Tangled(Exception):
-    """Ends the full encoding of a key."""
+    """Raised to abandon the full encoding of a key that reaches the same objects too often."""
 
 
 class KeyWalk:
@@ -180,11 +189,11 @@ class KeyWalk:
 
 
 def canonical_key(key: Any) -> bytes:
-    """Return a name for a key of a global table, which is the same in every process.
+    """Return an encoding of a key of a global dict, which is the same in every process.
 
-    That is `canonical`, on which stored digests depend. But it spells out every path, and objects
-    that refer to each other have exponentially many. Such a *tangled* key, and any that leads to
-    one, is named by its nearest parts alone.
+    Normally this is `canonical(key)`, on which stored digests depend. But that text spells out
+    every path to each part, and objects that refer to each other have exponentially many paths. A
+    key that leads to such objects is *tangled*, and is encoded only down to SHALLOW_DEPTH.
     """
     if type(key) in SCALARS:
         return canonical(key)
@@ -225,7 +234,7 @@ def referent(serial: str) -> Any:
 
 
 def _release() -> None:
-    """Stop keeping objects alive. One that lives on keeps its serial, and so its encoding."""
+    """Drop the strong references to encoded objects. An object that survives keeps its serial."""
     clear_cache()
     _tangled.clear()
     _dict_records.clear()
@@ -233,7 +242,8 @@ def _release() -> None:
     with suppress(IndexError):
         while True:
             encoders.pop(_derived.pop(), None)
-    # The count of an object that only a dictionary holds depends on the version of Python.
+    # Measure the reference count of an object that only a dict holds. It varies between versions of
+    # Python.
     probe = {"": object()}
     unused = sys.getrefcount(probe[""])
     for serial in [*referents]:
@@ -262,9 +272,9 @@ def is_same(first: Any, second: Any) -> bool:
 
 
 def is_copy(first: Any, second: Any) -> bool:
-    """Quickly test whether two values are the same state. True is certain; False is not.
+    """Quickly test whether two values are the same state. The answer may be a false negative.
 
-    It compares tuples and simple dataclasses part by part, which avoids encoding shared parts.
+    Tuples and simple dataclasses are compared part by part, which avoids encoding shared parts.
     """
     if first is second or (_quick and _quick.is_copy(first, second)):
         return True
@@ -304,9 +314,9 @@ def index_of(values: Iterable[Any], value: Any) -> int:
 def memoize(
     function: Callable[[Any], T], limit: int = 100_000, is_global: bool = False
 ) -> Callable[[Any], T]:
-    """Cache up to `limit` results of a function by the identity of its argument.
+    """Return `function` with a cache of up to `limit` results, keyed by `identity(argument)`.
 
-    A global cache outlives the models, so `forget_classes` empties it.
+    Pass `is_global` for a cache that outlives a model. `forget_classes` then empties it.
     """
     results: dict[str, T] = {}
     if is_global:
@@ -368,10 +378,9 @@ def _layout(kind: type) -> tuple[dict[str, Any], list[str]]:
 
 
 def _reference(value: Any) -> str:
-    """Encode an object by its address.
+    """Encode an object that compares by address, as its name and a serial.
 
-    The text has the object's name, and a serial number between the characters 0 and 1. `canonical`
-    removes that part, which is valid only in this process.
+    The serial stands between the control characters 0 and 1, so that `canonical` can remove it.
     """
     if id(value) not in _references:
         name = f"{type(value).__qualname__} object"
@@ -382,7 +391,7 @@ def _reference(value: Any) -> str:
             origin = f"{value.__module__}{line}"
         elif is_a(value, ModuleType):
             name = value.__name__
-        # The origin comes first so that namesakes sort in the same order in every process.
+        # The origin comes first, so that objects of the same name sort alike in every process.
         serial = f"\0{origin[-12:]}:{next(_serials)}\1"
         referents[serial] = value
         _references.setdefault(id(value), f"<{name}{_captured(value)}{serial}")
@@ -390,7 +399,7 @@ def _reference(value: Any) -> str:
 
 
 def _captured(value: Any) -> str:
-    """Return the scalars that tell apart the functions from one factory."""
+    """Encode a function's scalar defaults and captured values, which tell closures apart."""
     if not is_a(value, FunctionType):
         return ""
     parts = [*(value.__defaults__ or ())]
@@ -463,8 +472,8 @@ encoders: dict[type, Encoder] = {  # by exact type; filled on demand
     BuiltinFunctionType: lambda value: "builtin" + _sequence((value.__name__, value.__self__)),
     partial: lambda value: _reference(value) + _sequence((value.func, value.args, value.keywords)),
 }
-# These three run many times for each call of a handler. So the native code replaces them, instead
-# of being called by them.
+# These three functions run many times for each call of a handler. So they are variables, which are
+# rebound to the native versions without a Python wrapper.
 identity: Encoder = _identity
 node_identity: Encoder = _node_identity
 encode_tuple: Callable[[tuple[Any, ...]], str] = _encode_tuple
@@ -521,9 +530,9 @@ def _encoder(kind: Any) -> Encoder:
 
 
 def _hidden_readers(kind: Any) -> Iterator[Reader]:
-    """Yield functions that read what `_usual_encoder` misses. A false result stands for nothing.
+    """Yield functions that each read some state which `_usual_encoder` misses, or return false.
 
-    That encoder trusts iteration and pickling, which a subclass may override, and which leave out
+    `_usual_encoder` relies on iteration and pickling. A subclass may override those, and they omit
     some state even in the standard library.
     """
     if issubclass(kind, datetime | time):
@@ -537,7 +546,7 @@ def _hidden_readers(kind: Any) -> Iterator[Reader]:
         return
     elif kind.__name__ == "ndarray" and kind.__module__ == "numpy":
         yield lambda array: not array.flags.writeable
-    # Only the user's subclasses are searched, since a library may keep caches in its own.
+    # Look for more hidden state only in the user's classes. In a library's class it may be a cache.
     if not is_user_code(kind) or kind.__eq__ is object.__eq__:
         return
     if issubclass(kind, dict):
@@ -563,7 +572,7 @@ def _standard_base(kind: Any) -> Any:
 
 
 def _is_library_value(kind: Any) -> bool:
-    """Return whether a class derives from one such as Decimal, which is read by pickling it."""
+    """Return whether a class derives from a type like Decimal, which is read by pickling."""
     if issubclass(kind, (*CONTENTS, Enum)):
         return False
     return _standard_base(kind) is not object or (_is_opaque(kind) and not is_dataclass_type(kind))
@@ -574,7 +583,7 @@ def _overrides(kind: Any, method: str) -> bool:
 
 
 def _has_added_attributes(kind: Any) -> bool:
-    """Return whether a class of the user gives a library value room for attributes."""
+    """Return whether `kind` is a user's subclass of a type like Decimal, with attributes."""
     if not is_user_code(kind) or not _is_library_value(kind):
         return False
     return not is_dataclass_type(kind) and bool(kind.__dictoffset__ or _layout(kind)[0])
@@ -598,7 +607,7 @@ def _usual_encoder(kind: Any) -> Encoder:
     tag = _reference(kind)
     if issubclass(kind, Enum):  # a combination of flags may have no name
         return lambda value: f"{tag}.{identity(value._name_ or value._value_)}"
-    # Such an instance equals only itself, so its address is part of the state.
+    # An instance without `__eq__` equals only itself, so its address is part of the state.
     if kind.__eq__ is object.__eq__:
         if is_standard(kind):  # a function, sentinel, logger or lock
             return _reference
@@ -616,7 +625,7 @@ def _reduced(value: Any) -> str:
         parts = value.__reduce_ex__(2)  # 2 is the pickle protocol
     except TypeError:  # it cannot be pickled, so only its address tells it apart
         return _reference(value)
-    # A string is the name of the global that holds the value.
+    # If `__reduce_ex__` returns a string, that is the name of the global that holds the value.
     if isinstance(parts, str):
         return repr(parts)
     arguments_and_state = parts[1:3]
@@ -626,7 +635,7 @@ def _reduced(value: Any) -> str:
 
 @class_cache
 def _instance_encoder(kind: Any) -> Encoder:
-    """Return an encoder of the class, built-in content and attributes of an instance."""
+    """Return a function that encodes an instance by its class, built-in content and attributes."""
     tag = _reference(kind)
     base = next((base for base in kind.__mro__ if base in CONTENTS), None)
     content = CONTENTS.get(base, lambda _: "")

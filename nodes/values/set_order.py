@@ -1,7 +1,8 @@
-"""Call a frozen node's handler, a property or a move under every order of the sets in its input.
+"""Enumerate the orders in which a call of the user's code may iterate over its sets.
 
-The function is given copies whose sets are views (`sets.py`), and is run once for each `Schedule`.
-The schedules are enumerated depth first. Stored traces number the outcomes in that order.
+Python's set order is arbitrary, so a check must cover every order. The call, such as a property or
+a handler of an immutable node, gets *views*: set subclasses whose order a `Schedule` controls. It
+is run once for each schedule, in depth-first order. Stored traces number the results in that order.
 """
 
 from __future__ import annotations
@@ -35,10 +36,12 @@ SORT_OR_LIST = "iterate over sorted(...) if the members can be compared, or else
 
 
 class Schedule(SetOrders):
-    """One run's orders, as the index of each next member among the remaining ones.
+    """The iteration orders of all sets in one run of a call.
 
-    Beyond `choices`, the index is 0. The sorted members are first rotated to the left by
-    `rotation`, and perhaps reversed. Equal sets have the same order, unless `separates_equal`.
+    Whenever a loop needs a member, the next entry of `choices` is its index among the remaining
+    members. Once `choices` is used up, the index is 0. The members start out sorted, rotated left
+    by `rotation`, and reversed if `is_reversed`. Equal sets share an order, unless
+    `separates_equal`.
     """
 
     def __init__(
@@ -56,12 +59,13 @@ class Schedule(SetOrders):
         self.separates_equal = separates_equal
         self.is_property = is_property
         self.widths: list[int] = []  # the number of options at each choice
-        # By the address of a derived set: that set, and the address of the one in the input.
+        # Maps the address of a derived set, such as `a | b`, to that set and the address of the
+        # input set that it came from.
         self.origins: dict[int, tuple[Any, int]] = {}
         self.iterated: set[tuple[str, int]] = set()  # the encoding and origin of each set
 
     def run(self, call: Callable[[], T]) -> T:
-        """Return `call()`, with views iterating in these orders."""
+        """Return `call()`, during which all views iterate as this schedule says."""
         token = ORDERS.set(self)
         try:
             return call()
@@ -97,7 +101,7 @@ class Schedule(SetOrders):
         return all(usage is Usage.BROADCAST for _, usage, _ in self.loops)
 
     def variant(self, choices: tuple[int, ...] = (), **keywords: Any) -> Schedule:
-        """Return an unused schedule with other orders."""
+        """Return a new schedule with other choices, keeping `separates_equal` and `is_property`."""
         return Schedule(
             choices, separates_equal=self.separates_equal, is_property=self.is_property, **keywords
         )
@@ -113,9 +117,9 @@ class Schedule(SetOrders):
 
 
 class Enumeration:
-    """Iterates over the schedules that follow `first`. Each must run before the next is taken.
+    """An iterable of the schedules that follow `first`. Run each before taking the next.
 
-    Beyond MAX_ORDERS they are a sample; then `is_complete` ends up false.
+    If there are more than MAX_ORDERS, only a sample is yielded, and `is_complete` stays false.
     """
 
     def __init__(self, first: Schedule) -> None:
@@ -138,11 +142,14 @@ class Enumeration:
             for is_reversed in (False, True):
                 self.schedules.append(first.variant(rotation=rotation, is_reversed=is_reversed))
                 yield self.schedules[-1]
-        # Where the result of a fold or a broadcast depends on the order, the sample shows it.
+        # Warn only of loops of unknown kind. If a fold (such as `max`) or a broadcast depends on
+        # the order, the sample already shows that.
         note_sampled(self.places({Usage.UNKNOWN}))
 
     def places(self, usages: Container[Usage] = frozenset(Usage)) -> set[str]:
-        """Return where the schedules so far have ordered a set for one of these uses."""
+        """Return "file:line" of each iteration so far whose order was chosen, if it is in
+        `usages`.
+        """
         return {where for each in self.schedules for where, use, _ in each.loops if use in usages}
 
     def met_equal_sets(self) -> bool:
@@ -151,7 +158,7 @@ class Enumeration:
 
 
 class AgreeingOrders(CodedWarning):
-    """A warning of untried set orders, for a property that had one verdict in all the others."""
+    """A warning that some set orders were not tried, though all tried orders gave one verdict."""
 
 
 SOME_ORDERS = CodedWarning(
@@ -172,16 +179,16 @@ def note_sampled(places: set[str]) -> None:
 def convert_sets(value: Any, target: Mapping[type, type], is_node: bool = False) -> Any:
     """Return `value` with its sets replaced by views, or back. No constructor of the user's runs.
 
-    `target` is CHOICE_SETS or PLAIN_SETS. Containers and objects that hold sets are copied. A
-    cyclic value, or one that compares by address, is returned as it is. `is_node` marks `value` as
-    a node, which is copied even then.
+    `target` is CHOICE_SETS (to views) or PLAIN_SETS (back). Containers and objects that hold sets
+    are copied. A value that is cyclic or compares by address is returned unchanged, unless
+    `is_node`.
     """
     kind: Any = type(value)
     if kind in SCALARS:
         return value
     if not is_node:
         encoding = identity(value)
-        # The encoding marks a back-reference in this way, and each set with SET.
+        # An encoding marks each cycle with MUTABLE and "^", and each set with SET.
         is_cyclic = f"{MUTABLE}^" in encoding
         if SET not in encoding or is_cyclic or kind.__eq__ is object.__eq__:
             return value
@@ -209,7 +216,7 @@ def convert_sets(value: Any, target: Mapping[type, type], is_node: bool = False)
 
 
 def property_view(name: str, node: Any) -> Any:
-    """Return a frozen node as a property sees it. Equal nodes of other names share no view."""
+    """Return an immutable node with its sets as views, cached by the node's name and state."""
     encoding = node_identity(node)
     if SET not in encoding:
         return node
@@ -225,9 +232,10 @@ on_forget(property_views.clear)
 
 
 def decisive_result(call: Callable[[], T], seeks_true: bool | None) -> T:
-    """Return the result of a property on views, from an order in which it is True, or is not.
+    """Evaluate the property `call` under different set orders, and return the result that counts.
 
-    `seeks_true` says which of the two counts if both occur. If it is None, that gives a warning.
+    If some orders give True and others do not, return True if `seeks_true` is True, and the other
+    result if it is False. If `seeks_true` is None, return the first result and record a warning.
     """
     first = Schedule(separates_equal=True, is_property=True)
     result = first.run(call)

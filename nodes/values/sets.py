@@ -1,14 +1,14 @@
-"""Sets whose iteration order is a nondeterministic choice of the running call.
+"""Provide set subclasses whose iteration order the checker controls, so that it can try each order.
 
 The order of a set depends on PYTHONHASHSEED and on how the set was built, and neither is part of
-the state. Handlers, properties and moves therefore get *views*: subclasses of set and frozenset
-that ask the current `SetOrders` for each next member. Taking one member out of n thus costs n runs,
-and only a complete iteration costs n!.
+the model's state. So the user's code gets *views*: subclasses of set and frozenset that ask the
+current `SetOrders` for each next member. Taking one member out of n thus costs n runs of the code,
+and only a complete iteration costs n! runs.
 
-A class node's orders are among the choices of its script (`ScriptedOrders`). Any other code is
-simply called once per order (`all_orders.py`). Sets that are not views are left to
-`calls/built_sets.py`, which tries their orders in a handler, and to `nodes/guards/sets/flow.py`,
-which finds the places to warn of.
+In a handler of a `Node` subclass, an order is one more nondeterministic choice (`ScriptedOrders`).
+Other code is called once per order (`all_orders.py`). A set that the code builds itself is no view.
+`nodes/calls/built_sets.py` tries its orders in a handler, and `nodes/guards/sets/flow.py` finds the
+places that need a warning.
 """
 
 from __future__ import annotations
@@ -28,7 +28,9 @@ from roamcheck.nodes.support.per_thread import PerThread
 
 from .identity import encoders, identity
 
-MAX_PERMUTED = 4  # in a class node, a larger set is iterated in each rotation, and reversed
+# In the handler of a `Node`, a set with more members is not tried in every order, but only in each
+# rotation and in reverse.
+MAX_PERMUTED = 4
 DERIVING_METHODS = (
     *("union", "intersection", "difference", "symmetric_difference", "copy"),
     *(f"__{side}{operator}__" for side in ("", "r") for operator in ("or", "and", "sub", "xor")),
@@ -38,7 +40,7 @@ DERIVING_METHODS = (
 class SetOrders(ABC):
     """The iteration orders during one run of a call. An unchanged set keeps its order."""
 
-    is_property = False  # then only a verdict leaves the call
+    is_property = False  # whether the call is a property, whose only output is a verdict
 
     def __init__(self) -> None:
         # By `key`: the set, the members in the order chosen so far, and the remaining ones.
@@ -48,11 +50,11 @@ class SetOrders(ABC):
 
     @abstractmethod
     def pick_order(self, count: int) -> int:
-        """Make a nondeterministic choice below `count`."""
+        """Return a nondeterministically chosen index in `range(count)`."""
 
     @abstractmethod
     def sort_key(self, member: Any) -> str:
-        """Return a key that is the same in every process."""
+        """Return a key for sorting a set's members, which is the same in every process."""
 
     @abstractmethod
     def key(self, source: Any, members: list[Any]) -> Hashable:
@@ -60,18 +62,18 @@ class SetOrders(ABC):
 
     @abstractmethod
     def arrange(self, members: list[Any]) -> tuple[list[Any], list[Any]]:
-        """Split a set's sorted members into those in a fixed order, and those to pick from."""
+        """Split a set's sorted members into a fixed start, and the members left to pick from."""
 
     def on_derived(self, result: Any, source: Any) -> None:  # noqa: B027  # optional
-        """Learn that the set `result` was computed from `source`."""
+        """Record that the set `result` was computed from the set `source`."""
 
     def iterate(
         self, source: Any, members: list[Any], caller: FrameType, is_loop: bool
     ) -> Iterator[Any]:
         """Return an iterator over `members`, the content of the set `source`.
 
-        If `is_loop`, the frame `caller` iterates by itself and not through `pop` or `repr`. Then no
-        order is chosen if it cannot observe one, as in `sorted(source)`.
+        `is_loop` says that the frame `caller` iterates directly, and not through `pop` or `repr`.
+        If that code cannot observe the order, as in `sorted(source)`, no choice is made.
         """
         kinds = {*map(type, members)}
         # Mixed or other types may lack a total order.
@@ -92,10 +94,11 @@ ORDERS = PerThread[SetOrders]()
 
 
 class SetIterator:
-    """Picks each member only when it is needed. All loops over `source` share both lists.
+    """An iterator over a view, which chooses each member only when it is needed.
 
-    A node may keep it, as in `cycle(peers)`. So it is plain data, and asks whichever call is
-    running for the next member.
+    All iterators over `source` share the lists `chosen` and `rest`, and so agree on the order. A
+    node may store an iterator, as in `cycle(peers)`. So it is plain data, and asks the `SetOrders`
+    of the running call for the next member.
     """
 
     __slots__ = ("chosen", "position", "rest", "source")
@@ -124,10 +127,10 @@ class SetIterator:
 
 
 class ScriptedOrders(SetOrders):
-    """The orders during one run of a class node's handler."""
+    """The set orders during one run of a `Node`'s handler."""
 
     def key(self, source: Any, members: list[Any]) -> Hashable:
-        # With the members in the key, a set that has changed gets a new order.
+        # The key includes the members, so that a set gets a new order once it has changed.
         return id(source), *map(id, members)
 
     def arrange(self, members: list[Any]) -> tuple[list[Any], list[Any]]:
@@ -137,7 +140,9 @@ class ScriptedOrders(SetOrders):
         return (members[::-1] if start == len(members) else members[start:] + members[:start]), []
 
     def sampled(self) -> set[tuple[str, Usage]]:
-        """Return the place and kind of each iteration that gets only some of its orders."""
+        """Return ("file:line", usage) for each iteration over a set too large to try every
+        order.
+        """
         return {(place, usage) for place, usage, size in self.loops if size > MAX_PERMUTED}
 
 
@@ -161,11 +166,11 @@ def view_class(base: Any) -> Any:
     """Return a subclass of set or frozenset that iterates as the current call chooses."""
 
     def members_of(self: Any, is_loop: bool = True) -> Any:
-        """Serve as `__iter__`, or iterate for a method's caller. Outside a call, as `base` does."""
+        """Return an iterator in the order that the current `SetOrders` chooses, if there is one."""
         if len(self) < 2 or (orders := ORDERS.value) is None:
             return base.__iter__(self)
         caller = sys._getframe(1 if is_loop else 2)
-        # The analysis of the caller reads its source file, which the guards must not see.
+        # `iterate` reads the caller's source file, which must not count as the handler's I/O.
         return untraced(orders.iterate, self, [*base.__iter__(self)], caller, is_loop)
 
     def pop(self: Any) -> Any:
@@ -189,7 +194,7 @@ def view_class(base: Any) -> Any:
         return derive
 
     def text(self: Any) -> str:
-        """Show the members in the chosen order if the caller may keep the text; else sorted."""
+        """Return the set's `repr`: sorted if it is only displayed, and else in the chosen order."""
         orders = ORDERS.value
         if orders is None or untraced(untraced(set_usage).is_only_displayed, sys._getframe(1)):
             parts = sorted(map(repr, base.__iter__(self)))
@@ -212,7 +217,7 @@ def view_class(base: Any) -> Any:
 
 
 SetView = view_class(frozenset)
-# By built-in type, the class that takes its place; and the reverse.
+# CHOICE_SETS maps each built-in set type to its view class. PLAIN_SETS is the reverse.
 CHOICE_SETS: dict[type, type] = {set: view_class(set), frozenset: SetView}
 PLAIN_SETS: dict[type, type] = {view: base for base, view in CHOICE_SETS.items()}
 encoders[SetView] = encoders[frozenset]

@@ -1,4 +1,8 @@
-"""What `check` adds to the ending of a result, such as the commands that it suggests."""
+"""Suggest what to run next, at the end of the output of `roamcheck check` and `hunt`.
+
+An `Ending` is the final block of that output, with the verdict, facts and suggested commands. A
+`question` holds the parsed options. A *world* is a set of assumptions about links, real or ideal.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,7 @@ if TYPE_CHECKING:
 
 
 def model_flags(question: Check | Deviations | GraphScopes, result: Result) -> list[str]:
-    """Return the options that ask for the same model and properties again."""
+    """Return the command-line options that select the same model and properties again."""
     values = {
         "--set": [f"{name}={value}" for name, value in (question.params or {}).items()],
         "--property": question.selected,
@@ -39,7 +43,7 @@ def further_checks(question: Check | Deviations, result: Result) -> Iterator[Com
     if result.ok and variant:
         words = ["hunt", "--protocol", variant, "--regressions"]
         words += given_words("readings", "reading", "radio", "losses")
-        if question.world:  # a hunt takes one world, and of both the real one decides
+        if question.world:  # a hunt takes only one world; for `--world both`, use the real one
             words += ["--world", result.system.world]
         yield Command.of(*words, purpose="to try other networks")
     elif result.ok and stats.deviations is not None:
@@ -52,7 +56,10 @@ def further_checks(question: Check | Deviations, result: Result) -> Iterator[Com
 def with_bursts(
     ending: Ending, question: Check | Deviations | GraphScopes | Scopes | AnyHunt, result: Result
 ) -> Ending:
-    """After a pass that names a limit, first advise the hunt that goes past that limit."""
+    """Return `ending`, with a suggested hunt first if a passing run did not reach a code limit.
+
+    A code limit is a constant such as a window size. The hunt repeats one move to exceed it.
+    """
     if not result.ok or not any(isinstance(each, PassableLimit) for each in result.unreached):
         return ending
     from roamcheck.checker.questions.samples import AnyHunt, GraphHunt
@@ -72,7 +79,7 @@ def with_bursts(
 
 
 def with_ideal_world(ending: Ending, ideal: Result) -> Ending:
-    """Add to the real world's ending, which decides, whatever differs in the ideal world."""
+    """Return the real world's `ending`, plus the ideal world's verdict and differing facts."""
     other = ideal.ending()
     known = {*ending.facts, *ideal.gate_facts(is_command=True)}
     own = (as_fact(line) for line in other.facts if line not in known)
@@ -85,11 +92,14 @@ def with_ideal_world(ending: Ending, ideal: Result) -> Ending:
 def with_races(
     ending: Ending, question: Check | Deviations | GraphScopes, result: Result
 ) -> Ending:
-    """After a pass, say how to turn races on. To do so unasked fails designs that exclude them."""
+    """After a pass, add to `ending` a command that lets moves overlap, if by default they do not.
+
+    Overlapping moves (races) are off by default, since they would fail designs that rule them out.
+    """
     if not result.ok or not (settings := result.system.racing_settings()):
         return ending
     racing = replace(question, params={**(question.params or {}), **settings})
-    # The user's own function may wrap the library's, and refuse or ignore these parameters.
+    # The user's model function may wrap `pubsub.model`, and refuse or ignore these parameters.
     with suppress(ModelError, UsageError):
         with output_hidden():
             system = replace(racing, world=result.system.world).load()

@@ -1,4 +1,4 @@
-"""`roamcheck check`: explore every state of each model, and print verdicts and traces."""
+"""The command `roamcheck check`, which explores every state of a model and prints the verdicts."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ def check(models: tuple[str, ...], without: tuple[str, ...], **flags: Any) -> No
 
 
 def write_pages(reporter: Reporter) -> ExitCode:
-    """Write the page of each saved trace. Return the exit code for a failure to do so, or 0."""
+    """Write an HTML page for each saved trace. Return 0, or an error's exit code if that fails."""
     from roamcheck.app.pages.export import write_page
 
     if reporter.folder is None:
@@ -106,10 +106,11 @@ def open_printed_trace(reporter: Reporter) -> None:
 
 
 def check_target(reporter: Reporter, question: Check | Deviations) -> ExitCode:
-    """Check one target in one world or in both; with both, the real one decides the exit code.
+    """Check one model, print the result, and return the exit code.
 
     A world is a set of network assumptions. The two ends of a link detect a disconnect separately
-    in the real world, and at once in the ideal one.
+    in the real world, and at once in the ideal one. If both are checked, the real one sets the exit
+    code.
     """
     target = str(question.target)
     limits = question.limits()
@@ -163,7 +164,8 @@ def check_target(reporter: Reporter, question: Check | Deviations) -> ExitCode:
         reporter.print_traces(result)
         steps = [*filter(None, commands), *further_checks(question, result)]
         ending = reporter.ending(result, paths[0], steps, others=results[1:])
-        if result.exit_code is ExitCode.VIOLATED and commands[0]:  # its trace may mislead
+        # The trace may be an unlikely run.
+        if result.exit_code is ExitCode.VIOLATED and commands[0]:
             ending = ending.adding(Fact("advice", f"{commands[0].purpose}: `{commands[0].line}`"))
         ending = with_bursts(with_races(ending, question, result), question, result)
         reporter.conclude(with_ideal_world(ending, results[1]) if is_both else ending)
@@ -174,7 +176,7 @@ def check_target(reporter: Reporter, question: Check | Deviations) -> ExitCode:
 
 
 def next_command(result: Result, target: str, question: Check | Deviations) -> Command | None:
-    """Return a command that gets past an unlikely counterexample, a limit or Ctrl-C, if any."""
+    """Return a command to suggest after an unlikely counterexample or a stopped search, or None."""
     flags = model_flags(question, result)
     for name, trace in result.traces.items():
         level = trace.system.presenter.advised_deviations(trace) if result[name].failed else None
@@ -193,7 +195,7 @@ def next_command(result: Result, target: str, question: Check | Deviations) -> C
 
 
 def is_violated_by_loss(result: Result) -> bool:
-    """Return whether a counterexample loses a message, in a model that `probability` takes."""
+    """Return whether a counterexample loses a message, and `probability` supports the model."""
     traces = (trace for name, trace in result.traces.items() if result[name].failed)
     if not any(step.action == "lose" for trace in traces for step in trace.steps):
         return False
@@ -206,8 +208,8 @@ def is_violated_by_loss(result: Result) -> bool:
 
 def warn_if_stopped(target: str, result: Result, options: EngineOptions) -> None:
     """Say why a search ended early, unless a violation ended it."""
-    # A handler's exception ends the search, unless the search went on without the steps that raise.
-    # Only in that case do verdicts exclude exceptions.
+    # An exception in a handler normally ends the search. If the search instead went on without the
+    # steps that raise, the verdicts have `excludes_exceptions` set.
     is_past_failures = any(prop.excludes_exceptions for prop in result.properties.values())
     ended_by_exception = result.failure and not is_past_failures
     ended_by_first = options.first and result.exit_code is ExitCode.VIOLATED

@@ -1,4 +1,7 @@
-"""`roamcheck compare`: say whether a variant is better than its base."""
+"""The command `roamcheck compare`, which says whether a change improves a bundled protocol.
+
+The changed protocol is the *variant*, and the original is its *base*.
+"""
 
 from __future__ import annotations
 
@@ -19,8 +22,8 @@ from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.sweeps.comparison.result import Change, Comparison
 from roamcheck.checker.verdicts.ending import Command, Ending, Word
 
-NAME_WIDTH = 12  # of a protocol in the table, which must fit 80 columns
-ROW_WIDTH = 66  # beside a label
+NAME_WIDTH = 12  # the longest protocol name that lets the table fit 80 columns
+ROW_WIDTH = 66  # the columns left for a row's text, beside its label
 
 
 @click.command(
@@ -73,7 +76,7 @@ def print_measures(result: Comparison) -> None:
 
 
 def ending_of(result: Comparison, out: str) -> Ending:
-    """Return the closing block. A list shows only its first entry, so that it fits a screen."""
+    """Return the final summary. To fit a screen, each long list shows only its first entry."""
     tried = result.tried
     scenarios = f"{tried.listed} listed and {tried.found} found scenarios"
     alike = f"both fail {tried.both_fail}, both pass {tried.both_pass}, undecided {tried.undecided}"

@@ -1,4 +1,8 @@
-"""What `check --counts` adds: the search's statistics, and the guards and moves that never ran."""
+"""Report the statistics of a search, and what it never exercised, for `check --counts`.
+
+That covers *moves* (actions of the environment) and *guards* (conditions in the papers'
+algorithms).
+"""
 
 from __future__ import annotations
 
@@ -28,7 +32,8 @@ def print_search_stats(stats: Stats) -> None:
             + format_largest(stats.growth.evaluations)
         )
         states = stats.states
-        # In a large search, a slot with a new value for every ten states defeats the memo tables.
+        # In a large search, caching fails if a slot has more than one distinct value per ten
+        # states.
         grows = [name for name, n in stats.growth.values.items() if 10 * n > states > 1_000]
         if grows:
             report.prose(

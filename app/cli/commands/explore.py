@@ -1,4 +1,4 @@
-"""`roamcheck explore`: choose the next step in the browser."""
+"""The command `roamcheck explore`, which lets the user step through a model in the browser."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.targets import takes_params
 from roamcheck.nodes.errors import UsageError
 
-# How many states are searched for counterexamples to link to.
+# The state limits of the initial search, which finds counterexamples for the page to link to.
 MAX_STATES = 100_000
 MAX_STATES_IF_UNBOUNDED = 10_000
 

@@ -1,4 +1,4 @@
-"""`roamcheck hunt`: run a protocol on many random networks, and shrink what fails."""
+"""The command `roamcheck hunt`, which tests a protocol on random networks and shrinks failures."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ ADVISED_LOSSES = 3  # enough to defeat two retries
     epilog="Example: roamcheck hunt routing.py --seconds 60",
 )
 @click.argument("models", nargs=-1, metavar="[MODEL…]")
-@click.option("--loss", hidden=True, multiple=True)  # only to say where a rate belongs
+@click.option("--loss", hidden=True, multiple=True)  # only for an error that gives advice
 @debug_option
 def hunt(models: tuple[str, ...], loss: tuple[str, ...], **flags: Any) -> None:
     """Run a protocol on many random networks, and shrink each failure.
@@ -68,17 +68,17 @@ def advice_on_rates(models: tuple[str, ...], flags: dict[str, Any]) -> str:
         return "`probability` takes a rate" + (f", or run: {command.line}" if command else "")
     words = given_words("brokers") or ["--brokers", "8"]
     words += given_words("protocol", "readings", "reading", "subscribers", "loss")
-    if (flags["radio"] or "").startswith("detected"):  # without its budget; silent is the default
+    if (flags["radio"] or "").startswith("detected"):  # drop any budget; silent is the default
         words += ["--radio", "detected"]
     command = Command.of("sweep", *words, "--master", "none", "--out", "loss.d")
     return f"to measure delivery at a rate, run: {command.line}"
 
 
 def lossy_sample(models: tuple[str, ...], flags: dict[str, Any]) -> Command | None:
-    """Return a command that samples the models with a budget of losses, if they load with one.
+    """Return a `hunt` or `search` command that runs the models with message losses, or None.
 
-    Only `hunt` supplies a `graph`, and only `search` takes a scenario.
-    `simulate` and `probability` refuse more kinds of models than either.
+    Both are tried, since only `hunt` supplies a `graph`, and only `search` takes a TOML scenario.
+    `simulate` and `probability` are not tried, as they refuse more kinds of model.
     """
     words = [*models, "--losses", str(ADVISED_LOSSES), *given_words("params")]
     params = load_options({}, flags["params"]).get("params")
@@ -115,7 +115,7 @@ def hunt_target(reporter: Reporter, question: AnyHunt) -> ExitCode:
         from .papers.hunt import HuntOutput
 
         output = HuntOutput(reporter, system, question.first)
-    notices = {""}  # that were shown
+    notices = {""}  # the notices already shown
     log = ProgressLog(system.name, limit.seconds_left)
     with reporter.model_output(), report.status() as show, report.periodic_log(log.line):
 
@@ -136,7 +136,7 @@ def hunt_target(reporter: Reporter, question: AnyHunt) -> ExitCode:
 
 
 def more_runs(question: AnyHunt | Sample, result: Result) -> list[Command]:
-    """Return the commands for ten times as many runs or steps, unless this sample has failed."""
+    """Return commands that sample ten times as many runs or steps, or none after a failure."""
     if result.exit_code not in (ExitCode.HOLDS, ExitCode.UNDECIDED):
         return []
     if question.seconds is not None and result.stats.examples != question.examples:
@@ -155,7 +155,7 @@ def more_runs(question: AnyHunt | Sample, result: Result) -> list[Command]:
 
 
 class ProgressLog:
-    """Words the progress for a log, and for a terminal until its status line appears."""
+    """Formats a hunt's progress for a log, or for a terminal until its status line appears."""
 
     def __init__(self, name: str, time_limit: float | None) -> None:
         self.name = name

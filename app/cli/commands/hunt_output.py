@@ -1,4 +1,8 @@
-"""What is saved and printed in either kind of hunt."""
+"""Save and print the failures that `roamcheck hunt` finds in its random runs.
+
+A *finding* is one failure, shrunk to a small counterexample. This base class serves both users'
+networks and the bundled protocols. An `Ending` is the final block of output, with the verdict.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,7 @@ from roamcheck.checker.verdicts.ending import Command, Ending
 
 
 class FindingOutput(ABC, Generic[F]):
-    """Saves each finding as soon as it is confirmed, so that even a killed hunt loses none."""
+    """The output of one hunt. It saves each finding at once, so that a killed hunt loses none."""
 
     def __init__(
         self,
@@ -59,7 +63,10 @@ class FindingOutput(ABC, Generic[F]):
         return self.files[finding]
 
     def trace_file(self, result: SeedResult[F], name: str) -> Path | None:
-        """Return the file of a property's trace. A trace names only one property."""
+        """Return the trace file of the property `name`, or None.
+
+        A trace names only one property. So if the finding is about another, a second file is saved.
+        """
         finding = result.finding(name)
         if finding is None:
             return None
@@ -77,11 +84,11 @@ class FindingOutput(ABC, Generic[F]):
             return None
 
     def finish(self, result: SeedResult[F], commands: Sequence[Command] = ()) -> Ending | None:
-        """Save and print the result. Return its ending, unless JSON takes the place of text."""
+        """Save and print the result. Return its ending, or None if the output is JSON only."""
         reporter = self.reporter
         paths = {name: path for name in result if (path := self.trace_file(result, name))}
         goals = {name: result[name] for name in result.traces if result[name].ok}
-        try:  # witnesses and the traces of warnings have no finding
+        try:  # traces of reached goals and of warnings have no finding, so save them here
             paths |= save_traces(replace(result, properties=goals), reporter.folder)
         except FileError as error:
             reporter.codes.append(refuse(error))
@@ -96,7 +103,8 @@ class FindingOutput(ABC, Generic[F]):
         if report.is_verbose():
             self.print_causes(result.findings)
         shown = self.print_traces(result)
-        # A finding that gives no verdict, as when its blame is open, has no entry in `paths`.
+        # A finding that decides no verdict has no entry in `paths`, so add its replay command here.
+        # An example is a failure that the unchanged protocol may have too.
         steps = []
         for finding in shown:
             path = self.saved(finding).trace
@@ -110,13 +118,13 @@ class FindingOutput(ABC, Generic[F]):
         return ending
 
     def print_traces(self, result: SeedResult[F]) -> list[F]:
-        """Print the trace that the ending is about, or as `--tell` says. Return their findings."""
+        """Print the main trace, or all traces with `--tell all`. Return the chosen findings."""
         leading = result.finding(result.culprit() or "")
         findings = sorted(result.findings, key=lambda each: each is not leading)
         traced = [finding for finding in findings if finding.trace is not None]
         chosen = traced if self.reporter.tell == "all" else traced[:1]
         if self.reporter.shows_traces(result):
-            for finding in (*chosen[1:], *chosen[:1]):  # the ending follows its own trace
+            for finding in (*chosen[1:], *chosen[:1]):  # the main trace goes last, by the ending
                 self.reporter.print_trace(finding.name, finding.outcome)
         return chosen
 
@@ -129,4 +137,4 @@ class FindingOutput(ABC, Generic[F]):
 
     @abstractmethod
     def checks_of(self, finding: F) -> list[Command]:
-        """Return the command that checks the finding's network exhaustively, if one would end."""
+        """Return a command that checks the finding's network fully, or [] if it may not end."""

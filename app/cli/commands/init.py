@@ -1,4 +1,4 @@
-"""`roamcheck init`: write a starter model or an example."""
+"""The command `roamcheck init`, which writes a starter model or an example to a new file."""
 
 from __future__ import annotations
 
@@ -167,7 +167,8 @@ def init_example(file: str | None, name: str) -> None:
         from roamcheck.pubsub.hooks import WIDER_BOUNDS
 
         options = " ".join(f"--set {name}={value}" for name, value in WIDER_BOUNDS.items())
-        # Stated bounds leave no room for bursts, so those need a hunt of their own.
+        # With explicit bounds, a hunt cannot repeat a move until it exceeds a limit in the code. So
+        # suggest one hunt without the bounds, and one with them.
         report.say("then hunt past the limits in its code, and for races:")
         report.say(f"  roamcheck hunt {quoted}\n  roamcheck hunt {quoted} {options}")
 

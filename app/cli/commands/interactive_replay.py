@@ -1,4 +1,8 @@
-"""`replay --interactive`: step through a trace. Takes a command line and returns text."""
+"""Let the user step through a saved execution, for `roamcheck replay --interactive`.
+
+`Session.execute` takes one typed command and returns the text to print. In a *widened* timed model,
+durations are rounded outward to coarse clock ticks, so real times must be computed separately.
+"""
 
 from __future__ import annotations
 
@@ -101,7 +105,7 @@ class Session:
         # `path_in` and `position_in` translate the steps and a position to the new model.
         rebuilt = build_trace(self.builder.system, model, path_in(model, self.trace), engine="")
         moved = partial(position_in, model, self.trace)
-        if not self.trace.is_widened:  # there, ticks have no positions
+        if not self.trace.is_widened:  # in a widened trace, positions do not count ticks
             self.position = moved(self.position)
         # None (no cycle) and 0 (a cycle from the initial state) need no translation.
         loop_start = self.trace.loop_start and moved(self.trace.loop_start)
@@ -152,7 +156,10 @@ class Session:
                 yield f"{step}  is impossible: {result}"
 
     def continuations(self) -> dict[Step, Trace | Conflict]:
-        """Return how each step extends the trace of a widened model, after the ticks it needs."""
+        """Map each next step of a widened model to the extended trace, or a timing conflict.
+
+        This includes steps that become enabled only after some clock ticks.
+        """
         model = self.trace.model
         presenter = self.trace.system.presenter
         kept = tuple(step for step in self.trace.steps[: self.position] if step.error is None)

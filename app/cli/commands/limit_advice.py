@@ -1,4 +1,9 @@
-"""After a pass that names a limit, find the hunt whose bursts go past that limit."""
+"""Suggest a `roamcheck hunt` command when a passing run has not reached a limit in the user's code.
+
+Such a limit is a constant like a window size, and bugs may lie beyond it. A hunt (many random runs)
+can exceed it with a *burst*, which repeats one kind of move many times. Bursts need a model that
+does not bound its moves. `is_hunt` says that the passing run was itself a hunt.
+"""
 
 from __future__ import annotations
 
@@ -19,11 +24,12 @@ from roamcheck.model.network import ALL
 from roamcheck.nodes.errors import ModelError, UsageError
 
 PURPOSE = "to go past the limit"
-LIBRARY_BOUNDS = ("events", "moves")  # of `pubsub`; bursts raise them unless they are stated
+# The bounds of a `pubsub` model that a burst may raise, unless the user has set them.
+LIBRARY_BOUNDS = ("events", "moves")
 
 
 def variant_hunt(variant: str, result: Result, is_hunt: bool) -> Command | None:
-    """Return a hunt of the variant with bursts, or None if this hunt has had bursts already."""
+    """Return a command that hunts the variant with bursts, or None if this run already did."""
     if is_hunt and not given_words("moves"):
         return None
     words = ["hunt", "--protocol", variant, *given_words("readings", "reading", "radio", "losses")]
@@ -35,9 +41,10 @@ def variant_hunt(variant: str, result: Result, is_hunt: bool) -> Command | None:
 
 
 def network_hunt(question: GraphHunt, result: Result, is_hunt: bool) -> Command | None:
-    """Return a hunt of the model with bursts, and name any edit that the model needs for those.
+    """Return a command that hunts the model with bursts. Its purpose names any edit needed first.
 
-    Return None if `question` is the running hunt and allows bursts, or if a hunt refuses the model.
+    Return None if this run was a hunt that allowed bursts, or if the model cannot be hunted with
+    them.
     """
     given = {name: value for name, value in (question.params or {}).items() if name != GRAPH}
     system = loaded(question, given)
@@ -65,7 +72,7 @@ def loaded(question: GraphHunt, params: Mapping[str, object]) -> GraphSystem | N
 
 
 def obstacle(system: GraphSystem) -> str:
-    """Return the edit without which a hunt cannot repeat a move at will, if there is one."""
+    """Return how the user must edit the model to allow bursts, or "" if no edit is needed."""
     network = system.network
     if NetworkHooks.of(network).crowd_sizes():  # it is a `pubsub` model
         has_room = system.bursts is not None and "events" in system.bursts.budgets
@@ -76,7 +83,7 @@ def obstacle(system: GraphSystem) -> str:
 
 
 def wider_params(system: GraphSystem, given: dict[str, object]) -> Iterator[dict[str, object]]:
-    """Yield the parameters that may lift the bound on moves, beginning with those given."""
+    """Yield `given`, and then variations of these parameters that may lift the bound on moves."""
     yield given
     if given.keys() & LIBRARY_BOUNDS:
         yield {name: value for name, value in given.items() if name not in LIBRARY_BOUNDS}

@@ -1,4 +1,4 @@
-"""Save and print what a hunt of a user's network finds."""
+"""Save and print the failures that `roamcheck hunt` finds in random runs of a user's model."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from roamcheck.nodes.errors import ModelError, UsageError
 
 from .hunt_output import FindingOutput
 
-SMALL_SCOPE = 3  # nodes: the fewest with a relay or a cycle
+SMALL_SCOPE = 3  # The fewest nodes that can form a relay or a cycle.
 
 
 class GraphOutput(FindingOutput[GraphFinding]):
@@ -62,13 +62,16 @@ def wider_hunts(question: GraphHunt, system: GraphSystem) -> list[Command]:
 
 
 def small_scope(question: GraphHunt, system: GraphSystem, result: Result) -> list[Command]:
-    """Return the check of every small graph, which finds the rare orders that a sample misses."""
+    """Return a command that checks every graph of SMALL_SCOPE nodes, or [] if none applies.
+
+    An exhaustive check finds the rare orders of steps that random runs miss.
+    """
     from roamcheck.checker.scopes.networks.check import ResultOfGraphScopes
     from roamcheck.checker.scopes.networks.system import load_graph_scopes
 
     if system.hunt.topology is not None or SMALL_SCOPE not in system.hunt.nodes:
         return []
-    if isinstance(result, ResultOfGraphScopes):  # the hunt has searched small scopes itself
+    if isinstance(result, ResultOfGraphScopes):  # the hunt has already checked small graphs
         return []
     try:  # a check refuses some models that a hunt takes, such as programs
         with output_hidden():
@@ -79,12 +82,12 @@ def small_scope(question: GraphHunt, system: GraphSystem, result: Result) -> lis
     except (ModelError, UsageError):
         return []
     words = ["check", str(question.target), "--nodes", str(SMALL_SCOPE), *hunt_flags(system, {})]
-    words += ["--first", "--seconds", "60"]  # the scope may be infinite
+    words += ["--first", "--seconds", "60"]  # the state space may be infinite
     return [Command.of(*words, purpose=f"to try every order of steps on {SMALL_SCOPE} nodes")]
 
 
 def hunt_flags(system: GraphSystem, settings: Mapping[str, object]) -> list[str]:
-    """Return the options that ask for the hunt's model and properties, with further parameters."""
+    """Return the options for the hunt's model and properties, plus `settings` as `--set`."""
     words = []
     for name, value in {**system.params, **settings}.items():
         words += ["--set", f"{name}={value}"]

@@ -1,4 +1,4 @@
-"""`roamcheck check --cost`: report worst-case message costs as JSON or as a table."""
+"""Report how many messages a scenario sends in the worst case, for `roamcheck check --cost`."""
 
 from __future__ import annotations
 

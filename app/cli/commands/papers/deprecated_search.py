@@ -1,4 +1,4 @@
-"""The deprecated `search --generate N`: find a small random scenario that violates a property."""
+"""Find a small random scenario that violates a property, for the deprecated `search --generate`."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ from .enumerate import parse_kinds
 
 
 def upper_bounds(question: Generation) -> tuple[int, int]:
-    """Return the most brokers and subscribers. Unlike a hunt, this takes no ranges."""
+    """Return the maximum numbers of brokers and subscribers. Unlike `hunt`, this refuses ranges."""
     return (
         single_size("--brokers", question.brokers, default=4, allowed=range(2, 13)),
         single_size("--subscribers", question.subscribers, default=1, allowed=range(1, 7)),
@@ -74,7 +74,7 @@ def draw_scenarios(question: Generation) -> list[Scenario]:
 
 
 def draw_scripted(question: Generation, count: int, protocol: str) -> Iterator[Scenario]:
-    """Return scenarios with scripted moves. `--brokers` and `--subscribers` are upper bounds."""
+    """Return random scenarios that list their moves, within `--brokers` and `--subscribers`."""
     max_brokers, max_subscribers = upper_bounds(question)
     sizes = tuple(
         ScenarioSize(brokers=brokers, subscribers=subscribers, moves=moves)
@@ -136,7 +136,8 @@ def sample_scenarios(
         for count, scenario in enumerate(scenarios, 1):
             show(f"{count:,} of {len(scenarios):,} scenarios")
             for name in violated(scenario, tuple(question.selected)):
-                if violated(scenario, (name,)):  # as the search that follows will check it
+                # Confirm with this property alone, as the later search will.
+                if violated(scenario, (name,)):
                     config = to_config(scenario, question)
                     saved = replace(config.effective_scenario(), protocol=config.protocol)
                     saved = found_with(saved, config.variant, question.mutant)

@@ -1,4 +1,8 @@
-"""`scenarios --enumerate` and `check --enumerate`: list, save or check all bounded scenarios."""
+"""List, save or check every scenario of given sizes, for the option `--enumerate`.
+
+A *scenario* is a network of publish/subscribe brokers and clients, with a script of moves. A
+*cause* groups the violations with the same property, failed condition and executed algorithm lines.
+"""
 
 from __future__ import annotations
 
@@ -52,7 +56,7 @@ if TYPE_CHECKING:
     from roamcheck.checker.papers.enumeration.batch import BatchSummary, ScenarioResult
     from roamcheck.model.papers.scenario import Scenario
 
-MAX_SIZE = 99  # of each of SIZES in a generated scenario; hunts and scopes have their own limits
+MAX_SIZE = 99  # The most brokers, moves and so on (SIZES) in a generated scenario.
 MAX_CAUSES_SHOWN = 20  # JSON lists all of them
 
 
@@ -70,7 +74,7 @@ def parse_kinds(text: str | None, heartbeats: bool = False) -> tuple[int, ...]:
 
 
 def require_small_sizes(question: GeneratedSizes) -> None:
-    """Raise BoundsError for a size that no generator of scenarios takes."""
+    """Raise BoundsError if an option such as `--brokers` exceeds MAX_SIZE."""
     for name in SIZES:
         if (largest := getattr(question, name)[-1]) > MAX_SIZE:
             raise BoundsError(
@@ -111,7 +115,7 @@ def to_bounds(question: GeneratedSizes) -> EnumerationBounds:
 
 
 def require_few_renamings(bounds: EnumerationBounds) -> None:
-    """Raise BoundsError if the sizes are too large to find one scenario of each class."""
+    """Raise BoundsError if removing symmetric scenarios would have to try too many renamings."""
     largest = {name: max(getattr(size, name) for size in bounds.sizes) for name in SIZES}
     # Symmetry reduction permutes the nodes, filters and events of each kind, and the moves.
     renamings = prod(
@@ -133,8 +137,8 @@ def generate_scenarios(question: GeneratedSizes) -> Iterator[Scenario]:
     bounds = to_bounds(question)
     require_few_renamings(bounds)
     constraints = tuple(parse_constraint(text) for text in question.where)
-    # A large enumeration needs `--yes` or `--at-most`. Otherwise the estimate may stop at the
-    # limit.
+    # A large enumeration needs `--yes` or `--at-most`. Without either, the estimate can stop once
+    # it exceeds MAX_CANDIDATES.
     is_confirmed = question.yes or question.at_most is not None
     estimate = question.at_most or generator.estimate(
         bounds, constraints, limit=inf if is_confirmed else MAX_CANDIDATES
@@ -170,7 +174,7 @@ def scenario_title(candidate: Candidate) -> str:
         overlay += "; radio links: " + " ".join(f"b{u + 1}–b{v + 1}" for u, v in candidate.radio)
     clients = [_format_subscriber(s, b, f) for s, (b, f) in enumerate(candidate.subscribers)]
     clients += [f"p{p + 1}@b{b + 1}" for p, b in enumerate(candidate.publishers)]
-    # `candidate.before` orders pairs of indices into the moves, followed by the publications.
+    # `candidate.before` has pairs of indices into `units`: the moves, then the publications.
     units = [_format_move(kind, x, y) for kind, x, y in candidate.moves]
     units += [f"publish e{e + 1}{_format_filters(f)}" for e, (_, f) in enumerate(candidate.events)]
     order = [f"{units[i]} before {units[j]}" for i, j in candidate.before]
@@ -306,13 +310,13 @@ class Example(NamedTuple):
 
 
 class Caveats:
-    """What limits the verdict of an enumeration, and is not among its totals."""
+    """The counts that qualify an enumeration's verdict, such as skipped scenarios and warnings."""
 
     def __init__(self) -> None:
-        self.first: Scenario | None = None  # all have the same protocol and assumptions
-        self.judged = Counter[str]()  # scenarios, by property
+        self.first: Scenario | None = None  # all scenarios share its protocol and assumptions
+        self.judged = Counter[str]()  # the number of scenarios in which each property was judged
         self.inapplicable = 0
-        self.warnings = Counter[str]()  # scenarios, by code
+        self.warnings = Counter[str]()  # the number of scenarios with each warning code
 
     def add(self, result: ScenarioResult) -> None:
         self.first = self.first or result.scenario
@@ -398,8 +402,7 @@ def write_examples(
 ) -> dict[Cause, Example]:
     """Save the shortest trace of each cause and return them by cause. Raises FileError.
 
-    A cause groups the violations with the same property, failed condition and executed pseudocode
-    lines. The summary keeps an example scenario for each, which is checked again here to get its
+    The summary keeps only an example scenario for each cause, which is checked again to get its
     trace.
     """
     # Replay uses the unmodified algorithms, so a mutant's traces are not saved.
@@ -452,7 +455,7 @@ def ending_of(totals: BatchSummary, caveats: Caveats, complete: bool, code: Exit
 
 
 def outcome_facts(totals: BatchSummary, caveats: Caveats) -> Iterator[Fact]:
-    """Yield a row for the properties with the same counts, and the doubts about the scenarios."""
+    """Yield the summary's rows: the verdicts, grouped by equal counts, and then the caveats."""
     from roamcheck.checker.verdicts.gate import NOT_STRICT
     from roamcheck.spec.properties import is_required
 
@@ -485,7 +488,7 @@ def outcome_facts(totals: BatchSummary, caveats: Caveats) -> Iterator[Fact]:
 
 
 def bound_facts(question: Enumeration, caveats: Caveats) -> Iterator[str]:
-    """Yield which scenarios were generated, and what their checks assume."""
+    """Yield the summary's rows on which scenarios were generated, and what their checks assume."""
     from roamcheck.checker.hunts.sizes import counted
 
     bounds = to_bounds(question)
@@ -507,11 +510,11 @@ def bound_facts(question: Enumeration, caveats: Caveats) -> Iterator[str]:
 def with_next_step(
     ending: Ending, question: Enumeration, totals: BatchSummary, examples: Mapping[Cause, Example]
 ) -> Ending:
-    """Add the most frequent cause of a failure, and the command that shows it or goes further."""
+    """Add to `ending` the most frequent cause and its replay command, or else a larger hunt."""
     if totals.violating:
         cause, group = totals.ranked_causes()[0]
         where = f"{cause.property}, in {group.scenario.name}"
-        if cause not in examples:  # as for a mutant
+        if cause not in examples:  # no trace was saved, as with `--mutant`
             return ending._replace(cause=f"{where}; expected: {cause.conjunct}")
         path, trace, system = examples[cause]
         return ending.showing(trace)._replace(

@@ -1,4 +1,7 @@
-"""`roamcheck evaluate`: reproduce the papers' evaluation and compare it with their results."""
+"""The command `roamcheck evaluate`, which repeats the papers' simulation experiments.
+
+It simulates mobile publish/subscribe networks, and compares the results with the published ones.
+"""
 
 from __future__ import annotations
 
@@ -219,17 +222,17 @@ def group_by_cell(records: Sequence[Mapping[str, Any]]) -> dict[Cell, list[Mappi
 
 
 def frame_loss(records: Sequence[Mapping[str, Any]]) -> float:
-    """Return the rate of `--set loss`, which all runs share. Earlier releases stored none."""
+    """Return the loss rate (`--set loss`) of these runs, or 0 if an older release stored none."""
     return float(records[0]["world"].get("loss", 0)) if records else 0.0
 
 
 def is_published(protocol: str, records: Sequence[Mapping[str, Any]]) -> bool:
-    """Return whether the papers have such results: they ran two protocols, and added no loss."""
+    """Return whether the papers have comparable results: for mft-pubsub or aodv, without loss."""
     return protocol in ("mft-pubsub", "aodv") and not frame_loss(records)
 
 
 def print_medians(records: Sequence[Mapping[str, Any]]) -> None:
-    """Print each cell's medians above the published values."""
+    """Print the medians for each configuration, speed and protocol, above the published values."""
     rows: list[MetricsRow] = []
     previous = None
     order = list(CONFIGURATIONS)

@@ -1,4 +1,7 @@
-"""The runs of `roamcheck evaluate` as jobs of the sweep pipeline, and the files they yield."""
+"""Turn the simulations of `roamcheck evaluate` into batch jobs, and collect their results.
+
+A *point* gives the configuration, speed, protocol and seed of one simulated run.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,9 @@ from roamcheck.simulator.radio.experiment import Metrics
 from .radio_simulation import ExperimentConfig, parse_config, run_record
 
 RUNS = "runs.parquet"
-RUN_SECONDS = 8.0  # the same for all, so that runs keep their order and each is one Spark task
+# The estimated duration of a run. It is the same for all runs, so that the scheduler keeps their
+# order and makes each a Spark task of its own.
+RUN_SECONDS = 8.0
 METRICS = ("rate", *(each.name for each in fields(Metrics)))
 SCHEMA = pa.schema(
     [
@@ -37,19 +42,19 @@ SCHEMA = pa.schema(
 
 @dataclass(frozen=True)
 class Evaluation:
-    """The job function of an evaluation, with the values of --set and --reading."""
+    """A callable that simulates one job, with the values of --set and --reading."""
 
     params: Mapping[str, str]
     reading: Mapping[str, str]
-    # By file. Each is loaded once, so an edit mixes no two versions, and executors need no file.
+    # The user's modified protocols, by file. Each is loaded once, so that an edit during the
+    # evaluation has no effect, and Spark executors do not need the file.
     variants: dict[str, Variant] = field(default_factory=dict)
 
     def config_at(self, point: Point) -> ExperimentConfig:
-        """Return the configuration of one grid point. Raises UsageError.
+        """Return the configuration of one point. Raises UsageError.
 
-        A point gives the configuration, speed, protocol and seed of one run. Its protocol may be
-        followed by a space and a set of readings (interpretations of ambiguous passages in the
-        papers). AODV has no readings.
+        The point's protocol may be followed by a space and a set of readings (interpretations of
+        ambiguous passages in the papers). AODV has no readings.
         """
         protocol, _, readings = point["protocol"].partition(" ")
         overrides = {} if protocol == "aodv" else self.reading
@@ -66,7 +71,7 @@ class Evaluation:
         return config
 
     def key_of(self, point: Point) -> str:
-        """Identify a run by all its inputs, so that --resume repeats those of an edited variant."""
+        """Return a run's job key. It covers a variant's code, so --resume notices an edit."""
         variant = self.config_at(point).variant
         code = [] if variant is None else [variant.digest()]
         return signature(point, self.params, self.reading, *code)
@@ -99,7 +104,7 @@ class Evaluation:
 
 
 def collect_records(store: Store, jobs: Sequence[Job]) -> list[Row]:
-    """Return the JSON records of the finished `jobs` in order, and update the derived files.
+    """Return the JSON records of the finished `jobs`, and rewrite grid.jsonl and runs.parquet.
 
     A failed run has the keys "set" and "error". The files also keep the runs of earlier commands.
     """

@@ -1,4 +1,8 @@
-"""`--generate` of `sweep` and `search`: random scenarios within the bounds of `--enumerate`."""
+"""Draw random scenarios of given sizes, for the option `--generate` of `sweep` and `search`.
+
+A *scenario* is a network of publish/subscribe brokers and clients, with a script of moves. A
+*candidate* is a drawn scenario that has no names yet.
+"""
 
 from __future__ import annotations
 
@@ -31,22 +35,22 @@ from .enumerate import scenario_title
 if TYPE_CHECKING:
     from roamcheck.model.papers.scenario import Scenario
 
-DEFAULT_MOVES = range(1, 4)  # a merge takes two: a tree must be cut first
-# Draws can repeat a scenario or run into a dead end, so there are some to spare.
+DEFAULT_MOVES = range(1, 4)  # a merge needs two moves, since a tree must first be cut
+# A draw may repeat a scenario or yield none, so make more draws than scenarios are needed.
 DRAWS_PER_SCENARIO = 2
 MIN_DRAWS = 100
-# Work is counted in choices of Hypothesis, which makes about 15,000 a second. A clock would give a
-# seed different scenarios on different machines.
+# Limits on the work of drawing, counted in Hypothesis's random choices (about 15,000 a second). A
+# time limit would give one seed different scenarios on different machines.
 QUICK_WORK = 50_000
 BEARABLE_WORK = 1_500_000
 MAX_WORK_PER_DRAW = 1_200
 
 
 def repeats_old_seed(old_options: Iterable[str], new_options: Iterable[str]) -> bool:
-    """Return whether to draw the scenarios of release 0.2.0, which have budgets of free moves.
+    """Return whether to draw scenarios as release 0.2.0 did, with move budgets and no script.
 
-    A command line that names its seed relies on getting the same scenarios again. So it does if it
-    has one of `old_options`, unless it asks for more with one of `new_options`.
+    An old command line with a seed must keep its scenarios. So return True, and print a note, if
+    the command has one of `old_options` and none of `new_options`.
     """
     flags = given_options(old_options)
     if not flags or given_options(new_options):
@@ -101,22 +105,23 @@ def draw_scenarios(
 
 
 def can_afford_pool(bounds: EnumerationBounds, draws: int) -> bool:
-    """Return whether to make all `draws` first, and then pick the scenarios among them.
+    """Return whether it is quick enough to make all `draws` first, and then pick among them.
 
-    Releases up to 0.4.0 always did. A command line that names its seed relies on getting their
-    scenarios again, unless they took minutes to draw them.
+    Releases up to 0.4.0 always did so. With `--seed`, more work is allowed, so that the seed keeps
+    its scenarios unless drawing them took minutes.
     """
     work = fmean(work_per_draw(size, bounds) for size in bounds.sizes)
     if work > MAX_WORK_PER_DRAW:
         return False
     if {MIGRATE, MERGE} & {*bounds.kinds}:
-        # For each move, those releases built an overlay for every pair of brokers.
+        # Add the extra work of releases up to 0.4.0, which built a tree for every move and pair of
+        # brokers.
         work += fmean(size.moves * size.brokers**3 / 60 for size in bounds.sizes)
     return draws * work <= (BEARABLE_WORK if given_options(["seed"]) else QUICK_WORK)
 
 
 def work_per_draw(size: ScenarioSize, bounds: EnumerationBounds) -> float:
-    """Estimate the work of drawing one scenario with Hypothesis."""
+    """Estimate how many random choices Hypothesis makes to draw one scenario."""
     choices = size.brokers + size.publishers + 2 * (size.subscribers + size.moves) + 4 * size.events
     if bounds.ordered:
         choices += size.units**2 // 2
@@ -143,7 +148,7 @@ def pick_from_pool(
                 drawn.append(draw(random.randrange))
                 tick(len(drawn))
     pool = [candidate for candidate in dict.fromkeys(drawn) if candidate is not None]
-    # Hypothesis starts with the simplest choices, so the first ones would all be alike.
+    # Pick at random: Hypothesis starts with the simplest choices, so its first draws are alike.
     return [pool[k] for k in sorted(random.sample(range(len(pool)), min(count, len(pool))))]
 
 

@@ -1,4 +1,7 @@
-"""Save and print what a hunt of a bundled protocol or a variant finds."""
+"""Save and print the failures that `roamcheck hunt` finds in a publish/subscribe protocol.
+
+The protocol is a bundled one, or a user's modified copy of one (a *variant*).
+"""
 
 from __future__ import annotations
 
@@ -37,7 +40,7 @@ class HuntOutput(FindingOutput[SeedFinding]):
         self.system = system
 
     def save(self, finding: SeedFinding, folder: TraceFolder) -> FindingFiles:
-        """Write the scenario, and beside it the trace unless that is a mutant's."""
+        """Save the finding's scenario as TOML, and also its trace unless `--mutant` was used."""
         text = to_toml(finding.scenario)
         stem = finding.result.system.trace_files.stem  # the scenario's name includes the property
         if finding.trace is None or stem is None:
@@ -63,7 +66,8 @@ class HuntOutput(FindingOutput[SeedFinding]):
 
     def checks_of(self, finding: SeedFinding) -> list[Command]:
         scenario = self.saved(finding).scenario
-        # The scenario of a cycle with rising numbers has no last state, so a check would not end.
+        # If numbers rise forever in the trace's cycle, the states are infinite and `check` would
+        # not end.
         if scenario is None or (finding.trace and finding.trace.has_rising_numbers):
             return []
         words = ["check", str(scenario), *self.system.trace_files.replay_options()]
@@ -74,7 +78,10 @@ class HuntOutput(FindingOutput[SeedFinding]):
 
 
 def save_scenario(text: str, folder: Path, stem: str) -> Path:
-    """Write STEM.toml, or STEM.2.toml and so on: the user may have edited an earlier one."""
+    """Write `text` to STEM.toml, and return the path.
+
+    If that file has other content, such as the user's edits, use STEM.2.toml and so on.
+    """
     paths = (folder / (f"{stem}.toml" if n == 1 else f"{stem}.{n}.toml") for n in count(1))
     path = next(path for path in paths if not path.exists() or read_text(str(path)) == text)
     write_text(path, text)

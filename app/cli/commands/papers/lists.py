@@ -1,4 +1,4 @@
-"""`roamcheck list`: the bundled protocols, properties, readings, scenarios and mutants."""
+"""The command `roamcheck list`, which prints the bundled protocols, properties and the like."""
 
 from __future__ import annotations
 
@@ -77,10 +77,10 @@ def property_rows() -> list[dict[str, Any]]:
 
 
 def reading_rows() -> list[dict[str, Any]]:
-    """Return a row per reading. Its first value is the one printed in the paper.
+    """Return a row per reading, which is a choice of how to interpret an ambiguous paper passage.
 
-    A reading is a choice between interpretations of an ambiguous passage. "amended" is its value in
-    the set of readings of that name.
+    The first of "values" follows the paper as printed. "amended" is the value for `--readings
+    amended`.
     """
     return [
         {

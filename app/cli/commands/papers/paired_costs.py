@@ -1,4 +1,4 @@
-"""`search --cost`: print what a variant and its base send."""
+"""Print how much traffic a modified protocol and its original send, for `search --cost`."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def report_costs(reporter: Reporter, question: Costs) -> ExitCode:
 
 
 def print_tables(costs: cost_wording.Record, is_verbose: bool) -> None:
-    """Print a table for each unit. By default, only the total and what differs have a row."""
+    """Print a cost table for each of UNITS. Unless verbose, omit the rows that never differ."""
     for unit in UNITS if costs["pairs"] else ():
         total, *parts = cost_wording.cost_rows(costs, unit)
         equal = [row for row in parts if row.estimate and not row.estimate["differing_pairs"]]
@@ -44,6 +44,6 @@ def print_tables(costs: cost_wording.Record, is_verbose: bool) -> None:
 
 
 def print_costs(costs: cost_wording.Record) -> None:
-    """Print the tables of a sweep's comparison, and what they leave out."""
+    """Print the full cost tables of a sweep, then which runs were left out, and the method."""
     print_tables(costs, is_verbose=True)
     report.prose(f"\n{cost_wording.dropout_sentence(costs)}\n{cost_wording.METHOD}")

@@ -1,4 +1,7 @@
-"""`roamcheck prove`: prove invariants by induction, or compare the filters of a scenario."""
+"""The command `roamcheck prove`, which proves a protocol's invariants by induction with Z3.
+
+With `--filters`, it instead decides which of a scenario's subscription filters overlap.
+"""
 
 from __future__ import annotations
 
@@ -196,7 +199,7 @@ def prove_all(
                 f" {', '.join(prover.SELECTABLE)}"
             )
     values = parse_assignments(options["reading"], "--reading")
-    # Each protocol with its readings (interpretations of ambiguous passages) and their label.
+    # Load each protocol, then pair it with its readings (interpretations of ambiguous passages).
     with report.redirect_model_output():
         chosen = [*map(split_protocol, prover.select_protocols(protocols, options["mutant"]))]
     for _, variant in chosen:
@@ -256,7 +259,10 @@ def exit_code(proofs: Sequence[Proof]) -> ExitCode:
 
 
 def print_evidence(proofs: Sequence[Proof], has_passed: bool) -> None:
-    """Print the step that breaks the worst attempt; with `-v`, a table and every such step."""
+    """Print one counterexample to induction, from the proof with the worst verdict.
+
+    With `-v`, print a table of all proofs, and every counterexample.
+    """
     from roamcheck.checker.papers.proofs import formatting
 
     if report.is_verbose():
@@ -284,7 +290,7 @@ def print_evidence(proofs: Sequence[Proof], has_passed: bool) -> None:
 def next_commands(
     proofs: Sequence[Proof], files: Mapping[str, str], options: ProveOptions, seconds: float
 ) -> Iterator[Command]:
-    """Yield what to do about the worst attempt. `files` has the file of each variant."""
+    """Yield a command to follow up the worst verdict. `files` maps variant names to their files."""
     from roamcheck.checker.papers.proofs.formatting import worst_first
     from roamcheck.checker.papers.proofs.witness import Witness
     from roamcheck.checker.papers.scenario_files import bundled_scenarios
@@ -299,7 +305,7 @@ def next_commands(
     witness = proof.reached if isinstance(proof.reached, Witness) else None
     is_checkable = proof.property in PROPERTIES
     if witness is not None and is_checkable and witness.scenario in bundled_scenarios():
-        # Any overrides after the name of the world are the scenario's own.
+        # `witness.world` may list overrides after a comma. The scenario already sets those.
         flags += ["--world", witness.world.partition(",")[0], "--property", proof.property]
         page = [] if proof.mutant else ["--open"]  # a mutant's trace is not saved
         yield Command.of("check", witness.scenario, *flags, "--first", *page)

@@ -1,4 +1,7 @@
-"""`roamcheck simulate C8`: run one configuration of the papers' evaluation."""
+"""Simulate one of the papers' experiments on a mobile radio network, for `roamcheck simulate`.
+
+A *configuration*, such as C8, names the size of the network in the papers' evaluation.
+"""
 
 from __future__ import annotations
 
@@ -70,7 +73,8 @@ COST_COLUMNS = (
     ("sent", "frames", "{:,.0f}"),
     ("migrations", "migrated", "{:.1f}"),
 )
-# These metrics describe some of the events. Each has a metric that is 0 if there are none of those.
+# Each key is a metric that is undefined for a run without expected or delivered events. Its value
+# names the metric that is 0 in such a run.
 NEEDS_EVENTS = {"rate": "to_receive", "hops": "hops", "max_hops": "hops", "delay": "hops"}
 MetricsRow = tuple[Sequence[str], Mapping[str, Any]]  # labels and metrics
 MOVE_WINDOWS = ((1, 0), (1, 1), (2, 1), (2, 2), (3, 2), (4, 4))  # moves before and after the event
@@ -116,7 +120,7 @@ def warn_about_parameters(overrides: Mapping[str, str]) -> None:
     """Warn about each valid `--set` parameter that is ignored, or that silences the radio."""
     for name in sorted(REMOVED.keys() & overrides.keys()):
         report.warn(f"warning: --set {name} is ignored; {REMOVED[name]}")
-    world, _ = parse_parameters(overrides, "aodv")  # which accepts every name
+    world, _ = parse_parameters(overrides, "aodv")  # "aodv" accepts every parameter
     if "skew" in overrides and not world.shadow:
         report.warn("warning: --set skew has no effect without --set shadow")
     if world.hears < world.noise:
@@ -186,7 +190,7 @@ class ExperimentConfig:
     world: RadioParameters
     aodv_options: Careful
     mutant: str | None = None
-    variant: Variant | None = None  # of `protocol`
+    variant: Variant | None = None  # the user's modification of `protocol`
 
     @property
     def protocol_name(self) -> str:
@@ -278,9 +282,10 @@ def run_record(
         "configuration": config.configuration,
         "protocol": config.protocol_name,
         "seed": seed,
-        **dict.fromkeys(("rate", *asdict(metrics))),  # a rate of no events stays None
+        **dict.fromkeys(("rate", *asdict(metrics))),  # without events, the rate stays None
         **metrics_json(metrics),
-        # No key of --json may vanish, so the removed parameters have the values that now apply.
+        # --json must keep its old keys, so the removed parameters "spreads" and "joins" get the
+        # values that now apply.
         "world": {**asdict(config.world), "spreads": 0.0, "joins": config.world.hears},
     }
 
@@ -344,7 +349,8 @@ def ending_of(config: ExperimentConfig, speed: str, records: list[dict[str, Any]
     answer = "has no expected event to deliver"
     if rates:
         answer = f"delivers {median(rates):.1%} of the expected events"
-    # An event that is lost on its first hop is not expected, so that rate alone would flatter.
+    # An event that is lost on its first hop does not count as expected. So under loss the delivery
+    # rate looks too good, and the fraction of all events is shown too.
     if config.world.loss and (overall := measured(records, "overall_rate")):
         answer += f"; {median(overall):.1%} of all events arrive"
     if 0 < len(rates) < len(records):
@@ -447,13 +453,13 @@ def print_runs(config: ExperimentConfig, speed: str, records: list[dict[str, Any
 
 
 def published_metrics(name: str, speed: str, protocol: str) -> dict[str, float] | None:
-    """Return the published results, if any. Those of MFT-PubSub stand in for its whole family."""
+    """Return the papers' results, or None. Every protocol but AODV gets those of MFT-PubSub."""
     metrics = (AODV if protocol == "aodv" else MFT_PUBSUB).get(
         (name, float(speed))  # type: ignore[arg-type]
     )
     if metrics is None:
         return None
-    # The share of all events that were delivered is derived from the published count.
+    # Derive the fraction of all events that were delivered from the published count.
     return metrics_json(replace(metrics, overall_rate=metrics.received / EVENTS_PER_RUN))
 
 
@@ -464,7 +470,7 @@ def metrics_json(metrics: Metrics) -> dict[str, float]:
 
 
 def measured(records: Sequence[Mapping[str, Any]], key: str) -> list[float]:
-    """Return a metric's values, without those of the runs that had no event to measure it on."""
+    """Return the metric `key` of each run, skipping runs that had no event to measure it on."""
     if not all(key in record for record in records):  # earlier releases stored fewer metrics
         return []
     if key in NEEDS_EVENTS:

@@ -1,4 +1,4 @@
-"""`roamcheck search --guide z3 --reach CONDITION`: find an execution that meets a condition."""
+"""Find an execution that meets a condition, for `roamcheck search --guide z3 --reach CONDITION`."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 
 def reach_all(question: Reach) -> None:
-    """Run the query on each scenario, then exit.
+    """Search each scenario for the `--reach` condition, then exit.
 
     Exit codes, by precedence: 130 interrupted, 2 bad input, 1 unreachable, 3 undecided, 0 reached.
     """
@@ -56,7 +56,10 @@ def reach_all(question: Reach) -> None:
 
 
 def reach_one(name: str, question: Reach, reporter: Reporter, folder: str | None) -> ExitCode:
-    """Run the query on one scenario. Bad input is reported without stopping the others."""
+    """Search one scenario for the condition, print the result, and return the exit code.
+
+    Bad input is reported and not raised, so that the other scenarios still run.
+    """
     from roamcheck.checker.papers.reach import query as search
 
     lines = reporter.lines
@@ -87,7 +90,7 @@ def reach_one(name: str, question: Reach, reporter: Reporter, folder: str | None
         path = TraceFolder(Path(folder)).save(result.trace, stem)
     lines.add(search.as_record(result, path))
     if not lines.quiet:
-        # Unlike the trace of another pass, this one is what the user has asked for.
+        # A passing check normally prints no trace, but here the trace is what the user asked for.
         if result.trace is not None and question.tell != "none":
             title = f"{config.scenario.name}: a witness, {plural(result.trace.length, 'step')}"
             reporter.print_heading([title])

@@ -1,4 +1,7 @@
-"""`roamcheck scenarios`: list, show, validate or enumerate scenarios."""
+"""The command `roamcheck scenarios`, which lists, shows, validates or enumerates scenarios.
+
+A scenario is a TOML file with a network of publish/subscribe brokers and clients, and their moves.
+"""
 
 from __future__ import annotations
 
